@@ -63,7 +63,7 @@ pub fn encode_reactor(wit: Wit, core: &[u8], shown: &Path) -> Result<Vec<u8>, Bu
         .validate(true)
         .module(&module)
         .and_then(|e| e.adapter("wasi_snapshot_preview1", WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER))
-        .and_then(|e| e.encode())
+        .and_then(|mut e| e.encode())
         .map_err(|e| unfit(format!("{e:#}")))
 }
 

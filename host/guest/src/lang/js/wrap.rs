@@ -83,7 +83,7 @@ pub fn component(
     let mut core = module_with_memory(&started(engine).map_err(internal)?, memory).map_err(internal)?;
     embed_component_metadata(&mut core, &resolve, world, StringEncoding::UTF8).map_err(internal)?;
     let adapter = preview1(&gone).map_err(internal)?;
-    let mut encoder = ComponentEncoder::default();
+    let encoder = ComponentEncoder::default();
     let adapted =
         encoder.validate(false).module(&core).and_then(|encoder| encoder.adapter(PREVIEW1, &adapter));
     let mut encoder = adapted.map_err(|e| unfit(format!("{e:#}")))?;
