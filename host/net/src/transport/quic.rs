@@ -2,6 +2,7 @@
 
 mod connection;
 mod settings;
+mod tasks;
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
@@ -23,6 +24,7 @@ use tokio::time::{sleep, timeout};
 pub use settings::QuicSettings;
 
 use self::connection::{QuicConnection, chain_of, closed_by, refusal_from};
+use self::tasks::Tasks;
 use super::{Arrival, Connection, DialError, HalfOpen, Transport};
 use crate::{
     close::CloseCode,
@@ -44,6 +46,7 @@ const NO_NAME: &str = "node.numax.invalid";
 /// An endpoint, and its socket to see when that is really closed.
 struct Bound {
     endpoint: Endpoint,
+    tasks: Arc<Tasks>,
     socket: Weak<dyn AsyncUdpSocket>,
 }
 
@@ -226,11 +229,15 @@ impl Transport for QuicTransport {
         for bound in &all {
             bound.endpoint.close(CloseCode::SHUTDOWN.0.into(), b"shutting down");
         }
-        let closed = async {
+        let idle = async {
             for bound in &all {
                 bound.endpoint.wait_idle().await;
             }
-            // quinn's own task lets go of the socket a moment after the last handle; the port is free only then.
+        };
+        let _ = timeout(CLOSE_WAIT, idle).await;
+        all.iter().for_each(|bound| bound.tasks.end());
+        let closed = async {
+            // The tasks let go of the socket when they are polled next; the port is free only then.
             let sockets: Vec<_> = all.into_iter().map(|bound| bound.socket).collect();
             while sockets.iter().any(|socket| socket.strong_count() > 0) {
                 sleep(Duration::from_millis(1)).await;
@@ -266,8 +273,9 @@ fn bind(addr: SocketAddr, server: Option<(ServerConfig, &Arc<ring::hmac::Key>)>)
         }
         None => (EndpointConfig::default(), None),
     };
-    let endpoint = Endpoint::new_with_abstract_socket(config, server, socket, Arc::new(TokioRuntime))?;
-    Ok(Bound { endpoint, socket: weak })
+    let tasks = Arc::new(Tasks::default());
+    let endpoint = Endpoint::new_with_abstract_socket(config, server, socket, tasks.clone())?;
+    Ok(Bound { endpoint, tasks, socket: weak })
 }
 
 /// Names connections at random. Quinn's own names bear a mark of the process, and a packet without it is dropped before

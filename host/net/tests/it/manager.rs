@@ -353,3 +353,16 @@ async fn address_families_do_not_get_in_each_others_way() {
         .await;
     assert!(addr.is_ipv4(), "{addr}");
 }
+
+#[tokio::test]
+async fn the_port_is_free_after_a_shutdown_in_the_middle_of_a_handshake() {
+    let cluster = Cluster::new();
+    // A connection that never heard from its peer lingers for three seconds after it is closed.
+    let silent = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let node = cluster.start("node");
+    node.net.add_peer(silent.local_addr().unwrap().to_string().parse().unwrap());
+    silent.recv(&mut [0; 2048]).await.unwrap();
+    let addr = node.addr();
+    node.net.shutdown().await;
+    std::net::UdpSocket::bind(addr).unwrap();
+}
