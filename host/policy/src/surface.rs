@@ -57,7 +57,7 @@ impl Surface {
                 // What is inside has a surface of its own.
                 Payload::ModuleSection { unchecked_range: inside, .. }
                 | Payload::ComponentSection { unchecked_range: inside, .. } => {
-                    let inside = usize::try_from(inside.end - inside.start).unwrap_or(usize::MAX);
+                    let inside = inside.len();
                     rest = rest.get(inside..).ok_or_else(cut)?;
                 }
                 Payload::ComponentImportSection(section) => {

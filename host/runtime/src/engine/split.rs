@@ -149,7 +149,6 @@ impl<'a> Whole<'a> {
             let payload = payload.ok()?;
             let section = match payload.as_section() {
                 Some((id, range)) if depth < 2 => {
-                    let range = usize::try_from(range.start).ok()?..usize::try_from(range.end).ok()?;
                     Some((id, wasm.get(range)?))
                 }
                 _ => None,
