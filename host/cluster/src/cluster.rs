@@ -3,12 +3,15 @@
 use crate::event::{Effect, Event, LinkId, Millis, PeerView, Report};
 use crate::join::Joining;
 use crate::link::Link;
+use crate::members::profile;
 use crate::push::Ingest;
 use crate::serve::Wanted;
 use crate::state::Transfer;
 use crate::sync::Pull;
 use crate::{Config, Identity};
+use bytes::Bytes;
 use numax_crdt::{NodeId, Read, Told, VersionVector};
+use numax_swim::{self as swim, Swim};
 use numax_wire::{Answer, Message, WireError};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -24,6 +27,7 @@ pub struct Cluster {
     pub(crate) config: Config,
     pub(crate) identity: Identity,
     pub(crate) rng: ChaCha8Rng,
+    pub(crate) swim: Swim,
     pub(crate) now: Millis,
     /// This node's version vector, as of the end of the state transfer that it receives, if any.
     pub(crate) own: VersionVector,
@@ -50,10 +54,13 @@ impl Cluster {
     /// A node that has not started. All its randomness comes from `seed`, which must differ between processes.
     #[must_use]
     pub fn new(config: Config, identity: Identity, seed: u64) -> Self {
+        let profile = profile(&identity.name, Vec::from_iter(identity.listen.clone()), Bytes::new());
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         Self {
+            swim: Swim::new(identity.node, identity.began, profile, rng.random()),
             config,
             identity,
-            rng: ChaCha8Rng::seed_from_u64(seed),
+            rng,
             now: Millis(0),
             own: VersionVector::default(),
             links: BTreeMap::new(),
@@ -79,9 +86,14 @@ impl Cluster {
                 self.joining = Some(Joining::new(has_peers && rows.is_empty(), self.now));
                 self.own = vector;
                 self.transfer = transfer.map(|state| Transfer::new(state, true, self.now));
-                self.schedule_round(fx);
+                self.schedule_round();
+                self.tell_members(swim::Event::Timer, fx);
                 self.go_on(fx);
             }
+            Event::Contacts(contacts) => self.tell_members(swim::Event::Contacts(contacts), fx),
+            Event::Found { address, peer } => self.tell_members(swim::Event::Found { address, peer }, fx),
+            Event::Addresses(addresses) => self.describe(addresses, self.swim.profile().facts().clone(), fx),
+            Event::Facts(facts) => self.describe(self.swim.profile().addresses().to_vec(), facts, fx),
             Event::LinkUp { link, peer, dialed } => self.link_up(link, peer, dialed, fx),
             Event::LinkDown { link } => self.forget(link, fx),
             Event::Frame { link, message } => self.message(link, message, fx),
@@ -99,16 +111,21 @@ impl Cluster {
                 self.push(&batches, fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
-            Event::Timer if self.next_round <= self.now => {
-                self.schedule_round(fx);
-                let request = self.next_request();
-                self.looking = Some(request);
-                fx.push(Effect::Read { request, read: Read::Progress });
-            }
-            // It fired early: set it again.
-            Event::Timer => fx.push(Effect::TimerAt(self.next_round)),
+            Event::Timer => self.timer(fx),
             Event::Stop => self.stop(fx),
         }
+    }
+
+    /// When [`Event::Timer`] is wanted. May change with every event.
+    #[must_use]
+    pub fn wake(&self) -> Millis {
+        self.next_round.min(self.swim.wake())
+    }
+
+    /// The members of the cluster, as this node sees them.
+    #[must_use]
+    pub fn membership(&self) -> &Swim {
+        &self.swim
     }
 
     /// The peers that can be talked to, in the order in which their links came up.
@@ -122,6 +139,16 @@ impl Cluster {
     #[must_use]
     pub fn ingesting(&self) -> usize {
         self.links.values().map(|link| link.ingesting).max().unwrap_or(0)
+    }
+
+    fn timer(&mut self, fx: &mut Vec<Effect>) {
+        self.tell_members(swim::Event::Timer, fx);
+        if self.next_round <= self.now {
+            self.schedule_round();
+            let request = self.next_request();
+            self.looking = Some(request);
+            fx.push(Effect::Read { request, read: Read::Progress });
+        }
     }
 
     /// The datastore has answered.
@@ -148,11 +175,11 @@ impl Cluster {
 
     fn message(&mut self, link: LinkId, message: Message, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get(&link) else { return };
+        let peer = state.peer;
         match message {
             Message::Hello(hello) if state.hello.is_none() => self.hello(link, hello, fx),
             Message::Error(error) => self.peer_error(link, error, fx),
-            // Who carries out what this machine says hands them to membership, which knows nothing of data.
-            Message::Skipped { .. } | Message::Members(_) => {}
+            Message::Skipped { .. } => {}
             // These have streams of their own, so they may overtake the hello. Anti-entropy brings them again.
             Message::Push(_) | Message::Piece { .. } if !state.ready() => {}
             _ if !state.ready() => self.refuse(link, WireError::NoHello, fx),
@@ -161,6 +188,7 @@ impl Cluster {
                     self.malformed(link, "a second hello that differs from the first".into(), fx);
                 }
             }
+            Message::Members(message) => self.tell_members(swim::Event::Message { peer, message }, fx),
             Message::Digest(parts) => self.peer_digest(link, &parts, fx),
             Message::Vector(vector) => self.peer_vector(link, &vector, fx),
             Message::Push(batches) => self.pushed(link, batches, fx),
@@ -170,6 +198,7 @@ impl Cluster {
             }
             Message::Piece { id, at, of, bytes } => self.piece(link, id, (at, of), bytes, fx),
         }
+        self.tell_members(swim::Event::Heard { peer }, fx);
     }
 
     /// Whatever it is, the peer ends the link.
@@ -202,9 +231,10 @@ impl Cluster {
     }
 
     /// Forgets a link, and goes on without it.
-    fn forget(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
-        if self.links.remove(&link).is_none() {
-            return;
+    pub(crate) fn forget(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+        let Some(gone) = self.links.remove(&link) else { return };
+        if gone.ready() && self.links_with(gone.peer).next().is_none() {
+            self.tell_members(swim::Event::LinkDown { peer: gone.peer }, fx);
         }
         self.pull.take_if(|pull| pull.link == link);
         self.joining.iter_mut().for_each(|joining| joining.lost(link));
@@ -212,6 +242,7 @@ impl Cluster {
     }
 
     fn stop(&mut self, fx: &mut Vec<Effect>) {
+        self.tell_members(swim::Event::Leave, fx);
         for link in std::mem::take(&mut self.links).into_keys() {
             fx.push(Effect::Send { link, message: Message::Error(WireError::Shutdown) });
             fx.push(Effect::Close { link, error: Some(WireError::Shutdown) });
@@ -230,11 +261,10 @@ impl Cluster {
         self.last_request
     }
 
-    fn schedule_round(&mut self, fx: &mut Vec<Effect>) {
+    fn schedule_round(&mut self) {
         let fifth = self.config.sync_interval_ms / 5;
         let shortest = self.config.sync_interval_ms - fifth;
         self.next_round = self.now.plus(shortest + self.rng.random_range(0..=2 * fifth));
-        fx.push(Effect::TimerAt(self.next_round));
     }
 
     /// What is done about once a second.

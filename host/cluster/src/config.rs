@@ -14,6 +14,8 @@ pub struct Identity {
     pub name: String,
     /// Where others can dial this node, if anywhere.
     pub listen: Option<String>,
+    /// When its process began, in milliseconds since 1970.
+    pub began: u64,
 }
 
 /// Settings. The defaults are right for a LAN and for a WAN; tests change them.

@@ -4,17 +4,7 @@ use bytes::Bytes;
 use numax_crdt::{Ask, Dot, NodeId, Read, Told, TransferState, VersionVector};
 use numax_wire::{Hello, Message, WireError};
 
-/// A monotonic time in milliseconds, from any start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Millis(pub u64);
-
-impl Millis {
-    /// This time and `ms` milliseconds.
-    #[must_use]
-    pub fn plus(self, ms: u64) -> Self {
-        Self(self.0.saturating_add(ms))
-    }
-}
+pub use numax_swim::Millis;
 
 /// A connection to a peer, as the transport numbers them. A number is never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -32,6 +22,19 @@ pub enum Event {
         /// Whether it is to have peers.
         has_peers: bool,
     },
+    /// Addresses at which somebody may be found, `host:port` each. Replaces those given before.
+    Contacts(Vec<String>),
+    /// A node answered at an address that was dialled, with a new link or an old one.
+    Found {
+        /// As [`Effect::Dial`] had it.
+        address: String,
+        /// Who was there; may be this node itself.
+        peer: NodeId,
+    },
+    /// Where others can dial this node from now on, the best first.
+    Addresses(Vec<String>),
+    /// What all members are to know of this node from now on: [`MAX_FACTS`](numax_swim::MAX_FACTS) bytes at most.
+    Facts(Bytes),
     /// A connection is up, its peer authenticated.
     LinkUp {
         /// Its number.
@@ -72,7 +75,7 @@ pub enum Event {
         /// The answer, or why nothing was done.
         outcome: Result<Told, String>,
     },
-    /// The time of the last [`Effect::TimerAt`] came. Early, late and extra ones do no harm.
+    /// The time that [`Cluster::wake`](crate::Cluster::wake) gave has come. Early, late and extra ones do no harm.
     Timer,
     /// The node shuts down.
     Stop,
@@ -92,7 +95,7 @@ pub enum Effect {
     Close {
         /// Which link.
         link: LinkId,
-        /// Why; none if the peer said so first.
+        /// Why; none if the peer said so first, or if nobody needs the link any more.
         error: Option<WireError>,
     },
     /// Ask the datastore for something; answered by [`Event::Told`].
@@ -109,8 +112,15 @@ pub enum Effect {
         /// What.
         read: Read,
     },
-    /// Give [`Event::Timer`] at this time. Replaces the time before.
-    TimerAt(Millis),
+    /// Try once to get a link. No answer is needed when that fails.
+    Dial {
+        /// Who has to be there, if that is known.
+        peer: Option<NodeId>,
+        /// Where; any of them will do.
+        addresses: Vec<String>,
+    },
+    /// A member is new or forgotten, or its state or profile has changed: see [`Cluster::membership`](crate::Cluster::membership).
+    MemberChanged(NodeId),
     /// A peer's hello was accepted.
     PeerReady {
         /// By which link.
@@ -128,6 +138,8 @@ pub enum Effect {
 /// Something that the operator should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
+    /// Something about the members.
+    Members(numax_swim::Report),
     /// We ended a link because of its peer.
     Refused {
         /// Whose.
@@ -169,7 +181,7 @@ pub enum Report {
     },
 }
 
-/// What is known about a link's peer, for listings and the guests' peer list.
+/// What is known about a link's peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerView {
     /// The link.

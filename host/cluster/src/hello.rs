@@ -23,7 +23,7 @@ impl Cluster {
     }
 
     pub(crate) fn hello(&mut self, link: LinkId, hello: Hello, fx: &mut Vec<Effect>) {
-        let Some(peer) = self.links.get(&link).map(|state| state.peer) else { return };
+        let Some(&Link { peer, dialed, .. }) = self.links.get(&link) else { return };
         match self.admit(&hello, peer) {
             Ok(protocol) => {
                 if let Some(state) = self.links.get_mut(&link) {
@@ -32,6 +32,7 @@ impl Cluster {
                 }
                 fx.push(Effect::PeerReady { link, hello });
                 self.send_digest(link, fx);
+                self.tell_members(numax_swim::Event::LinkUp { peer, dialed }, fx);
             }
             Err(error) => self.refuse(link, error, fx),
         }

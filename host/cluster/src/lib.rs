@@ -5,6 +5,9 @@
 //! and decides nothing with floats. The same code runs under tokio in a node and under the simulator, and the same events
 //! give the same effects.
 //!
+//! Membership ([`numax_swim`]) runs behind the same `step` and the same timer. It decides whom to dial; batches use whatever
+//! links there are.
+//!
 //! # How batches spread
 //! 1. **Push.** A batch that was applied here for the first time, written here or received, goes to K ready peers that
 //!    are not known to have it ([`fanout`]). It is pushed once and then forgotten. Push makes operations fast; it is
@@ -37,6 +40,7 @@ pub mod fanout;
 mod hello;
 mod join;
 mod link;
+mod members;
 mod push;
 mod serve;
 mod state;

@@ -10,7 +10,7 @@ use numax_wire::{Assembly, Hello};
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) peer: NodeId,
-    dialed: bool,
+    pub(crate) dialed: bool,
     /// When the link came up.
     pub(crate) since: Millis,
     /// What the peer said of itself; none until then, and the link is not ready.

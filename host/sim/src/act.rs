@@ -9,7 +9,7 @@ use crate::trace::fingerprint;
 use crate::world::{What, World};
 use bytes::Bytes;
 use numax_cluster::{Effect, Event, LinkId, Millis, Report};
-use numax_crdt::{Key, Read};
+use numax_crdt::{Key, NodeId, Read};
 use numax_replica::core::machine::{self as store, Done, Effects, Task};
 use numax_replica::{Draft, DraftError, Durability, Health, Request, Response};
 use numax_wire::{Message, WireError, decode, encode};
@@ -27,10 +27,15 @@ const TOLD: u64 = 2_000;
 impl World<'_> {
     /// Gives a node's protocol an event and carries out what it asks for.
     pub(crate) fn step(&mut self, node: usize, event: Event) {
-        let now = Millis(self.now);
+        let now = Millis(self.now / self.plan.slower);
         let mut effects = Vec::new();
         let Some(life) = self.nodes.get_mut(node).and_then(|node| node.life.as_mut()) else { return };
         life.cluster.step(now, event, &mut effects);
+        let wake = life.cluster.wake().0.saturating_mul(self.plan.slower).max(self.now);
+        if wake < life.timer {
+            life.timer = wake;
+            self.schedule.put(wake, What::Timer { node, life: life.number });
+        }
         for effect in effects {
             self.effect(node, effect);
         }
@@ -43,13 +48,12 @@ impl World<'_> {
             Effect::Close { link, .. } => self.cut(link, None),
             Effect::Ask { request, ask } => self.enqueue(node, Asker::Protocol(request), Request::Peer(ask)),
             Effect::Read { request, read } => self.read(node, life, request, read),
-            Effect::TimerAt(at) => {
-                if let Some(life) = self.life(node, life) {
-                    life.timer = at.0;
+            Effect::Dial { peer: expected, addresses } => {
+                for to in addresses.iter().filter_map(|address| address.parse().ok()) {
+                    self.schedule.put(self.now, What::Dial { node, life, to, expected, tries: 0 });
                 }
-                self.schedule.put(at.0.max(self.now), What::Timer { node, life });
             }
-            Effect::PeerReady { .. } | Effect::CaughtUp => {}
+            Effect::MemberChanged(_) | Effect::PeerReady { .. } | Effect::CaughtUp => {}
             Effect::Report(report) => self.report(node, &report),
         }
     }
@@ -129,18 +133,26 @@ impl World<'_> {
         }
     }
 
-    /// Lets a node dial another, until they are connected.
-    pub(crate) fn dial(&mut self, (a, b): Pair) {
-        if let (Some(first), Some(second)) = (self.life_number(a), self.life_number(b))
-            && let Some((link, takes)) = self.net.connect((a, b))
-        {
+    /// Lets a node dial another. Says whether there was an answer.
+    pub(crate) fn dial(&mut self, (a, b): Pair, expected: Option<NodeId>) -> bool {
+        let (Some(first), Some(second)) = (self.life_number(a), self.life_number(b)) else { return false };
+        let Some(peer) = self.nodes.get(b).filter(|node| node.paused.is_none()).map(|node| node.id) else {
+            return false;
+        };
+        let allowed = self.plan.open || self.plan.contacts(a).any(|other| other == b);
+        if !allowed || !self.net.answers(self.now, (a, b)) {
+            return false;
+        }
+        if a == b || expected.is_some_and(|expected| expected != peer) {
+            return true;
+        }
+        self.step(a, Event::Found { address: b.to_string(), peer });
+        if let Some((link, takes)) = self.net.connect((a, b)) {
             let at = self.now + takes;
             self.schedule.put(at, What::LinkUp { node: a, life: first, link, peer: b, dialed: true });
             self.schedule.put(at, What::LinkUp { node: b, life: second, link, peer: a, dialed: false });
-        } else {
-            let at = self.now + self.net.some_ms((a, b), 200, 2_000) * self.plan.slower;
-            self.schedule.put(at, What::Dial((a, b)));
         }
+        true
     }
 
     /// Ends a connection. Its ends hear of it some time later, a dead one never.
@@ -155,8 +167,6 @@ impl World<'_> {
                 self.schedule.put(at, What::LinkDown { node, life, link });
             }
         }
-        let at = self.now + self.net.some_ms(ends, 200, 2_000);
-        self.schedule.put(at, What::Dial(ends));
     }
 
     /// Ends all connections of a node.

@@ -176,6 +176,14 @@ impl Net {
         self.blocked.contains(&(a, b)) || self.blocked.contains(&(b, a))
     }
 
+    /// Whether a packet and its answer get through between two nodes now.
+    pub fn answers(&mut self, now: u64, ends: Pair) -> bool {
+        let (cut, faults) = (self.is_cut(ends), self.faults.clone());
+        let line = self.line(ends);
+        let loss = line.loss(now, &faults);
+        !cut && (0..2).all(|_| line.rng.random_range(0..1000) >= loss)
+    }
+
     /// Connects two nodes, the first of which dials, if both directions are open and they are not connected; gives the link's
     /// number and the handshake's time.
     pub fn connect(&mut self, ends: Pair) -> Option<(LinkId, u64)> {

@@ -155,7 +155,7 @@ pub struct Life {
     pub waiting: VecDeque<(u64, Option<Dot>)>,
     /// It will be told how much waits to be sent.
     pub backlog_due: bool,
-    /// The timer that was set last.
+    /// When the protocol is woken next.
     pub timer: u64,
     /// The sum that a reader saw of each counter that only grows.
     pub seen: BTreeMap<Bytes, u64>,
@@ -167,6 +167,8 @@ pub struct Life {
 pub struct Node {
     /// Its name everywhere. A clone has another's.
     pub id: NodeId,
+    /// Where it listens: its index, as text.
+    address: String,
     /// Its disk.
     pub storage: Storage,
     /// Its process, if one runs.
@@ -208,6 +210,7 @@ impl Node {
         let id = std::array::from_fn(|at| if at % 2 == 0 { high } else { low });
         Self {
             id: NodeId(id),
+            address: index.to_string(),
             storage: Storage::new(),
             life: None,
             lives: 0,
@@ -281,7 +284,8 @@ impl Node {
             node: self.id,
             cluster_id: [7; 32],
             name: format!("node {}", self.id.short()),
-            listen: None,
+            listen: Some(self.address.clone()),
+            began: self.wall(now),
         };
         self.life = Some(Life {
             number: self.lives,
@@ -292,7 +296,7 @@ impl Node {
             jobs: BTreeMap::new(),
             waiting: VecDeque::new(),
             backlog_due: false,
-            timer: 0,
+            timer: u64::MAX,
             seen: BTreeMap::new(),
             origin,
         });

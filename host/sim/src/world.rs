@@ -1,7 +1,7 @@
 //! The loop: takes what happens next and lets it happen.
 
 use crate::families::Call;
-use crate::net::{Net, Pair};
+use crate::net::Net;
 use crate::node::{Asker, Life, Node};
 use crate::oracle::{Oracle, Survives};
 use crate::outcome::{Outcome, Stats};
@@ -10,7 +10,7 @@ use crate::schedule::Schedule;
 use crate::trace::Trace;
 use bytes::Bytes;
 use numax_cluster::{Event, LinkId};
-use numax_crdt::{PageRequest, Read, VersionVector};
+use numax_crdt::{NodeId, PageRequest, Read, VersionVector};
 use numax_replica::core::machine::Task;
 use numax_replica::{CoreConfig, Durability, Health, LocalBatch, Request};
 use rand::RngExt;
@@ -22,10 +22,13 @@ const QUIET_MS: u64 = 120_000;
 /// How often all write once more where dots were doubled, before it counts.
 const ROUNDS: u64 = 3;
 
+/// How often the first packet of a handshake is sent again: after one second and after three, within its five.
+const DIAL_AGAIN: u32 = 2;
+
 /// Something that will happen. Where a node's life is named, it happens only if that process still runs.
 pub enum What {
-    /// The first of two nodes dials the other.
-    Dial(Pair),
+    /// A node sends the first packet of a handshake, after `tries` that got no answer.
+    Dial { node: usize, life: u64, to: usize, expected: Option<NodeId>, tries: u32 },
     /// The transport tells a node of a new link.
     LinkUp { node: usize, life: u64, link: LinkId, peer: usize, dialed: bool },
     /// The transport tells a node that a link is gone.
@@ -91,6 +94,7 @@ impl What {
     fn process(&self) -> Option<(usize, u64)> {
         match self {
             Self::LinkUp { node, life, .. }
+            | Self::Dial { node, life, .. }
             | Self::LinkDown { node, life, .. }
             | Self::Backlog { node, life }
             | Self::Timer { node, life }
@@ -130,9 +134,6 @@ impl<'a> World<'a> {
             plan.nodes.iter().enumerate().filter_map(|(index, node)| Some((index, node.start?)))
         {
             world.schedule.put(start, What::Start { node });
-        }
-        for ends in &plan.lines {
-            world.schedule.put(500, What::Dial(*ends));
         }
         for (index, entry) in plan.entries.iter().enumerate() {
             world.schedule.put(entry.at, What::Step(index));
@@ -186,9 +187,25 @@ impl<'a> World<'a> {
             return waiting.push(what);
         }
         match what {
-            What::Dial(ends) => self.dial(ends),
-            What::LinkUp { node, link, peer, dialed, .. } => {
+            What::Dial { node, life, to, expected, tries } => {
+                if !self.dial((node, to), expected) && tries < DIAL_AGAIN {
+                    let again = What::Dial { node, life, to, expected, tries: tries + 1 };
+                    self.schedule.put(self.now + (1_000 << tries), again);
+                }
+            }
+            What::LinkUp { node, life, link, peer, dialed } => {
+                // A connection that broke during its handshake never was a link.
+                if self.net.other_end(link, node).is_none() {
+                    return;
+                }
                 let Some(peer) = self.nodes.get(peer).map(|peer| peer.id) else { return };
+                // The transport ends what is left of the link before, when the peer is back.
+                let before = self.life(node, life).map(|life| life.cluster.peers()).unwrap_or_default();
+                for old in before.into_iter().filter(|old| old.node == peer) {
+                    if self.net.other_end(old.link, node).is_none() {
+                        self.step(node, Event::LinkDown { link: old.link });
+                    }
+                }
                 self.step(node, Event::LinkUp { link, peer, dialed });
             }
             What::LinkDown { node, link, .. } => self.step(node, Event::LinkDown { link }),
@@ -196,7 +213,8 @@ impl<'a> World<'a> {
             What::Frame { node, link, frame } => self.frame(node, link, frame),
             What::Timer { node, life } => {
                 let now = self.now;
-                if self.life(node, life).is_some_and(|life| life.timer <= now) {
+                if let Some(life) = self.life(node, life).filter(|life| life.timer <= now) {
+                    life.timer = u64::MAX;
                     self.step(node, Event::Timer);
                 }
             }
@@ -280,6 +298,7 @@ impl<'a> World<'a> {
         self.trace.note((self.now, "start", node, number, vector.digest()));
         self.inspect_start(node, &vector);
         self.step(node, Event::Start { vector: told, transfer, has_peers: true });
+        self.step(node, Event::Contacts(self.plan.contacts(node).map(|other| other.to_string()).collect()));
         let look = self.soon(node, 1, 3_000);
         self.schedule.put(look, What::Look { node, life: number });
     }

@@ -74,6 +74,12 @@ impl Profile {
         &self.addresses
     }
 
+    /// Whether it can be dialled.
+    #[must_use]
+    pub fn listens(&self) -> bool {
+        !self.addresses.is_empty()
+    }
+
     /// What it wants the others to know.
     #[must_use]
     pub fn facts(&self) -> &Bytes {

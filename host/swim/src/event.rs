@@ -60,6 +60,13 @@ pub enum Event {
         /// From whom.
         peer: NodeId,
     },
+    /// This node is not to be dialled before a time. It may dial.
+    BackOff {
+        /// Which node.
+        peer: NodeId,
+        /// Until when.
+        until: Millis,
+    },
     /// This node says something new of itself.
     Profile(Profile),
     /// The time that [`Swim::wake`](crate::Swim::wake) gave has come. Early and extra ones do no harm.
@@ -90,12 +97,17 @@ pub enum Effect {
         /// With whom.
         peer: NodeId,
     },
-    /// A member is new here, or its state has changed.
+    /// A member is new here, or its state or profile has changed.
     Changed {
         /// Which member.
         node: NodeId,
         /// What is believed of it now.
         state: State,
+    },
+    /// A member that was gone for long is no longer remembered.
+    Forgot {
+        /// Which member.
+        node: NodeId,
     },
     /// Something for the operator.
     Report(Report),

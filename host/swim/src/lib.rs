@@ -22,6 +22,7 @@
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
 mod claim;
+mod dial;
 mod event;
 mod message;
 pub mod rings;

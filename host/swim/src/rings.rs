@@ -3,6 +3,8 @@
 //! All living members stand on some rings, on each in another order, which hangs on their ids alone. A node's neighbours
 //! are those before and behind it on every ring. So all who know the same members compute the same graph without agreeing on
 //! it, a member that comes or goes moves a handful of links, and any half of a cluster has many links to the other half.
+//!
+//! Two members that do not listen can have no link, so each of them is a neighbour of the nearest ones that do.
 
 use numax_crdt::NodeId;
 use std::collections::BTreeSet;
@@ -10,23 +12,22 @@ use std::collections::BTreeSet;
 /// Up to so many nodes each is everybody's neighbour.
 const ALL: usize = 12;
 
-/// The neighbours of `own` among `others`, who do not include it.
+/// The neighbours of `own` among `others`, who do not include it. Each comes with whether it listens.
 #[must_use]
-pub fn neighbours(own: NodeId, others: &[NodeId]) -> BTreeSet<NodeId> {
+pub fn neighbours((own, listens): (NodeId, bool), others: &[(NodeId, bool)]) -> BTreeSet<NodeId> {
+    let possible = || others.iter().filter(|(_, other_listens)| listens || *other_listens);
     if others.len() < ALL {
-        return others.iter().copied().collect();
+        return possible().map(|(other, _)| *other).collect();
     }
     let mut found = BTreeSet::new();
     for ring in 0..rings(others.len() + 1) {
         let own = place(own, ring);
-        let places = || others.iter().map(|other| (place(*other, ring), *other));
         // Going round: who stands before us comes after all who stand behind us.
-        found.extend(
-            places().min_by_key(|(at, other)| (at.wrapping_sub(own), *other)).map(|(_, other)| other),
-        );
-        found.extend(
-            places().max_by_key(|(at, other)| (at.wrapping_sub(own), *other)).map(|(_, other)| other),
-        );
+        let distance = |other: NodeId| place(other, ring).wrapping_sub(own);
+        let listeners = others.iter().filter(|(_, listens)| *listens).map(|(other, _)| distance(*other));
+        let (next, last) = listeners.fold((u64::MAX, 0), |(next, last), at| (next.min(at), last.max(at)));
+        let near = |other: &NodeId| distance(*other) <= next || distance(*other) >= last;
+        found.extend(possible().map(|(other, _)| *other).filter(near));
     }
     found
 }
@@ -68,8 +69,27 @@ mod tests {
     }
 
     fn graph(nodes: &[NodeId]) -> BTreeMap<NodeId, BTreeSet<NodeId>> {
-        let others = |own: NodeId| nodes.iter().copied().filter(|node| *node != own).collect::<Vec<_>>();
-        nodes.iter().map(|own| (*own, neighbours(*own, &others(*own)))).collect()
+        graph_with(nodes, nodes.len())
+    }
+
+    /// Only the first so many listen.
+    fn graph_with(nodes: &[NodeId], listeners: usize) -> BTreeMap<NodeId, BTreeSet<NodeId>> {
+        let all = || nodes.iter().enumerate().map(|(at, node)| (*node, at < listeners));
+        let others = |own| all().filter(|node| *node != own).collect::<Vec<_>>();
+        all().map(|own| (own.0, neighbours(own, &others(own)))).collect()
+    }
+
+    #[test]
+    fn who_does_not_listen_has_neighbours_that_do() {
+        let nodes = nodes(100);
+        for listeners in [1, 3, 30] {
+            let graph = graph_with(&nodes, listeners);
+            for (own, theirs) in &graph {
+                assert!(!theirs.is_empty() && theirs.iter().all(|other| graph[other].contains(own)));
+                let listens = |node| nodes[..listeners].contains(node);
+                assert!(listens(own) || theirs.iter().all(listens));
+            }
+        }
     }
 
     #[test]

@@ -14,6 +14,8 @@ const GATHER_MS: u64 = 100;
 pub(crate) struct Link {
     /// Of which members the peer is to be told, and whether their lives are new to it.
     owed: BTreeMap<NodeId, bool>,
+    /// Whether we dialled. Who did knows why, and ends the link when that is over.
+    pub(crate) dialed: bool,
     /// When something came last.
     pub(crate) heard: Millis,
     /// Since when it is with nobody who is a neighbour.
@@ -21,8 +23,8 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn new(now: Millis) -> Self {
-        Self { owed: BTreeMap::new(), heard: now, needless: None }
+    pub(crate) fn new(now: Millis, dialed: bool) -> Self {
+        Self { owed: BTreeMap::new(), dialed, heard: now, needless: None }
     }
 }
 

@@ -1,6 +1,5 @@
 //! The state machine: events to effects.
 
-use crate::rings::neighbours;
 use crate::spread::Link;
 use crate::table::{Table, Taken};
 use crate::watch::Asked;
@@ -16,15 +15,6 @@ const WATCH_MS: u64 = 1_000;
 
 /// The mean time between two comparisons with random neighbours. They find what broken links have lost.
 const COMPARE_MS: u64 = 10_000;
-
-/// The mean time between two attempts to reach somebody who is gone or not known yet.
-const SEEK_MS: u64 = 3_000;
-
-/// The same for a node without links.
-const SEEK_ALONE_MS: u64 = 1_000;
-
-/// How long a link is kept that is with no neighbour: two nodes may learn of a member at different times.
-const NEEDLESS_MS: u64 = 60_000;
 
 /// Who is called later than promised by more than this did not run, and heard nobody.
 const LATE_MS: u64 = 200;
@@ -50,19 +40,21 @@ pub struct Swim {
     /// fault may be ours, and others get more time.
     pub(crate) unwell: u64,
     /// Addresses to try, and who was found there.
-    contacts: BTreeMap<String, Option<NodeId>>,
+    pub(crate) contacts: BTreeMap<String, Option<NodeId>>,
+    /// Who is not dialled, and until when.
+    pub(crate) backed_off: BTreeMap<NodeId, Millis>,
     /// Members came or went since neighbours were chosen.
     moved: bool,
     /// When we last outdid another process under our id.
     outdid: Option<Millis>,
     reported: BTreeMap<Report, Millis>,
-    rng: ChaCha8Rng,
+    pub(crate) rng: ChaCha8Rng,
     pub(crate) now: Millis,
     pub(crate) wake: Millis,
     pub(crate) next_flush: Millis,
     next_watch: Millis,
     next_compare: Millis,
-    next_seek: Millis,
+    pub(crate) next_seek: Millis,
 }
 
 impl Swim {
@@ -82,6 +74,7 @@ impl Swim {
             questions: 0,
             unwell: 0,
             contacts: BTreeMap::new(),
+            backed_off: BTreeMap::new(),
             moved: false,
             outdid: None,
             reported: BTreeMap::new(),
@@ -134,12 +127,8 @@ impl Swim {
         self.now = self.now.max(now);
         self.notice_a_stall();
         match event {
-            Event::Contacts(contacts) => {
-                let known = |address: &String| self.contacts.get(address).copied().flatten();
-                let contacts = contacts.into_iter().map(|address| (known(&address), address));
-                self.contacts = contacts.map(|(known, address)| (address, known)).collect();
-                (self.next_seek, self.wake) = (self.now, self.now);
-            }
+            Event::Contacts(contacts) => self.take_contacts(contacts, fx),
+            Event::BackOff { peer, until } => _ = self.backed_off.insert(peer, until),
             Event::Found { address, peer } => {
                 self.contacts.entry(address).and_modify(|found| *found = Some(peer));
             }
@@ -147,13 +136,15 @@ impl Swim {
             Event::LinkDown { peer } => {
                 self.links.remove(&peer);
                 self.asked.remove(&peer);
-                if self.neighbours.contains_key(&peer) {
+                let lives = self.table.get(peer).is_some_and(|member| member.state().lives());
+                if lives && self.neighbours.contains_key(&peer) {
                     self.ask(peer, fx);
                 }
             }
             Event::Message { peer, message } => self.message(peer, message, fx),
             Event::Heard { peer } => self.heard(peer),
             Event::Profile(profile) => {
+                self.moved |= self.profile.listens() != profile.listens();
                 self.profile = Arc::new(profile);
                 self.renew(self.life);
             }
@@ -188,7 +179,7 @@ impl Swim {
     }
 
     fn link_up(&mut self, peer: NodeId, dialed: bool, fx: &mut Vec<Effect>) {
-        self.links.insert(peer, Link::new(self.now));
+        self.links.insert(peer, Link::new(self.now, dialed));
         self.asked.remove(&peer);
         self.table.reached(peer);
         if dialed {
@@ -214,12 +205,17 @@ impl Swim {
             return self.claimed_of_us(claim, fx);
         }
         let before = self.table.get(claim.node).map(Member::state);
+        let other_profile = match (&claim.says, self.table.get(claim.node)) {
+            (Says::Alive(profile), Some(member)) => **profile != *member.profile(),
+            _ => false,
+        };
         let taken = self.table.take(self.now, Accuser::from(peer), Accuser::from(self.node), claim);
         let knows = self.table.nothing_to_add(claim).then_some(peer);
         match taken {
             Taken::News => {
                 self.news(claim.node, matches!(claim.says, Says::Alive(_)), knows);
-                self.changed(claim.node, before, fx);
+                // With another profile it is as good as a new member.
+                self.changed(claim.node, before.filter(|_| !other_profile), fx);
                 match self.table.get(claim.node).map(Member::state) {
                     Some(State::Suspect) if self.neighbours.contains_key(&claim.node) => {
                         self.ask(claim.node, fx);
@@ -327,65 +323,13 @@ impl Swim {
         self.wake = regular.min(self.next_flush).min(due).min(self.table.next_verdict());
     }
 
-    fn choose_neighbours(&mut self) {
-        // Two that both cannot be dialled will never have a link.
-        let dials = self.profile.addresses().is_empty();
-        let others: Vec<NodeId> = self.table.living().map(|(node, _)| node).collect();
-        let chosen = neighbours(self.node, &others).into_iter();
-        let possible = |peer: &NodeId| {
-            !dials || self.table.get(*peer).is_some_and(|member| !member.profile().addresses().is_empty())
-        };
-        let since = |peer| self.neighbours.get(&peer).copied().unwrap_or(self.now);
-        self.neighbours = chosen.filter(possible).map(|peer| (peer, since(peer))).collect();
-    }
-
-    /// Ends links that were with no neighbour for long.
-    fn let_go(&mut self, fx: &mut Vec<Effect>) {
-        for (peer, link) in &mut self.links {
-            if self.neighbours.contains_key(peer) {
-                link.needless = None;
-            } else if self.now.since(*link.needless.get_or_insert(self.now)) >= NEEDLESS_MS {
-                link.needless = None;
-                fx.push(Effect::LetGo { peer: *peer });
-            }
-        }
-    }
-
-    /// Dials somebody who seems dead, or an address where nobody was found who lives: this joins what fell apart.
-    fn seek(&mut self, fx: &mut Vec<Effect>) {
-        let lost = self.table.lost(self.now);
-        let lives = |node: &NodeId| {
-            *node == self.node || self.table.get(*node).is_some_and(|member| member.state().lives())
-        };
-        let unknown = self.contacts.iter().filter(|(_, found)| !found.as_ref().is_some_and(lives));
-        let unknown: Vec<String> = unknown.map(|(address, _)| address.clone()).collect();
-        let count = lost.len() + unknown.len();
-        self.next_seek = if self.links.is_empty() {
-            self.about(SEEK_ALONE_MS)
-        } else {
-            // Those who live share the work: nobody is dialled by a thousand at once when it comes back.
-            let shared = self.table.count_living() / (8 * count.max(1));
-            self.about(SEEK_MS * shared.max(1) as u64)
-        };
-        if count > 0 {
-            let at = self.rng.random_range(0..count);
-            match (lost.get(at), unknown.get(at.saturating_sub(lost.len()))) {
-                (Some(peer), _) => self.dial(*peer, fx),
-                (None, Some(address)) => {
-                    fx.push(Effect::Dial { peer: None, addresses: vec![address.clone()] });
-                }
-                (None, None) => {}
-            }
-        }
-    }
-
     fn one_of(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
         let at = if nodes.is_empty() { 0 } else { self.rng.random_range(0..nodes.len()) };
         nodes.get(at).copied()
     }
 
     /// After about so many milliseconds: up to a fifth sooner or later, so that nodes do not fall into step.
-    fn about(&mut self, ms: u64) -> Millis {
+    pub(crate) fn about(&mut self, ms: u64) -> Millis {
         self.now.plus(ms - ms / 5 + self.rng.random_range(0..=2 * (ms / 5)))
     }
 }

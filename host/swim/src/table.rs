@@ -264,12 +264,16 @@ impl Table {
         }
     }
 
-    /// Those that are gone and may come back. Forgets who is gone for long.
-    pub(crate) fn lost(&mut self, now: Millis) -> Vec<NodeId> {
-        if self.members.len() == self.living {
-            return vec![];
-        }
-        self.members.retain(|_, member| member.state.lives() || now.since(member.since) < REMEMBER_MS);
+    /// Forgets those that are gone for long, and names them.
+    pub(crate) fn forget(&mut self, now: Millis) -> impl Iterator<Item = NodeId> {
+        let long_gone = move |_: &NodeId, member: &mut Member| {
+            !member.state.lives() && now.since(member.since) >= REMEMBER_MS
+        };
+        self.members.extract_if(.., long_gone).map(|(node, _)| node)
+    }
+
+    /// Those that are gone and may come back.
+    pub(crate) fn lost(&self) -> Vec<NodeId> {
         self.iter().filter(|(_, member)| member.state == State::Dead).map(|(node, _)| node).collect()
     }
 

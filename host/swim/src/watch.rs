@@ -10,12 +10,6 @@ const ANSWER_MS: u64 = 2_000;
 /// How long it may take to get a link with a neighbour.
 const LINK_MS: u64 = 4_000;
 
-/// How long the other side has to dial, when it is its turn.
-const TURN_MS: u64 = 2_000;
-
-/// Who was heard in the last second need not be asked.
-const LATELY_MS: u64 = 1_000;
-
 /// How bad our own state may get. Each step lengthens the time that others have to answer.
 const WORST: u64 = 7;
 
@@ -46,13 +40,6 @@ impl Swim {
         let due = self.now.plus(patience * (1 + self.unwell));
         self.asked.insert(peer, Asked { id, due });
         self.wake = self.wake.min(due);
-    }
-
-    pub(crate) fn dial(&self, peer: NodeId, fx: &mut Vec<Effect>) {
-        let addresses = self.table.get(peer).map(|member| member.profile().addresses().to_vec());
-        if let Some(addresses) = addresses.filter(|addresses| !addresses.is_empty()) {
-            fx.push(Effect::Dial { peer: Some(peer), addresses });
-        }
     }
 
     pub(crate) fn answered(&mut self, peer: NodeId, id: u64) {
@@ -87,20 +74,10 @@ impl Swim {
     pub(crate) fn watch(&mut self, fx: &mut Vec<Effect>) {
         let silent = self.neighbours.keys().filter(|peer| !self.asked.contains_key(*peer));
         let silent = silent.filter_map(|peer| self.links.get(peer).map(|link| (link.heard, *peer))).min();
-        if let Some((_, peer)) = silent.filter(|(heard, _)| self.now.since(*heard) >= LATELY_MS) {
+        // Also when all were heard just now: only answers restore our own health, and tell round trips.
+        if let Some((_, peer)) = silent {
             self.ask(peer, fx);
         }
         self.link_neighbours(fx);
-    }
-
-    /// Dials neighbours without a link. The one with the smaller id begins, and whoever cannot be dialled.
-    pub(crate) fn link_neighbours(&mut self, fx: &mut Vec<Effect>) {
-        let dials = self.profile.addresses().is_empty();
-        let turn =
-            |peer: NodeId, since: Millis| dials || self.node < peer || self.now.since(since) >= TURN_MS;
-        let missing = self.neighbours.iter().filter(|(peer, _)| !self.links.contains_key(*peer));
-        let missing: Vec<NodeId> =
-            missing.filter(|(peer, since)| turn(**peer, **since)).map(|(peer, _)| *peer).collect();
-        missing.into_iter().for_each(|peer| self.ask(peer, fx));
     }
 }

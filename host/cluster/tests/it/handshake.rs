@@ -79,13 +79,9 @@ fn an_operator_is_told_once_a_minute_of_a_peer_that_is_refused_again_and_again()
 fn a_silent_link_is_closed() {
     let mut node = Node::new(1, Config::default());
     node.step(Event::LinkUp { link: LinkId(7), peer: NodeId([2; 32]), dialed: true });
-    let timer = std::mem::take(&mut node.timer);
-    assert_eq!(node.step(Event::Timer), []);
-    assert_eq!(node.timer, timer, "an early one changes nothing, and the time is told again");
-    while node.timer < Millis(10_000) {
-        assert_eq!(closed(&node.round()), None);
-    }
-    assert_eq!(closed(&node.round()), Some(WireError::NoHello));
+    assert_eq!(node.step(Event::Timer), [], "an early one changes nothing");
+    assert_eq!(closed(&node.next_effects()), Some(WireError::NoHello));
+    assert!((Millis(10_000)..Millis(11_200)).contains(&node.now));
 }
 
 #[test]

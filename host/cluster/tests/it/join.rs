@@ -32,10 +32,8 @@ fn it_has_caught_up_with_others_that_are_empty_and_when_there_is_nobody() {
     assert_eq!(node.frame(2, Message::Digest(digest(&vector(&[])))), [Effect::CaughtUp]);
 
     let mut node = new();
-    while node.timer < Millis(10_000) {
-        assert_eq!(node.round(), []);
-    }
-    assert_eq!(node.round(), [Effect::CaughtUp]);
+    assert_eq!(node.next_effects(), [Effect::CaughtUp]);
+    assert!((Millis(10_000)..Millis(11_200)).contains(&node.now));
     assert_eq!(node.round(), []);
 
     // The first peer may take what only it had with it.

@@ -18,7 +18,13 @@ pub fn origin(node: u8) -> Origin {
 }
 
 pub fn identity(node: u8) -> Identity {
-    Identity { node: NodeId([node; 32]), cluster_id: CLUSTER, name: format!("n{node}"), listen: None }
+    Identity {
+        node: NodeId([node; 32]),
+        cluster_id: CLUSTER,
+        name: format!("n{node}"),
+        listen: None,
+        began: 1,
+    }
 }
 
 pub fn hello(node: u8) -> Hello {
@@ -71,7 +77,8 @@ pub struct Transfer {
 pub struct Node {
     pub core: Cluster,
     pub now: Millis,
-    pub timer: Millis,
+    /// What was asked for beside data: membership's messages, dials and changes.
+    pub aside: Vec<Effect>,
     pub log: Vec<(Dot, Bytes)>,
     /// What was applied before the log begins.
     pub start: VersionVector,
@@ -85,11 +92,11 @@ pub struct Node {
 
 impl Node {
     pub fn new(node: u8, config: Config) -> Self {
-        let (now, timer, vector) = (Millis(0), Millis(0), VersionVector::default());
+        let (now, vector) = (Millis(0), VersionVector::default());
         let mut this = Self {
             core: Cluster::new(config, identity(node), u64::from(node)),
             now,
-            timer,
+            aside: vec![],
             log: vec![],
             start: vector.clone(),
             vector: vector.clone(),
@@ -103,17 +110,14 @@ impl Node {
         this
     }
 
-    /// Steps; keeps the timer and gives the other effects.
+    /// Steps; gives the effects that are about data.
     pub fn step(&mut self, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
         self.core.step(self.now, event, &mut effects);
-        effects.retain(|effect| match effect {
-            Effect::TimerAt(at) => {
-                self.timer = *at;
-                false
-            }
-            _ => true,
-        });
+        self.aside.extend(effects.extract_if(.., |effect| match effect {
+            Effect::Send { message, .. } => matches!(message, Message::Members(_)),
+            other => matches!(other, Effect::Dial { .. } | Effect::MemberChanged(_)),
+        }));
         effects
     }
 
@@ -123,9 +127,22 @@ impl Node {
 
     /// Lets time pass until the next round.
     pub fn round(&mut self) -> Vec<Effect> {
-        self.now = self.now.max(self.timer);
-        let [look] = self.step(Event::Timer).try_into().unwrap();
-        self.carry_out(look).unwrap()
+        let mut effects = Vec::new();
+        loop {
+            self.now = self.now.max(self.core.wake());
+            effects.extend(self.step(Event::Timer));
+            if let Some(look) =
+                effects.pop_if(|last| matches!(last, Effect::Read { read: Read::Progress, .. }))
+            {
+                effects.extend(self.carry_out(look).unwrap());
+                return effects;
+            }
+        }
+    }
+
+    /// Lets rounds pass until one does something.
+    pub fn next_effects(&mut self) -> Vec<Effect> {
+        (0..100).map(|_| self.round()).find(|effects| !effects.is_empty()).unwrap()
     }
 
     /// Answers a request.

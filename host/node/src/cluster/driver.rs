@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report};
 use numax_crdt::{Dot, Told};
 use numax_net::{NetEvents, NetHandle, SendError};
@@ -11,13 +13,13 @@ use numax_replica::{Applied, Replica, Seldom};
 use numax_wire::{Class, Message, WireError};
 use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 use super::{members::Members, net};
 
-/// Where the datastore's answers go, by request. A receiver that is gone is shutting down. The channel is unbounded, what is
-/// under way is not: the protocol limits how many reads and how many bytes of batches.
-type Results = mpsc::UnboundedSender<(u64, Result<Told, String>)>;
+/// What the datastore was asked, each with its number. The protocol limits how much. They are first polled in the order
+/// in which they were added, so batches reach the committer as they came; as tasks they would overtake each other.
+type Requests = FuturesUnordered<BoxFuture<'static, (u64, Result<Told, String>)>>;
 
 /// Applied batches handed to the protocol at once. More wait in the feed; a feed that overflows
 /// is made good by anti-entropy.
@@ -33,8 +35,8 @@ pub(super) struct Driver {
     members: Members,
     /// Whether modules may start.
     pub(super) caught_up: watch::Sender<bool>,
+    requests: Requests,
     started: Instant,
-    timer: Option<Millis>,
     /// Something waits to be sent, as far as is known.
     waits: bool,
     backlog_told: Instant,
@@ -63,8 +65,8 @@ impl Driver {
             net,
             members,
             caught_up,
+            requests: Requests::new(),
             started: now,
-            timer: None,
             waits: false,
             backlog_told: now,
             said: Said::default(),
@@ -78,49 +80,44 @@ impl Driver {
         mut network: NetEvents,
         mut stopped: oneshot::Receiver<()>,
     ) {
-        let (results, mut finished) = mpsc::unbounded_channel();
         let mut feed = self.replica.applied();
         let transfer = self.replica.transfer_state();
-        self.step(Event::Start { vector: self.replica.vector(), transfer, has_peers }, &results);
-        self.members.step(self.now().0, numax_swim::Event::Timer);
+        self.step(Event::Start { vector: self.replica.vector(), transfer, has_peers });
         loop {
-            self.tell_backlog(&results);
+            self.tell_backlog();
+            // Not left to the sleep below, which a busy node would begin anew before it ever ends.
+            if self.until_timer().is_zero() {
+                self.step(Event::Timer);
+            }
             let timer = self.until_timer();
             tokio::select! {
                 _ = &mut stopped => break,
                 event = network.recv() => match event {
-                    Some(event) => net::event(event).into_iter().for_each(|event| self.step(event, &results)),
+                    Some(event) => net::event(event).into_iter().for_each(|event| self.step(event)),
                     None => {
                         tracing::error!("the network ended by itself; this node replicates no more");
                         break;
                     }
                 },
-                Some((request, mut outcome)) = finished.recv() => {
+                Some((request, mut outcome)) = self.requests.next() => {
                     // What was applied comes before the answer to those who brought it.
-                    self.applied(None, &mut feed, &results);
+                    self.applied(None, &mut feed);
                     if let Ok(Told::Progress { vector, .. }) = &mut outcome {
                         *vector = self.replica.vector();
                     }
-                    self.step(Event::Told { request, outcome }, &results);
+                    self.step(Event::Told { request, outcome });
                 }
                 notice = feed.recv() => match notice {
                     Err(RecvError::Closed) => break,
                     // The next round makes good what was missed.
                     Err(RecvError::Lagged(_)) => {}
-                    Ok(first) => self.applied(Some(first), &mut feed, &results),
+                    Ok(first) => self.applied(Some(first), &mut feed),
                 },
                 () = tokio::time::sleep(BACKLOG_EVERY), if self.waits => {}
-                () = tokio::time::sleep(timer) => {
-                    let now = self.now();
-                    if self.timer.take_if(|at| *at <= now).is_some() {
-                        self.step(Event::Timer, &results);
-                    }
-                    self.members.step(now.0, numax_swim::Event::Timer);
-                }
+                () = tokio::time::sleep(timer) => {}
             }
         }
-        self.members.step(self.now().0, numax_swim::Event::Leave);
-        self.step(Event::Stop, &results);
+        self.step(Event::Stop);
         self.net.shutdown().await;
     }
 
@@ -129,12 +126,11 @@ impl Driver {
     }
 
     fn until_timer(&self) -> Duration {
-        let at = self.timer.map_or(u64::MAX, |at| at.0).min(self.members.wake());
-        Duration::from_millis(at.saturating_sub(self.now().0))
+        Duration::from_millis(self.cluster.wake().since(self.now()))
     }
 
     /// Tells the protocol how much waits for each link, which goes on with large answers then.
-    fn tell_backlog(&mut self, results: &Results) {
+    fn tell_backlog(&mut self) {
         if !self.waits || self.backlog_told.elapsed() < BACKLOG_EVERY {
             return;
         }
@@ -146,17 +142,17 @@ impl Driver {
             .map(|link| (LinkId(link.link), u64::try_from(link.queued_bytes).unwrap_or(u64::MAX)));
         let waiting: Vec<(LinkId, u64)> = waiting.collect();
         self.waits = waiting.iter().any(|(_, bytes)| *bytes > 0);
-        self.step(Event::Backlog(waiting), results);
+        self.step(Event::Backlog(waiting));
     }
 
     /// Hands over what was applied by now, so that a busy replica costs few steps.
-    fn applied(&mut self, first: Option<Arc<Applied>>, feed: &mut Feed<Arc<Applied>>, results: &Results) {
+    fn applied(&mut self, first: Option<Arc<Applied>>, feed: &mut Feed<Arc<Applied>>) {
         let mut batches: Vec<(Dot, Bytes)> = Vec::new();
         let mut next = first;
         loop {
             batches.extend(next.take().and_then(|batch| Some((batch.dot?, batch.bytes.clone()))));
             if batches.len() >= APPLIED_AT_ONCE {
-                self.step(Event::Applied(std::mem::take(&mut batches)), results);
+                self.step(Event::Applied(std::mem::take(&mut batches)));
             }
             match feed.try_recv() {
                 Ok(applied) => next = Some(applied),
@@ -165,52 +161,56 @@ impl Driver {
             }
         }
         if !batches.is_empty() {
-            self.step(Event::Applied(batches), results);
+            self.step(Event::Applied(batches));
         }
     }
 
-    fn step(&mut self, event: Event, results: &Results) {
+    fn step(&mut self, event: Event) {
         let now = self.now();
-        match event {
+        match &event {
             Event::Frame { link, message: Message::Members(message) } => {
-                return self.members.heard(now.0, link, Some(message));
+                self.members.received(*link, message)
             }
-            Event::Frame { link, .. } => self.members.heard(now.0, link, None),
-            Event::LinkDown { link } => self.members.unlinked(now.0, link),
+            Event::LinkDown { link } => self.members.unlinked(*link),
             _ => {}
         }
         let mut effects = Vec::new();
         self.cluster.step(now, event, &mut effects);
         for effect in effects {
-            self.carry_out(effect, results);
+            self.carry_out(effect);
         }
     }
 
-    fn carry_out(&mut self, effect: Effect, results: &Results) {
+    fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Ask { request, ask } => {
-                let (replica, results) = (self.replica.clone(), results.clone());
-                tokio::spawn(async move {
-                    let outcome = replica.ask(ask).await.map_err(|error| error.to_string());
-                    results.send((request, outcome))
-                });
+                let replica = self.replica.clone();
+                let asked =
+                    async move { (request, replica.ask(ask).await.map_err(|error| error.to_string())) };
+                self.requests.push(Box::pin(asked));
             }
             Effect::Read { request, read } => {
-                let (replica, results) = (self.replica.clone(), results.clone());
-                tokio::task::spawn_blocking(move || results.send((request, replica.read(read))));
+                let replica = self.replica.clone();
+                let reading = tokio::task::spawn_blocking(move || replica.read(read));
+                let read =
+                    async move { (request, reading.await.unwrap_or_else(|error| Err(error.to_string()))) };
+                self.requests.push(Box::pin(read));
             }
             Effect::Send { link, message } => {
+                if let Message::Members(message) = &message {
+                    self.members.sent(link, message);
+                }
                 let class = message.class();
                 let sent = self.net.send(link.0, class as u8, numax_wire::encode(&message));
                 // What a full link did not take is lost; anti-entropy asks again when there is room.
                 self.waits |= class != Class::Control || sent == Err(SendError::Full);
             }
             Effect::Close { link, error } => net::close(&self.net, link, error.as_ref()),
-            Effect::TimerAt(at) => self.timer = Some(at),
+            Effect::Dial { peer, addresses } => net::dial(&self.net, peer, &addresses),
+            Effect::MemberChanged(node) => self.members.changed(node, self.cluster.membership()),
             Effect::PeerReady { link, hello } => {
                 tracing::info!(peer = %hello.node.short(), name = hello.name, "connected");
-                let dialed = self.cluster.peers().iter().any(|peer| peer.link == link && peer.dialed);
-                self.members.linked(self.now().0, link, hello.node, dialed);
+                self.members.linked(link, hello.node);
             }
             Effect::CaughtUp => drop(self.caught_up.send_replace(true)),
             Effect::Report(report) => self.report(&report),
@@ -219,6 +219,16 @@ impl Driver {
 
     fn report(&self, report: &Report) {
         match report {
+            Report::Members(numax_swim::Report::Twin) => tracing::warn!(
+                "another process runs with this node's key, because its datastore was copied: stop one of them, and give it \
+                 a new datastore"
+            ),
+            Report::Members(numax_swim::Report::Full) => {
+                tracing::warn!(
+                    "there are more members than {}; the rest is left out",
+                    numax_swim::MAX_MEMBERS
+                );
+            }
             Report::Refused { peer, error } => {
                 tracing::warn!(peer = %peer.short(), "refused a peer: {error}");
             }

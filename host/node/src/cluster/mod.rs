@@ -9,15 +9,15 @@ mod driver;
 mod members;
 mod net;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
-use bytes::Bytes;
 use numax_cluster::{Cluster, Config, Identity};
+use numax_crdt::NodeId;
 use numax_net::{Net, NetConfig};
 use numax_runtime::PeerView;
-use numax_swim::{Profile, Swim};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
@@ -30,7 +30,7 @@ use driver::Driver;
 use members::Members;
 
 /// What others may see of the peers.
-pub(super) type Peers = Arc<Mutex<Vec<PeerView>>>;
+pub(super) type Peers = Arc<Mutex<BTreeMap<NodeId, PeerView>>>;
 
 /// A running cluster.
 pub(crate) struct ClusterHandle {
@@ -69,20 +69,14 @@ impl ClusterHandle {
         let listen = net.local_addr();
         let name = config.node_name.value.clone().unwrap_or_default();
         let reached_at = net.reached_at().map(|address| address.to_string());
-        // A name that is too long for others is left out; nothing else here has another length.
-        let addresses = Vec::from_iter(reached_at.clone());
-        let profile = Profile::new(name.clone(), addresses.clone(), Bytes::new())
-            .or_else(|_| Profile::new(String::new(), addresses, Bytes::new()))
-            .unwrap_or_default();
         let began = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let began = u64::try_from(began.as_millis()).unwrap_or_default();
-        let swim = Swim::new(open.node, began, profile, rand::random());
-        let identity = Identity { node: open.node, cluster_id, name, listen: reached_at };
+        let identity = Identity { node: open.node, cluster_id, name, listen: reached_at, began };
         let cluster = Cluster::new(Config::default(), identity, rand::random());
         let peers = Peers::default();
         let (stop, stopped) = oneshot::channel();
         let (joined, caught_up) = watch::channel(false);
-        let members = Members::new(swim, net.clone(), peers.clone());
+        let members = Members::new(peers.clone());
         let driver = Driver::new(cluster, members, open.replica, net, joined);
         let task = tokio::spawn(driver.run(has_peers, events, stopped));
         Ok(Self {
@@ -99,7 +93,7 @@ impl ClusterHandle {
     }
 
     pub(crate) fn peers(&self) -> Vec<PeerView> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
     /// Waits until modules may start: at once, unless the datastore began empty and is to have peers. Then what its first

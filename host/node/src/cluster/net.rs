@@ -1,7 +1,8 @@
 //! Between the protocol's terms and the network's.
 
 use numax_cluster::{Event, LinkId};
-use numax_net::{CloseCode, NetEvent, NetHandle};
+use numax_crdt::NodeId;
+use numax_net::{CloseCode, NetEvent, NetHandle, PeerAddr};
 use numax_wire::WireError;
 
 /// What the protocol hears of an event of the network; none if it is only for people.
@@ -29,6 +30,13 @@ pub(super) fn event(event: NetEvent) -> Option<Event> {
             tracing::warn!("{report}");
             None
         }
+    }
+}
+
+/// Tries each address once. Members say where they are themselves, so some may be no addresses at all.
+pub(super) fn dial(net: &NetHandle, peer: Option<NodeId>, addresses: &[String]) {
+    for address in addresses.iter().filter_map(|address| address.parse::<PeerAddr>().ok()) {
+        net.try_peer(PeerAddr { node: peer.or(address.node), ..address });
     }
 }
 

@@ -256,7 +256,7 @@ impl World {
                 }
                 Effect::LetGo { peer } => self.let_go(node, number(peer)),
                 Effect::Changed { node: other, state } => self.changed(node, number(other), state),
-                Effect::Report(_) => {}
+                Effect::Forgot { .. } | Effect::Report(_) => {}
             }
         }
     }

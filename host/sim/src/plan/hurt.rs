@@ -93,7 +93,8 @@ fn partitions(plan: &mut Plan, often: u64, rng: &mut ChaCha8Rng) {
             let apart = side.get(*a) != side.get(*b) && bridge != Some(*a) && bridge != Some(*b);
             apart && !(one_way && side.get(*a) == Some(&true))
         };
-        let both_ways = plan.lines.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
+        let pairs = if plan.open { mesh(plan.nodes.len()) } else { plan.lines.clone() };
+        let both_ways = pairs.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
         let ways = both_ways.filter(cut).collect();
         plan.put(at, Step::Partition { ways });
         let lasts = rng.random_range(500..20_000);

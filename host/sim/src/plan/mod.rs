@@ -283,8 +283,11 @@ pub struct Plan {
     pub seed: u64,
     /// The nodes.
     pub nodes: Vec<NodePlan>,
-    /// Between which of them there are lines.
+    /// Which of them are told each other's addresses.
     pub lines: Vec<Pair>,
+    /// Any two can connect. Otherwise firewalls let only the ends of a line do so, and the rest has to be forwarded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub open: bool,
     /// When commits count, the same on all nodes.
     #[serde(with = "text::durability")]
     pub durability: Durability,
@@ -297,7 +300,7 @@ pub struct Plan {
     /// Bytes of log beyond which its beginning goes, so that nodes that were away get a state transfer.
     #[serde(default = "never")]
     pub op_log_budget: u64,
-    /// How many times slower everything is that nodes do at intervals: for runs that last long.
+    /// How many times slower the protocol's clock goes: for runs that last long.
     #[serde(default = "once", skip_serializing_if = "is_once")]
     pub slower: u64,
     /// A clone has the memory of the process that it was made from.
@@ -334,6 +337,7 @@ impl Plan {
             seed,
             nodes: Vec::new(),
             lines: Vec::new(),
+            open: false,
             durability: Durability::default(),
             cache_rows: 10_000,
             segment_bytes: 1 << 20,
@@ -345,6 +349,12 @@ impl Plan {
             net: NetFaults::default(),
             entries: Vec::new(),
         }
+    }
+
+    /// The other ends of a node's lines.
+    pub(crate) fn contacts(&self, node: usize) -> impl Iterator<Item = usize> {
+        let both_ways = self.lines.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
+        both_ways.filter(move |(from, _)| *from == node).map(|(_, to)| to)
     }
 
     /// The nodes that ever run.

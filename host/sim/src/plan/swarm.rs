@@ -36,6 +36,7 @@ impl Plan {
             seed,
             nodes: vec![NodePlan { start: Some(0), skew: 0, newer: 0 }; nodes],
             lines: lines(nodes, &mut rng),
+            open: seed.is_multiple_of(3),
             durability,
             cache_rows: usize::try_from(one_of(&mut rng, &[0, 3, 50, 10_000])).unwrap_or(0),
             segment_bytes: one_of(&mut rng, &[2_000, 10_000, 100_000, 1 << 20]),

@@ -124,6 +124,7 @@ impl World {
             Effect::Dial { addresses, .. } => self.dial(node, &addresses),
             Effect::LetGo { peer } => self.unlink(pair(node, peer)),
             Effect::Changed { node: member, state } => self.changes.push((node, member, state)),
+            Effect::Forgot { .. } => {}
             Effect::Report(report) => self.reports.push((node, report)),
         }
     }
