@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use numax_introspect::{RuntimeControl, RuntimeIntrospection};
+use numax_os::ports::{OwnPort, Protocol};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::AbortHandle;
 
@@ -54,6 +55,7 @@ impl Drop for Door {
 #[derive(Debug)]
 pub struct Observed {
     address: SocketAddr,
+    _port: OwnPort,
     task: AbortHandle,
 }
 
@@ -66,7 +68,8 @@ impl Observed {
         let listener = TcpListener::bind(at).await?;
         let address = listener.local_addr()?;
         let answer = move |request| api::observed(node.clone(), request);
-        Ok(Self { address, task: tokio::spawn(serve::all(listener, answer)).abort_handle() })
+        let _port = OwnPort::new(Protocol::Tcp, address);
+        Ok(Self { address, _port, task: tokio::spawn(serve::all(listener, answer)).abort_handle() })
     }
 
     /// Where it listens.

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use numax_crdt::NodeId;
+use numax_os::ports::{OwnPort, Protocol};
 use numax_replica::Replica;
 use numax_runtime::{Backend, Deterministic, PeerView};
 use numax_snapshots::Manifest;
@@ -21,6 +22,7 @@ pub struct Node {
     pub(crate) datastore: Arc<Datastore>,
     cluster: Option<Arc<ClusterHandle>>,
     snapshots: Arc<Snapshots>,
+    _cluster_ports: Option<Arc<[OwnPort; 2]>>,
 }
 
 /// Where other nodes reach this one.
@@ -46,7 +48,9 @@ impl Node {
             true => Some(Arc::new(ClusterHandle::start(config, &datastore).await?)),
             false => None,
         };
-        Ok(Self { datastore, cluster, snapshots })
+        let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
+        let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
+        Ok(Self { datastore, cluster, snapshots, _cluster_ports: bound.map(own) })
     }
 
     /// A node for a run that repeats: alone, with the identity, clock and ids of a seed. Of the configuration only the
@@ -57,7 +61,7 @@ impl Node {
     pub fn deterministic(config: &NodeConfig, world: Arc<Deterministic>) -> Result<Self, NodeError> {
         let datastore = Datastore::new(config, Some(world));
         let snapshots = Snapshots::start(config, datastore.clone())?;
-        Ok(Self { datastore, cluster: None, snapshots })
+        Ok(Self { datastore, cluster: None, snapshots, _cluster_ports: None })
     }
 
     /// Opens the datastore now, for who cannot do without it.

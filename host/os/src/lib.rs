@@ -3,6 +3,7 @@
 //!
 //! - [`files`]: positions in files, room on disks, names that survive a power cut;
 //! - [`owner`]: files that are their owner's alone;
+//! - [`ports`]: where this process listens;
 //! - [`process`]: what this process may use, and has used;
 //! - [`terminal`]: keys, and the width of lines.
 
@@ -10,5 +11,6 @@
 
 pub mod files;
 pub mod owner;
+pub mod ports;
 pub mod process;
 pub mod terminal;

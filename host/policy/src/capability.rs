@@ -1,6 +1,5 @@
 //! The things that can be granted, typed.
 
-use std::fmt;
 use std::path::PathBuf;
 
 use numax_crdt::{Kind, limits};
@@ -127,65 +126,13 @@ fn reserved(key: &[u8]) -> bool {
     key.starts_with(limits::RESERVED_PREFIX.as_bytes())
 }
 
-/// One entry of `network.outbound`: a scheme, a host (or `*.` and a domain) and a port.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outbound {
-    /// True for https.
-    pub tls: bool,
-    /// A host name, an address, or `*.` and a domain of which any name below is meant.
-    pub host: String,
-    /// None: the scheme's own port.
-    pub port: Option<u16>,
-}
-
-impl Outbound {
-    /// Reads `https://host[:port]`.
-    ///
-    /// # Errors
-    /// What is wrong with it, in words.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let (tls, rest) = match text.split_once("://") {
-            Some(("https", rest)) => (true, rest),
-            Some(("http", rest)) => (false, rest),
-            _ => return Err("an origin starts with https:// or http://".to_owned()),
-        };
-        if rest.contains(['/', '?', '#', '@']) {
-            return Err("an origin is a scheme, a host and a port; paths cannot be granted".to_owned());
-        }
-        let (host, port) = split_port(rest)?;
-        let name = host.strip_prefix("*.").unwrap_or(host);
-        if name.is_empty() || name.contains('*') {
-            return Err("a `*` stands for names below a domain, as in https://*.example.org".to_owned());
-        }
-        Ok(Self { tls, host: host.to_ascii_lowercase(), port })
-    }
-}
-
-impl fmt::Display for Outbound {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}://{}", if self.tls { "https" } else { "http" }, self.host)?;
-        self.port.map_or(Ok(()), |port| write!(f, ":{port}"))
-    }
-}
-
-/// Splits `host:port`, `[v6]:port` and `host`.
-pub(crate) fn split_port(text: &str) -> Result<(&str, Option<u16>), String> {
-    let after_bracket = text.rfind(']').map_or(0, |at| at + 1);
-    let Some(colon) = text.get(after_bracket..).and_then(|rest| rest.find(':')) else {
-        return Ok((text, None));
-    };
-    let (host, port) = text.split_at(after_bracket + colon);
-    match port.trim_start_matches(':').parse::<u16>() {
-        Ok(port) if port > 0 => Ok((host, Some(port))),
-        _ => Err(format!("`{}` is not a port", port.trim_start_matches(':'))),
-    }
-}
-
 /// One entry of `fs`: a folder of the host shown to the guest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FsGrant {
-    /// Folder on the host, relative to the policy file.
+    /// Folder on the host, as written.
     pub host: PathBuf,
+    /// Where that is: it counts from the policy's file, or from the project if `numax build` has copied the policy.
+    pub path: PathBuf,
     /// Where the guest sees it.
     pub guest: String,
     /// True if the guest may write in it.
@@ -208,25 +155,5 @@ mod tests {
         assert!(
             !access.can_write_all(&KeyPattern::below("__nx/")) && access.can_write_all(&KeyPattern::any())
         );
-    }
-
-    #[test]
-    fn origins() {
-        for text in
-            ["https://api.example.com", "http://*.example.org:8443", "https://[::1]:9", "http://10.0.0.1"]
-        {
-            assert_eq!(Outbound::parse(text).unwrap().to_string(), text);
-        }
-        for text in [
-            "api.example.com",
-            "ftp://x",
-            "https://",
-            "https://*",
-            "https://a.*.b",
-            "https://x/y",
-            "https://x:0",
-        ] {
-            Outbound::parse(text).unwrap_err();
-        }
     }
 }

@@ -16,6 +16,7 @@ pub mod denial;
 mod grants;
 mod handler;
 pub mod init;
+pub mod network;
 mod parse;
 mod pattern;
 mod policy;
@@ -24,7 +25,7 @@ pub mod text;
 pub mod toml_reader;
 pub mod toml_report;
 
-pub use capability::{Access, Capability, FsGrant, Outbound, Values};
+pub use capability::{Access, Capability, FsGrant, Values};
 pub use handler::Handler;
 pub use pattern::{KeyPattern, KeyPatterns, PatternError, TopicPattern};
 pub use policy::{BUILT, Http, Policy, PolicyError, Quotas, Reuse, WasiVersion, in_project, path_for};

@@ -1,13 +1,14 @@
 //! From TOML to [`Policy`].
 
-use std::path::{Component, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
 
-use crate::capability::{Access, FsGrant, Outbound, Values, split_port};
+use crate::capability::{Access, FsGrant, Values};
+use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
-use crate::policy::{Http, Policy, Quotas, Reuse, WasiVersion};
+use crate::policy::{BUILT, Http, Policy, Quotas, Reuse, WasiVersion};
 use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::TomlError;
@@ -37,6 +38,8 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         if let Some(value) = root.get("quotas") {
             policy.quotas = quotas(&value);
         }
+        let base = Path::new(file).with_file_name(if text.starts_with(BUILT) { ".." } else { "" });
+        policy.fs.iter_mut().for_each(|folder| folder.path = base.join(&folder.host));
         policy
     })
 }
@@ -74,8 +77,8 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
     if let Some(network) = section.get("network").and_then(|v| v.section(network_keys)) {
         policy.serve = network.flag("serve");
         policy.outbound = parsed(&network, "outbound", Outbound::parse);
-        policy.tcp = parsed(&network, "tcp", address);
-        policy.udp = parsed(&network, "udp", address);
+        policy.tcp = parsed(&network, "tcp", Endpoint::parse);
+        policy.udp = parsed(&network, "udp", Endpoint::parse);
         policy.resolve = parsed(&network, "resolve", name);
     }
     policy.random = section.flag("random");
@@ -169,19 +172,11 @@ fn parsed<T>(section: &Section<'_>, key: &str, parse: impl Fn(&str) -> Result<T,
     list.iter().filter_map(one).collect()
 }
 
-fn address(text: &str) -> Result<String, String> {
-    match split_port(text)? {
-        ("", _) => Err("write host:port, with a name, an address or a CIDR range as the host".to_owned()),
-        (_, None) => Err("the port is missing; write host:port".to_owned()),
-        _ => Ok(text.to_owned()),
+fn name(text: &str) -> Result<Host, String> {
+    match Host::parse(text) {
+        Ok(name @ (Host::Name(_) | Host::Below(_))) => Ok(name),
+        _ => Err("write a host name alone".to_owned()),
     }
-}
-
-fn name(text: &str) -> Result<String, String> {
-    if text.is_empty() || text.contains(['/', ':', ' ']) {
-        return Err("write a host name alone".to_owned());
-    }
-    Ok(text.to_owned())
 }
 
 fn folder(value: &Value<'_>) -> Option<FsGrant> {
@@ -192,7 +187,8 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
     if !guest.text.starts_with('/') {
         guest_value.report(format!("`{}` must be an absolute path", guest_value.name()), None);
     }
-    Some(FsGrant { host: PathBuf::from(host.text), guest: guest.text, write: section.flag("write") })
+    let host = PathBuf::from(host.text);
+    Some(FsGrant { path: host.clone(), host, guest: guest.text, write: section.flag("write") })
 }
 
 fn http(section: &Section<'_>) -> Http {

@@ -4,7 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::capability::{Access, Capability, FsGrant, Outbound, Values};
+use crate::capability::{Access, Capability, FsGrant, Values};
+use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
 use crate::toml_report::TomlError;
 
@@ -65,9 +66,9 @@ pub struct Policy {
     pub(crate) subscribe: Vec<TopicPattern>,
     pub(crate) serve: bool,
     pub(crate) outbound: Vec<Outbound>,
-    pub(crate) tcp: Vec<String>,
-    pub(crate) udp: Vec<String>,
-    pub(crate) resolve: Vec<String>,
+    pub(crate) tcp: Vec<Endpoint>,
+    pub(crate) udp: Vec<Endpoint>,
+    pub(crate) resolve: Vec<Host>,
     pub(crate) random: bool,
     pub(crate) time: bool,
     pub(crate) env: KeyPatterns,
@@ -133,7 +134,7 @@ impl Policy {
         Self::default()
     }
 
-    /// Reads a policy. `file` is the name that errors show.
+    /// Reads a policy. `file` is the name that errors show, and from where the folders of `fs` count.
     ///
     /// # Errors
     /// [`PolicyError::Invalid`] with everything that is wrong, each with its place.
@@ -201,7 +202,9 @@ impl Policy {
     /// Whether this is granted, on this subject.
     #[must_use]
     pub fn allows(&self, capability: Capability, subject: &str) -> bool {
-        let listed = |list: &[String]| list.iter().any(|granted| granted == subject);
+        let listed = |list: &[Endpoint]| {
+            Endpoint::parse(subject).is_ok_and(|one| list.iter().any(|granted| granted.covers(&one)))
+        };
         match capability {
             Capability::Read(values) => self.access(values).can_read(subject.as_bytes()),
             Capability::Write(values) => self.access(values).can_write(subject.as_bytes()),
@@ -210,10 +213,15 @@ impl Policy {
             Capability::Subscribe => TopicPattern::parse(subject)
                 .is_ok_and(|wanted| self.subscribe.iter().any(|granted| granted.contains(&wanted))),
             Capability::Serve => self.serve,
-            Capability::Outbound => self.outbound.iter().any(|granted| granted.to_string() == subject),
+            Capability::Outbound => Outbound::parse(subject)
+                .is_ok_and(|one| self.outbound.iter().any(|granted| granted.covers(&one))),
             Capability::Tcp => listed(&self.tcp),
             Capability::Udp => listed(&self.udp),
-            Capability::Resolve => listed(&self.resolve),
+            // A socket cannot be connected to a name without looking it up.
+            Capability::Resolve => Host::parse(subject).is_ok_and(|one| {
+                let of_sockets = self.tcp.iter().chain(&self.udp).map(|endpoint| &endpoint.host);
+                self.resolve.iter().chain(of_sockets).any(|granted| granted.covers(&one))
+            }),
             Capability::Random => self.random,
             Capability::Time => self.time,
             Capability::Env => self.env.matches(subject.as_bytes()),
@@ -239,22 +247,16 @@ impl Policy {
         &self.outbound
     }
 
-    /// `host:port` entries for TCP, as written.
+    /// Where the module may connect to over TCP.
     #[must_use]
-    pub fn tcp(&self) -> &[String] {
+    pub fn tcp(&self) -> &[Endpoint] {
         &self.tcp
     }
 
-    /// `host:port` entries for UDP, as written.
+    /// With whom the module may exchange datagrams.
     #[must_use]
-    pub fn udp(&self) -> &[String] {
+    pub fn udp(&self) -> &[Endpoint] {
         &self.udp
-    }
-
-    /// Names that may be looked up, as written.
-    #[must_use]
-    pub fn resolve(&self) -> &[String] {
-        &self.resolve
     }
 
     /// True if random numbers may be had.

@@ -2,6 +2,8 @@
 
 use numax_crdt::NodeId;
 use numax_replica::Replica;
+use rustls::pki_types::CertificateDer;
+use std::net::{IpAddr, ToSocketAddrs};
 use std::time::Duration;
 
 /// The node, as modules see it. Implemented by the node; tests have a small one of their own.
@@ -18,6 +20,19 @@ pub trait Backend: Send + Sync + 'static {
     /// # Errors
     /// As for [`Backend::replica`].
     async fn node_id(&self) -> Result<NodeId, String>;
+
+    /// The addresses of a name that a guest asks for: what the system's resolver says. Blocking.
+    ///
+    /// # Errors
+    /// If there are none.
+    fn resolve(&self, name: &str) -> std::io::Result<Vec<IpAddr>> {
+        Ok((name, 0).to_socket_addrs()?.map(|address| address.ip()).collect())
+    }
+
+    /// The authorities that vouch for the servers which guests call: the system's. Blocking.
+    fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        rustls_native_certs::load_native_certs().certs
+    }
 
     /// The members of the cluster that this node knows, itself left out.
     fn peers(&self) -> Vec<PeerView>;

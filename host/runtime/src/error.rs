@@ -56,6 +56,16 @@ pub enum LoadError {
         /// Where they should be.
         folder: PathBuf,
     },
+    /// A folder that its policy grants cannot be shown to it.
+    #[error("{module} cannot be given the folder {}: {detail}; see `fs` in its policy", folder.display())]
+    Folder {
+        /// The module's name.
+        module: String,
+        /// Where the folder should be.
+        folder: PathBuf,
+        /// Why not.
+        detail: String,
+    },
     /// The bytes are no valid component.
     #[error("{module} is not a valid WebAssembly component: {detail}")]
     Corrupt {

@@ -4,7 +4,7 @@
 //!   [`Module`], and places instances.
 //! - [`Runtime`] runs commands, [`HttpServer`] answers requests, [`Reactive`] keeps a module with handlers running.
 //! - [`session`] is the one place where it is decided what a guest may do; `api` has a file for each interface of `wit/`,
-//!   `wasi` the standard ones.
+//!   `wasi` the standard ones, `outbound` the way to other machines.
 //! - [`Deterministic`] is what a run takes instead of the machine when it must repeat.
 //! - [`turn`] makes a guest's writes one batch, and delays its output until that is durable.
 
@@ -18,6 +18,7 @@ mod http;
 mod instance;
 mod linker;
 mod module;
+mod outbound;
 mod reactive;
 mod runtime;
 pub mod session;

@@ -4,7 +4,7 @@
 //! each call. So an import list says what a module can do, and its policy what it may.
 
 use crate::instance::Data;
-use crate::{api, turn, wasi};
+use crate::{api, outbound, turn, wasi};
 use wasmtime::Result;
 use wasmtime::component::Linker;
 
@@ -14,6 +14,9 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     wasmtime_wasi::p2::add_to_linker_async(&mut l)?;
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut l)?;
     turn::add_to_linker(&mut l)?;
+    outbound::lookup::add_to_linker(&mut l)?;
+    outbound::sockets::add_to_linker(&mut l)?;
+    wasi::folders::add_to_linker(&mut l)?;
     wasi::denials::add_to_linker(&mut l)?;
     wasi::heads::add_to_linker(&mut l)?;
     api::add_to_linker(&mut l)?;

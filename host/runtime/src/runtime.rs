@@ -5,6 +5,7 @@ use crate::engine::Engine;
 use crate::error::RunError;
 use crate::instance::{Data, Stdio, classify, metered, new_store};
 use crate::module::Module;
+use crate::outbound::Tls;
 use crate::shares::{Place, Shares};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ struct Inner {
     engine: Engine,
     backend: Arc<dyn Backend>,
     shares: Arc<Shares>,
+    tls: Tls,
 }
 
 impl Runtime {
@@ -27,7 +29,8 @@ impl Runtime {
     pub fn new(engine: Engine, backend: Arc<dyn Backend>) -> Runtime {
         Runtime {
             inner: Arc::new(Inner {
-                shares: Arc::new(Shares::new(engine.max_instances(), engine.max_memory())),
+                shares: Arc::new(Shares::new(engine.max_instances(), engine.max_memory(), engine.max_open())),
+                tls: Tls::default(),
                 engine,
                 backend,
             }),
@@ -52,6 +55,11 @@ impl Runtime {
     /// What all instances share.
     pub(crate) fn shares(&self) -> &Arc<Shares> {
         &self.inner.shares
+    }
+
+    /// For guests' requests over HTTPS.
+    pub(crate) fn tls(&self) -> &Tls {
+        &self.inner.tls
     }
 
     /// A store for an instance of a module.

@@ -1,4 +1,4 @@
-//! What all modules take from the node: places for instances, memory, connections. No module gets all of it.
+//! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
 use crate::session::ModuleGrant;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,6 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 /// finds something, however many there are.
 const SHARE: u64 = 4;
 
+/// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
+const BUFFERS: u64 = 256 << 10;
+
 /// What one module has taken, all its instances together.
 #[derive(Debug, Default)]
 pub(crate) struct Held {
@@ -15,6 +18,8 @@ pub(crate) struct Held {
     pub(crate) memory: AtomicU64,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
+    /// Its own sockets and files.
+    pub(crate) open: AtomicU64,
 }
 
 /// One thing that there is a limited number of.
@@ -60,15 +65,17 @@ pub(crate) trait Keeper: Send + Sync {
 pub(crate) struct Shares {
     places: Supply,
     memory: Supply,
+    open: Supply,
     keepers: Mutex<Vec<Weak<dyn Keeper>>>,
 }
 
 impl Shares {
-    /// So many instances with so many bytes of memory.
-    pub(crate) fn new(instances: u32, memory: u64) -> Shares {
+    /// So many instances with so many bytes of memory, and so many sockets and files.
+    pub(crate) fn new(instances: u32, memory: u64, open: u64) -> Shares {
         Shares {
             places: Supply::new(u64::from(instances)),
             memory: Supply::new(memory),
+            open: Supply::new(open),
             keepers: Mutex::default(),
         }
     }
@@ -106,6 +113,20 @@ impl Shares {
         self.memory.give_back(&grant.held().memory, bytes);
     }
 
+    /// Room for a socket or a file for which the host holds so many bytes beside its buffers, unless the node or the module
+    /// has too many.
+    pub(crate) fn open(self: &Arc<Self>, grant: &Arc<ModuleGrant>, bytes: u64) -> Option<Open> {
+        if self.open.take(&grant.held().open, 1) {
+            let bytes = bytes.saturating_add(BUFFERS);
+            if self.take_memory(grant, bytes) {
+                return Some(Open { shares: self.clone(), grant: grant.clone(), bytes });
+            }
+            self.open.give_back(&grant.held().open, 1);
+        }
+        grant.refuse("has its share of the node's sockets and files open; see guests.max_open");
+        None
+    }
+
     fn take(&self, supply: &Supply, held: &AtomicU64, grant: &Arc<ModuleGrant>, more: u64) -> bool {
         while !supply.take(held, more) {
             // A module that has its share makes room among its own.
@@ -129,6 +150,20 @@ pub(crate) struct Place {
 impl Drop for Place {
     fn drop(&mut self) {
         self.shares.places.give_back(&self.grant.held().places, 1);
+    }
+}
+
+/// The room of a socket or a file; free again when it is dropped.
+pub(crate) struct Open {
+    shares: Arc<Shares>,
+    grant: Arc<ModuleGrant>,
+    bytes: u64,
+}
+
+impl Drop for Open {
+    fn drop(&mut self) {
+        self.shares.open.give_back(&self.grant.held().open, 1);
+        self.shares.give_back_memory(&self.grant, self.bytes);
     }
 }
 

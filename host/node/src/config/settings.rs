@@ -143,6 +143,11 @@ settings! {
     max_memory: Option<ByteSize>, ["guests", "max_memory", "NX_MAX_MEMORY", "--max-memory", "SIZE"];
     /// Processor time that a request or an event may burn at once where the policy sets no quota; without it 5s
     call_cpu: Option<Duration>, ["guests", "call_cpu", "NX_CALL_CPU", "--call-cpu", "DURATION"];
+    /// Sockets and files that all modules have open; without it 4096, or a quarter of the files that may be open
+    max_open: Option<usize>, ["guests", "max_open", "NX_MAX_OPEN", "--max-open", "N"];
+    /// Time for a module's name look-up, and for making its connection; without it 10s
+    connect_timeout: Option<Timeout>,
+        ["guests", "connect_timeout", "NX_CONNECT_TIMEOUT", "--connect-timeout", "DURATION"];
 
     /// Waits before modules start, for the cluster to connect
     wait_before_run: Duration = "0s",

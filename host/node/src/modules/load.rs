@@ -22,6 +22,8 @@ pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> R
         max_instances: instances.unwrap_or(default.max_instances),
         max_memory: config.max_memory.value.map_or(default.max_memory, |size| size.0),
         call_cpu: config.call_cpu.value.unwrap_or(default.call_cpu),
+        max_open: config.max_open.value.unwrap_or(default.max_open),
+        connect_timeout: config.connect_timeout.value.map_or(default.connect_timeout, |time| time.0),
         ..default
     };
     Ok(blocking(|| Engine::new(settings)).await??)

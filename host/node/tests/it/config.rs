@@ -42,6 +42,8 @@ timeout = "10s"
 max_instances = 100
 max_memory = "1GiB"
 call_cpu = "1s"
+max_open = 100
+connect_timeout = "1s"
 [run]
 wait_before_run  = "1s"
 settle_for       = "2s"

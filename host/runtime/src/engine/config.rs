@@ -32,6 +32,11 @@ pub struct EngineConfig {
     /// Processor time that one call may burn at once when its module's policy sets no quota; commands have no limit then.
     /// It gets as much again for each second that it waits.
     pub call_cpu: Duration,
+    /// Sockets and files that all instances may have open together. A quarter of the files that the process may open is the
+    /// limit in any case: half of them are for clients, and the rest is for storage.
+    pub max_open: usize,
+    /// Time for a guest's name look-up, and for making its connection.
+    pub connect_timeout: Duration,
     /// Guests take time and randomness from here and are held to numbers of instructions. Their instances are allocated on
     /// demand then.
     pub deterministic: Option<Arc<Deterministic>>,
@@ -45,6 +50,8 @@ impl Default for EngineConfig {
             max_instances: 1000,
             max_memory: machine_memory() / 2,
             call_cpu: Duration::from_secs(5),
+            max_open: 4096,
+            connect_timeout: Duration::from_secs(10),
             deterministic: None,
         }
     }

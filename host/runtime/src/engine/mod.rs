@@ -17,6 +17,7 @@ use crate::deterministic::Deterministic;
 use crate::error::StartError;
 use crate::instance::Data;
 use cache::CodeCache;
+use numax_os::process::raise_open_files;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wasmtime::component::{Component, InstancePre, Linker};
@@ -33,6 +34,8 @@ struct Inner {
     max_instances: u32,
     max_memory: u64,
     call_cpu: Duration,
+    max_open: u64,
+    connect_timeout: Duration,
     cache: Option<CodeCache>,
     linker: OnceLock<Linker<Data>>,
     deterministic: Option<Arc<Deterministic>>,
@@ -91,6 +94,8 @@ impl Engine {
                 max_instances: config.max_instances,
                 max_memory,
                 call_cpu: config.call_cpu,
+                max_open: u64::try_from(config.max_open).unwrap_or(u64::MAX).min(raise_open_files() / 4),
+                connect_timeout: config.connect_timeout,
                 cache,
                 linker: OnceLock::new(),
                 deterministic: config.deterministic,
@@ -125,6 +130,16 @@ impl Engine {
     /// Processor time of a call whose policy says nothing.
     pub(crate) fn call_cpu(&self) -> Duration {
         self.inner.call_cpu
+    }
+
+    /// Sockets and files that instances may have open together.
+    pub(crate) fn max_open(&self) -> u64 {
+        self.inner.max_open
+    }
+
+    /// Time for a guest's name look-up, and for making its connection.
+    pub(crate) fn connect_timeout(&self) -> Duration {
+        self.inner.connect_timeout
     }
 
     /// What guests take instead of the machine, in a run that repeats.

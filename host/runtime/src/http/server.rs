@@ -11,6 +11,7 @@ use crate::runtime::Runtime;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use numax_os::ports::{self, OwnPort};
 use numax_os::process::raise_open_files;
 use numax_replica::Seldom;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -91,6 +92,7 @@ impl HttpServer {
         let max_connections = config.max_connections.min(files / 2).min(memory);
         let config = HttpConfig { max_connections, max_head, ..config };
         let (listener, addr) = listen(addr).map_err(|source| StartError::Listen { addr, source })?;
+        let port = OwnPort::new(ports::Protocol::Tcp, addr);
         let stop = CancellationToken::new();
         let host = http::HeaderValue::try_from(addr.to_string())
             .map_err(|e| StartError::Engine(format!("{addr} is no host: {e}")))?;
@@ -121,7 +123,7 @@ impl HttpServer {
         }
         let connections = Connections::new(config.max_connections);
         thread("numax-http", async move {
-            let accepting = accept(listener, &connections, &inboxes);
+            let accepting = accept(listener, port, &connections, &inboxes);
             if let Some(Err(e)) = stop.run_until_cancelled(accepting).await {
                 tracing::error!(error = %e, "HTTP takes no more connections");
             }
@@ -199,10 +201,13 @@ async fn thread(name: &str, task: impl Future<Output = ()> + Send + 'static) -> 
 /// Gives each new connection to the worker that has the fewest.
 async fn accept(
     listener: std::net::TcpListener,
+    port: OwnPort,
     connections: &Arc<Connections>,
     workers: &[Inbox],
 ) -> std::io::Result<Infallible> {
     let (listener, failures) = (TcpListener::from_std(listener)?, Seldom::default());
+    // Dropped before the listener: then the port may be another program's.
+    let _port = port;
     loop {
         let stream = match listener.accept().await.and_then(|(stream, _)| stream.into_std()) {
             Ok(stream) => stream,

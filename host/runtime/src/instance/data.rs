@@ -3,12 +3,14 @@
 use super::memory::{Lent, MemoryLimit};
 use crate::api::HasSession;
 use crate::deterministic::Deterministic;
+use crate::outbound::sockets::Sockets;
 use crate::session::Session;
+use crate::shares::Open;
 use crate::turn::Tags;
 use crate::wasi::Hooks;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
-use wasmtime::component::ResourceTable;
+use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtx, WasiHttpCtxView, WasiHttpView};
 
@@ -18,6 +20,7 @@ pub(crate) struct Data {
     pub(crate) wasi: WasiCtx,
     pub(crate) http: WasiHttpCtx,
     pub(crate) hooks: Hooks,
+    pub(crate) sockets: Sockets,
     pub(crate) session: Session,
     pub(crate) outputs: Outputs,
     pub(crate) memory: MemoryLimit,
@@ -35,6 +38,25 @@ pub(crate) struct Outputs {
     pub(crate) stdio: HashSet<u32>,
     /// Memory for heads that it builds, by their place.
     pub(crate) heads: HashMap<u32, Lent>,
+    /// Streams to sockets and files, which have no gate of their own.
+    pub(crate) direct: BTreeSet<u32>,
+    /// The room of its sockets and files.
+    open: BTreeMap<u32, Open>,
+}
+
+impl Outputs {
+    /// Keeps the room of a socket or a file until it is closed.
+    pub(crate) fn opened<T: 'static>(&mut self, handle: Resource<T>, room: Open) -> Resource<T> {
+        self.open.insert(handle.rep(), room);
+        handle
+    }
+
+    /// Forgets a handle that is dropped.
+    pub(crate) fn closed(&mut self, handle: u32) {
+        self.stdio.remove(&handle);
+        self.direct.remove(&handle);
+        self.open.remove(&handle);
+    }
 }
 
 impl WasiView for Data {

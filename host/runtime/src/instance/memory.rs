@@ -105,7 +105,7 @@ mod tests {
     fn limit(quotas: &str, node: u64) -> MemoryLimit {
         let policy = Policy::parse(&format!("version = 1\n[quotas]\n{quotas}"), "test").unwrap();
         let grant = ModuleGrant::new("test".to_owned(), policy, None);
-        MemoryLimit::new(Arc::new(Shares::new(1, node)), Arc::new(grant))
+        MemoryLimit::new(Arc::new(Shares::new(1, node, 0)), Arc::new(grant))
     }
 
     #[test]

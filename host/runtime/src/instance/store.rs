@@ -7,6 +7,7 @@ use crate::deterministic::FUEL_PER_MS;
 use crate::engine::Engine;
 use crate::error::RunError;
 use crate::module::Module;
+use crate::outbound::{Network, sockets::Sockets};
 use crate::runtime::{Runtime, too_many_instances};
 use crate::session::Session;
 use crate::wasi::{self, Hooks};
@@ -56,11 +57,17 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone()));
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_RESOURCES);
+    let network = Network { runtime: runtime.clone(), grant: grant.clone() };
+    let mut context = wasi::context(module, stdio, deterministic.as_ref());
+    let sockets = Sockets::new(&network, &mut context);
+    let mut context = context.build();
+    context.filesystem().clone_from(module.folders());
     let data = Data {
         table,
-        wasi: wasi::context(module, stdio, deterministic.as_ref()),
+        wasi: context,
         http: wasi::heads::context(),
-        hooks: Hooks::new(session.gate().clone(), grant.clone()),
+        hooks: Hooks { gate: session.gate().clone(), network },
+        sockets,
         session,
         outputs: Outputs::default(),
         memory: MemoryLimit::new(runtime.shares().clone(), grant.clone()),

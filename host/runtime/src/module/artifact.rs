@@ -95,9 +95,7 @@ impl Artifact {
         self.check()?;
         let Artifact { component, surface, policy, files, options } = self;
         let ModuleOptions { name, env, args, before } = options;
-        for key in granted_for_later(&policy) {
-            tracing::warn!(module = %name, "the policy grants {key}, which this version does not have; calls are denied");
-        }
+        let folders = crate::wasi::folders::open(&name, &policy)?;
         let compiled = engine.compile(&component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
         let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
@@ -116,6 +114,7 @@ impl Artifact {
             env,
             args,
             files,
+            folders,
             kind,
             load_time: began.elapsed(),
             cached: compiled.cached,
@@ -136,16 +135,4 @@ fn not_loaded(module: String, detail: String) -> LoadError {
         true => LoadError::TooLarge { module, detail },
         false => LoadError::Corrupt { module, detail },
     }
-}
-
-/// Grants of what a later version brings: they do no harm.
-fn granted_for_later(policy: &Policy) -> Vec<&'static str> {
-    let all = [
-        ("network.outbound", !policy.outbound().is_empty()),
-        ("network.tcp", !policy.tcp().is_empty()),
-        ("network.udp", !policy.udp().is_empty()),
-        ("network.resolve", !policy.resolve().is_empty()),
-        ("fs", !policy.fs().is_empty()),
-    ];
-    all.into_iter().filter(|(_, granted)| *granted).map(|(key, _)| key).collect()
 }

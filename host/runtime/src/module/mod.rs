@@ -11,6 +11,7 @@ use numax_policy::Policy;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use wasmtime_wasi::filesystem::WasiFilesystemCtx;
 
 pub use artifact::Artifact;
 pub(crate) use exports::Exports;
@@ -61,6 +62,7 @@ struct Inner {
     env: Vec<(String, String)>,
     args: Vec<String>,
     files: Option<PathBuf>,
+    folders: WasiFilesystemCtx,
     kind: ModuleKind,
     load_time: Duration,
     cached: bool,
@@ -114,6 +116,11 @@ impl Module {
     /// Files that are served before it is asked.
     pub(crate) fn files(&self) -> Option<&Path> {
         self.inner.files.as_deref()
+    }
+
+    /// The folders that its policy shows to it.
+    pub(crate) fn folders(&self) -> &WasiFilesystemCtx {
+        &self.inner.folders
     }
 
     pub(crate) fn engine(&self) -> &Engine {

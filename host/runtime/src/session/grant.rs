@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+use tokio::sync::Semaphore;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
 /// must not fill the log.
@@ -20,6 +21,10 @@ const MAX_LOGGED_DENIALS: usize = 100;
 
 /// Lines of output that one module may log a second, over all its instances.
 const LOG_LINES_PER_SECOND: u64 = 1000;
+
+/// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes, and rows are
+/// read on the same threads.
+const LOOKUPS: usize = 4;
 
 /// One module's policy with everything that its instances share.
 #[derive(Debug)]
@@ -44,6 +49,7 @@ struct Lasting {
     failed: Seldom,
     held: Held,
     processors: Arc<Processors>,
+    lookups: Arc<Semaphore>,
 }
 
 /// What a module has done since it was started.
@@ -89,6 +95,7 @@ impl ModuleGrant {
             failed: Seldom::default(),
             held: Held::default(),
             processors: Arc::default(),
+            lookups: Arc::new(Semaphore::new(LOOKUPS)),
         };
         ModuleGrant {
             name,
@@ -145,6 +152,11 @@ impl ModuleGrant {
         &self.module.processors
     }
 
+    /// The turns of its name look-ups.
+    pub(crate) fn lookups(&self) -> &Arc<Semaphore> {
+        &self.module.lookups
+    }
+
     /// What it has done so far.
     pub fn counters(&self) -> ModuleCounters {
         let get = |c: &AtomicU64| c.load(Ordering::Relaxed);
@@ -188,12 +200,12 @@ impl ModuleGrant {
         line
     }
 
-    /// Notes a use of what no policy can allow in this version, and logs it if it is the first.
-    pub(crate) fn deny_absent(&self, what: &'static str) {
+    /// Notes a denial for which no exact policy line can be named, and logs it if it is new.
+    pub(crate) fn refuse(&self, what: &'static str) {
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
         let mut seen = self.denied.lock().unwrap_or_else(PoisonError::into_inner);
         if seen.insert(what.to_owned()) {
-            tracing::warn!(module = %self.name, "denied: the module opens {what}, which this version does not have, whatever the policy grants");
+            tracing::warn!(module = %self.name, "denied: the module {what}");
         }
     }
 

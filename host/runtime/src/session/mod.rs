@@ -135,6 +135,17 @@ impl Session {
         }
     }
 
+    /// Waits until all is durable that it has committed or seen: for output that the host cannot hold back.
+    ///
+    /// # Errors
+    /// As [`Session::commit`].
+    pub(crate) async fn settle(&mut self) -> Result<(), RunError> {
+        match self.gate.wait(self.gate.tag()).await {
+            true => Ok(()),
+            false => Err(self.stopped("the log failed before what it had written or seen was safe")),
+        }
+    }
+
     /// A commit that did not succeed.
     fn stopped(&self, error: &str) -> RunError {
         if let Some(times) = self.grant.commit_failed() {

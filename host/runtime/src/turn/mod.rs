@@ -15,7 +15,7 @@ mod wrap;
 pub use gate::{Gate, Tag};
 
 pub(crate) use body::Tags;
-pub(crate) use wrap::{WASI, must_exist};
+pub(crate) use wrap::{WASI, closes, must_exist, wrap};
 
 /// Wraps everything that has to do with turns, and says which functions became commit points. The linker must have WASI
 /// and wasi:http already.

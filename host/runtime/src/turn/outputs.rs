@@ -155,7 +155,7 @@ fn standard_streams(l: &mut Wraps<'_>) -> Result<()> {
         |mut cx: StoreContextMut<'_, Data>, handle| {
             Box::new(async move {
                 let d = cx.data_mut();
-                d.outputs.stdio.remove(&handle);
+                d.outputs.closed(handle);
                 Out::drop(&mut d.table, Resource::new_own(handle)).await
             })
         },

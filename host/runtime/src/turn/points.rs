@@ -3,6 +3,7 @@
 use super::wrap::{Wraps, point};
 use crate::error::RunError;
 use crate::instance::Data;
+use crate::outbound::sockets;
 use wasmtime::Result;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::I32Exit;
@@ -39,6 +40,26 @@ fn stdio(data: &Data, stream: &Output) -> bool {
     data.outputs.stdio.contains(&stream.rep())
 }
 
+/// What is written to a socket or a file leaves at once, so there the guest itself waits at the gate.
+async fn settle(data: &mut Data, stream: &Output) -> Result<()> {
+    if data.outputs.direct.contains(&stream.rep()) {
+        data.session.settle().await?;
+    }
+    Ok(())
+}
+
+/// Waits for one of these, and meanwhile ends attempts to connect that take too long.
+async fn poll(data: &mut Data, list: Vec<Resource<DynPollable>>) -> Result<Vec<u32>> {
+    while let Some(end) = data.sockets.deadline() {
+        let list = list.iter().map(|pollable| Resource::new_borrow(pollable.rep())).collect();
+        match tokio::time::timeout_at(end, PollHost::poll(&mut data.table, list)).await {
+            Ok(ready) => return ready,
+            Err(_) => sockets::expire(data)?,
+        }
+    }
+    PollHost::poll(&mut data.table, list).await
+}
+
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     waits(l)?;
     output_streams(l)?;
@@ -47,16 +68,13 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
 }
 
 fn waits(l: &mut Wraps<'_>) -> Result<()> {
-    point!(l, "wasi:io/poll", "poll", |d, list: Vec<Resource<DynPollable>>| Ok((PollHost::poll(
-        &mut d.table,
-        list
-    )
-    .await?,)));
-    point!(l, "wasi:io/poll", "[method]pollable.block", |d, p: Resource<DynPollable>| HostPollable::block(
-        &mut d.table,
-        p
-    )
-    .await);
+    point!(l, "wasi:io/poll", "poll", |d, list: Vec<Resource<DynPollable>>| Ok((poll(d, list).await?,)));
+    point!(l, "wasi:io/poll", "[method]pollable.block", |d, p: Resource<DynPollable>| {
+        match d.sockets.deadline() {
+            Some(_) => poll(d, vec![p]).await.map(drop),
+            None => HostPollable::block(&mut d.table, p).await,
+        }
+    });
     point!(l, "wasi:io/streams", "[method]input-stream.blocking-read", |d, i: Input, n: u64| {
         let r = In::blocking_read(&mut d.table, i, n).await;
         stream(&mut d.table, r)
@@ -70,18 +88,22 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
 
 fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/streams", "[method]output-stream.write", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
+        settle(d, &o).await?;
         let r = Out::write(&mut d.table, o, b);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.write-zeroes", unless stdio(d, &o), |d, o: Output, n: u64| {
+        settle(d, &o).await?;
         let r = Out::write_zeroes(&mut d.table, o, n);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
+        settle(d, &o).await?;
         let r = Out::blocking_write_and_flush(&mut d.table, o, b).await;
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
+        settle(d, &o).await?;
         let r = Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await;
         stream(&mut d.table, r)
     });
@@ -95,6 +117,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     });
     // A splice into a standard stream waits for the other side like any read: it stays a point.
     point!(l, "wasi:io/streams", "[method]output-stream.splice", |d, o: Output, i: Input, n: u64| {
+        settle(d, &o).await?;
         let r = Out::splice(&mut d.table, o, i, n);
         stream(&mut d.table, r)
     });
@@ -103,6 +126,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:io/streams",
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
+            settle(d, &o).await?;
             let r = Out::blocking_splice(&mut d.table, o, i, n).await;
             stream(&mut d.table, r)
         }

@@ -2,27 +2,20 @@
 //! wasi:io.
 
 use super::wrap::{Wraps, point};
-use crate::instance::Data;
+use crate::wasi::folders::{answer, room};
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView};
-use wasmtime_wasi::p2::FsResult;
 use wasmtime_wasi::p2::bindings::filesystem::types::{
-    DescriptorFlags, ErrorCode, Host, HostDescriptor, NewTimestamp, OpenFlags, PathFlags,
+    DescriptorFlags, ErrorCode, HostDescriptor, NewTimestamp, OpenFlags, PathFlags,
 };
 
 type Fd = Resource<Descriptor>;
 
-fn answer<T>(data: &mut Data, result: FsResult<T>) -> Result<(std::result::Result<T, ErrorCode>,)> {
-    Ok((match result {
-        Ok(value) => Ok(value),
-        Err(e) => Err(Host::convert_error_code(&mut data.filesystem(), e)?),
-    },))
-}
-
 macro_rules! change {
     ($l:ident, $name:literal, $method:ident, |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
+            d.session.settle().await?;
             let r = HostDescriptor::$method(&mut d.filesystem(), $fd $(, $arg)*).await;
             answer(d, r)
         })
@@ -50,7 +43,16 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     change!(l, "[method]descriptor.link-at", link_at, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
     change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|);
-    change!(l, "[method]descriptor.symlink-at", symlink_at, |fd, target: String, path: String|);
+    // No guest gets out through a link, but other programs that read the folder would.
+    point!(
+        l,
+        "wasi:filesystem/types",
+        "[method]descriptor.symlink-at",
+        |d, _fd: Fd, _to: String, _at: String| {
+            d.session.grant().refuse("makes a symbolic link, which no policy can allow");
+            Ok((Err::<(), _>(ErrorCode::NotPermitted),))
+        }
+    );
     change!(l, "[method]descriptor.unlink-file-at", unlink_file_at, |fd, path: String|);
     point!(
         l,
@@ -58,7 +60,15 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "[method]descriptor.open-at",
         unless only_opens(open),
         |d, fd: Fd, flags: PathFlags, path: String, open: OpenFlags, mode: DescriptorFlags| {
+            if !only_opens(open) {
+                d.session.settle().await?;
+            }
+            let room = match room(d, 0) {
+                Ok(room) => room,
+                Err(e) => return answer(d, Err(e)),
+            };
             let r = HostDescriptor::open_at(&mut d.filesystem(), fd, flags, path, open, mode).await;
+            let r = r.map(|opened| d.outputs.opened(opened, room));
             answer(d, r)
         }
     );

@@ -2,28 +2,21 @@
 //! covered by wasi:io.
 
 use super::wrap::{Wraps, point};
-use crate::instance::Data;
-use numax_policy::Capability;
+use crate::outbound::lookup;
+use crate::outbound::sockets::{answer, connects};
 use wasmtime::Result;
 use wasmtime::component::Resource;
-use wasmtime_wasi::p2::SocketResult;
-use wasmtime_wasi::p2::bindings::sockets::ip_name_lookup::ResolveAddressStream;
-use wasmtime_wasi::p2::bindings::sockets::network::{ErrorCode, Host, IpSocketAddress, Network};
+use wasmtime_wasi::p2::bindings::sockets::network::{IpSocketAddress, Network};
 use wasmtime_wasi::p2::bindings::sockets::tcp::{HostTcpSocket, ShutdownType, TcpSocket};
 use wasmtime_wasi::p2::bindings::sockets::udp::{
     HostOutgoingDatagramStream, OutgoingDatagram, OutgoingDatagramStream,
 };
 use wasmtime_wasi::sockets::WasiSocketsView;
 
-fn answer<T>(data: &mut Data, result: SocketResult<T>) -> Result<(std::result::Result<T, ErrorCode>,)> {
-    Ok((match result {
-        Ok(value) => Ok(value),
-        Err(e) => Err(Host::convert_error_code(&mut data.sockets(), e)?),
-    },))
-}
-
 type Tcp = Resource<TcpSocket>;
+type Udp = Resource<OutgoingDatagramStream>;
 type Net = Resource<Network>;
+type Datagrams = Vec<OutgoingDatagram>;
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     point!(
@@ -31,7 +24,12 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:sockets/tcp",
         "[method]tcp-socket.start-connect",
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
+            d.session.settle().await?;
+            let handle = socket.rep();
             let r = HostTcpSocket::start_connect(&mut d.sockets(), socket, net, to);
+            if r.is_ok() {
+                connects(d, handle)?;
+            }
             answer(d, r)
         }
     );
@@ -40,23 +38,19 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         answer(d, r)
     });
     point!(l, "wasi:sockets/tcp", "[method]tcp-socket.shutdown", |d, socket: Tcp, how: ShutdownType| {
+        d.session.settle().await?;
         let r = HostTcpSocket::shutdown(&mut d.sockets(), socket, how);
         answer(d, r)
     });
-    point!(l, "wasi:sockets/udp", "[method]outgoing-datagram-stream.send", |d,
-                                                                            stream: Resource<
-        OutgoingDatagramStream,
-    >,
-                                                                            datagrams: Vec<
-        OutgoingDatagram,
-    >| {
-        let r = HostOutgoingDatagramStream::send(&mut d.sockets(), stream, datagrams);
+    point!(l, "wasi:sockets/udp", "[method]outgoing-datagram-stream.send", |d, to: Udp, all: Datagrams| {
+        d.session.settle().await?;
+        let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)
     });
     point!(l, "wasi:sockets/ip-name-lookup", "resolve-addresses", |d, _net: Net, name: String| {
-        // WASI's own refusal is that of a name server, and names no policy.
-        d.session.grant().deny(Capability::Resolve, &name);
-        Ok((Err::<Resource<ResolveAddressStream>, _>(ErrorCode::AccessDenied),))
+        d.session.settle().await?;
+        let r = lookup::begin(d, &name);
+        answer(d, r)
     });
     Ok(())
 }

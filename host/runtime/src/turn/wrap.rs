@@ -1,7 +1,7 @@
 //! How one function of wasmtime's WASI is wrapped.
 
 use crate::instance::Data;
-use wasmtime::component::Linker;
+use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime::{Result, bail};
 
 /// The version under which wasmtime registers WASI. A name in another version would be a second interface beside the
@@ -26,6 +26,42 @@ pub(crate) fn must_exist(linker: &mut Linker<Data>, interface: &str, function: &
     Ok(())
 }
 
+/// Wraps the destructor of a resource that has room among the node's open files.
+pub(crate) fn closes<T: Send + 'static>(
+    linker: &mut Linker<Data>,
+    interface: &str,
+    resource: &str,
+    forget: fn(&mut Data, u32),
+) -> Result<()> {
+    let interface = format!("{interface}@{WASI}");
+    must_exist(linker, &interface, resource)?;
+    linker.instance(&interface)?.resource(resource, ResourceType::host::<T>(), move |mut cx, handle| {
+        let data = cx.data_mut();
+        data.table.delete(Resource::<T>::new_own(handle))?;
+        data.outputs.closed(handle);
+        forget(data, handle);
+        Ok(())
+    })
+}
+
+/// Puts an asynchronous function in the place of one of WASI.
+macro_rules! wrap {
+    ($linker:expr, $interface:expr, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
+        let interface = format!("{}@{}", $interface, $crate::turn::WASI);
+        $crate::turn::must_exist($linker, &interface, $function)?;
+        $linker.instance(&interface)?.func_wrap_async(
+            $function,
+            |mut cx: wasmtime::StoreContextMut<'_, $crate::instance::Data>, ($($arg,)*): ($($ty,)*)| {
+                Box::new(async move {
+                    let $data = cx.data_mut();
+                    $body
+                })
+            },
+        )?;
+    }};
+}
+pub(crate) use wrap;
+
 /// Wraps a function of WASI as a commit point: the turn's batch is committed, then the function runs.
 ///
 /// ```text
@@ -38,21 +74,13 @@ macro_rules! point {
         point!($linker, $interface, $function, unless false, |$data $(, $arg: $ty)*| $body)
     };
     ($linker:ident, $interface:literal, $function:literal, unless $exempt:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
-        let interface = format!("{}@{}", $interface, $crate::turn::wrap::WASI);
-        $crate::turn::wrap::must_exist($linker.linker, &interface, $function)?;
         $linker.points.push(($interface, $function));
-        $linker.linker.instance(&interface)?.func_wrap_async(
-            $function,
-            |mut cx: wasmtime::StoreContextMut<'_, $crate::instance::Data>, ($($arg,)*): ($($ty,)*)| {
-                Box::new(async move {
-                    let $data = cx.data_mut();
-                    if !$exempt {
-                        $data.session.commit().await?;
-                    }
-                    $body
-                })
-            },
-        )?;
+        $crate::turn::wrap!($linker.linker, $interface, $function, |$data $(, $arg: $ty)*| {
+            if !$exempt {
+                $data.session.commit().await?;
+            }
+            $body
+        });
     }};
 }
 pub(crate) use point;

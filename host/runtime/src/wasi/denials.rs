@@ -12,8 +12,7 @@ use wasmtime_wasi::WasiView;
 use wasmtime_wasi::clocks::WasiClocksView;
 use wasmtime_wasi::p2::bindings::clocks::monotonic_clock;
 use wasmtime_wasi::p2::bindings::random::random;
-use wasmtime_wasi::p2::bindings::sockets::network::{ErrorCode, IpAddressFamily};
-use wasmtime_wasi::p2::{DynPollable, TcpSocket, UdpSocket, subscribe};
+use wasmtime_wasi::p2::{DynPollable, subscribe};
 
 /// The trap of a capability that is not granted.
 fn denied(data: &Data, capability: Capability) -> wasmtime::Error {
@@ -24,7 +23,6 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     l.allow_shadowing(true);
     randomness(l)?;
     waiting(l)?;
-    sockets(l)?;
     l.allow_shadowing(false);
     Ok(())
 }
@@ -93,27 +91,4 @@ fn waiting(l: &mut Linker<Data>) -> Result<()> {
 fn wait_for(data: &mut Data, deadline: Deadline) -> Result<(Resource<DynPollable>,)> {
     let deadline = data.table.push(deadline)?;
     Ok((subscribe(&mut data.table, deadline)?,))
-}
-
-/// Sockets are not in this version: refused in the interface's own words, and the operator is told so. A line of the policy
-/// is not named: none would help, and which address is meant shows only later than this.
-fn sockets(l: &mut Linker<Data>) -> Result<()> {
-    type Answer<T> = Result<(std::result::Result<Resource<T>, ErrorCode>,)>;
-    fn refuse<T>(mut cx: StoreContextMut<'_, Data>, what: &'static str) -> Answer<T> {
-        cx.data_mut().session.grant().deny_absent(what);
-        Ok((Err(ErrorCode::AccessDenied),))
-    }
-    let tcp = format!("wasi:sockets/tcp-create-socket@{WASI}");
-    must_exist(l, &tcp, "create-tcp-socket")?;
-    l.instance(&tcp)?
-        .func_wrap("create-tcp-socket", |cx: StoreContextMut<'_, Data>, _: (IpAddressFamily,)| {
-            refuse::<TcpSocket>(cx, "a TCP socket")
-        })?;
-    let udp = format!("wasi:sockets/udp-create-socket@{WASI}");
-    must_exist(l, &udp, "create-udp-socket")?;
-    l.instance(&udp)?
-        .func_wrap("create-udp-socket", |cx: StoreContextMut<'_, Data>, _: (IpAddressFamily,)| {
-            refuse::<UdpSocket>(cx, "a UDP socket")
-        })?;
-    Ok(())
 }

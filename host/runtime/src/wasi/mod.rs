@@ -13,6 +13,7 @@
 
 mod clocks;
 pub(crate) mod denials;
+pub(crate) mod folders;
 pub(crate) mod heads;
 mod hooks;
 mod pipe;
@@ -27,13 +28,17 @@ use crate::module::Module;
 use clocks::Stopped;
 use pipe::Pipe;
 use std::sync::Arc;
-use wasmtime_wasi::{WasiCtx, WasiCtxBuilder};
+use wasmtime_wasi::WasiCtxBuilder;
 
 /// Random bytes that one call may ask for: enough for a key or a buffer, too few to hold a thread.
 const MAX_RANDOM: u64 = 1 << 20;
 
 /// A context for one instance of a module; in a run that repeats, with that run's time and randomness.
-pub(crate) fn context(module: &Module, stdio: Stdio, deterministic: Option<&Arc<Deterministic>>) -> WasiCtx {
+pub(crate) fn context(
+    module: &Module,
+    stdio: Stdio,
+    deterministic: Option<&Arc<Deterministic>>,
+) -> WasiCtxBuilder {
     let grant = module.grant();
     let mut b = WasiCtxBuilder::new();
     b.max_random_size(MAX_RANDOM).envs(module.env()).args(module.args());
@@ -54,5 +59,5 @@ pub(crate) fn context(module: &Module, stdio: Stdio, deterministic: Option<&Arc<
             b.inherit_stdout().inherit_stderr();
         }
     }
-    b.build()
+    b
 }

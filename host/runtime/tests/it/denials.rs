@@ -53,7 +53,7 @@ enum Shows {
     Instead(&'static str),
     /// The guest ends, and the log has the line.
     End,
-    /// The call answers with this, and the log says that no line would help.
+    /// The call answers with this, and the log says what kind of line is missing.
     Absent(&'static str),
 }
 

@@ -55,7 +55,7 @@ async fn a_commit_that_fails_after_the_head_cuts_the_answer_and_stops_the_guest(
 }
 
 /// Every commit is to be synced.
-fn fsync(config: &mut ReplicaConfig) {
+pub fn fsync(config: &mut ReplicaConfig) {
     config.core.durability = Durability::Fsync;
     // Only the log syncs here.
     config.core.flush_interval = Duration::from_secs(3600);
@@ -67,7 +67,7 @@ fn failing() -> (Node, Faults) {
 }
 
 /// What was appended is not synced: from here on the datastore is read-only.
-fn fail_sync(faults: &Faults) {
+pub fn fail_sync(faults: &Faults) {
     faults.set_plan(FaultPlan { fail_sync: Some(0), ..FaultPlan::default() });
 }
 

@@ -9,14 +9,15 @@ pub enum Guest {
     Calls,
     Command,
     Families,
+    Outside,
     Reactor,
     Turns,
     Web,
 }
 
 impl Guest {
-    const ALL: [Self; 6] =
-        [Self::Calls, Self::Command, Self::Families, Self::Reactor, Self::Turns, Self::Web];
+    const ALL: [Self; 7] =
+        [Self::Calls, Self::Command, Self::Families, Self::Outside, Self::Reactor, Self::Turns, Self::Web];
 
     /// Its file below the folder of built guests, and the modules of this program that run it.
     fn about(self) -> (&'static str, &'static [&'static str]) {
@@ -27,6 +28,9 @@ impl Guest {
             }
             Self::Families => {
                 ("examples/families.wasm", &[include_str!("families.rs"), include_str!("docs.rs")])
+            }
+            Self::Outside => {
+                ("examples/outside.wasm", &[include_str!("outbound.rs"), include_str!("folders.rs")])
             }
             Self::Reactor => ("examples/reactor.wasm", &[include_str!("handlers.rs")]),
             Self::Turns => ("examples/turns.wasm", &[include_str!("turns.rs"), include_str!("failures.rs")]),

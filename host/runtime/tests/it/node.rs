@@ -107,6 +107,14 @@ impl Backend for TestBackend {
         Ok(self.0.node())
     }
 
+    fn resolve(&self, name: &str) -> std::io::Result<Vec<std::net::IpAddr>> {
+        crate::internet::resolve(name)
+    }
+
+    fn authorities(&self) -> Vec<rustls::pki_types::CertificateDer<'static>> {
+        vec![crate::internet::CERTIFICATE.cert.der().clone()]
+    }
+
     fn peers(&self) -> Vec<PeerView> {
         self.1.clone()
     }

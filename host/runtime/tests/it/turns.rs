@@ -261,7 +261,7 @@ async fn who_holds_a_lock_reads_and_writes_with_nobody_in_between() {
     assert_eq!(seen, ["0", "1"]);
 }
 
-/// Commit points that no guest of this version can reach: what they work on is denied, or ends the guest.
+/// Commit points that this guest cannot reach: `outbound`, `folders` and `commands` try them.
 const UNREACHABLE: &[&str] =
     &["wasi:filesystem/types#", "wasi:sockets/tcp#", "wasi:sockets/udp#", "wasi:cli/exit#"];
 

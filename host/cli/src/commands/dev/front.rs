@@ -17,6 +17,7 @@ use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::Incoming;
 use hyper::{client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
+use numax_os::ports::{OwnPort, Protocol};
 use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -44,6 +45,7 @@ type Answer = Response<UnsyncBoxBody<Bytes, hyper::Error>>;
 
 /// Serves for as long as it is polled.
 pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>) {
+    let _port = listener.local_addr().map(|bound| OwnPort::new(Protocol::Tcp, bound));
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             sleep(Duration::from_millis(50)).await;

@@ -110,7 +110,7 @@ pub(super) const WASI: &[Interface] = &[
     Interface {
         name: "wasi:filesystem/preopens",
         version: "0.2.12",
-        functions: &[f("get-directories", Harmless, Empty("no folders"))],
+        functions: &[f("get-directories", Harmless, Empty("the folders that the policy gives"))],
     },
     Interface {
         name: "wasi:io/error",

@@ -1,0 +1,70 @@
+//! The ports on which this process listens. Guests are kept from them whatever their policies grant: a request from the
+//! node itself would pass every firewall around it, and a module that calls itself would do so without end.
+
+use std::io::ErrorKind;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::{PoisonError, RwLock};
+
+static PORTS: RwLock<Vec<(Protocol, SocketAddr)>> = RwLock::new(Vec::new());
+
+/// What is spoken on a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// Connections.
+    Tcp,
+    /// Datagrams.
+    Udp,
+}
+
+/// Marks a port as this process's own until it is dropped. Every listener keeps one.
+#[derive(Debug)]
+pub struct OwnPort((Protocol, SocketAddr));
+
+impl OwnPort {
+    /// For a socket that is bound to this address.
+    #[must_use]
+    pub fn new(protocol: Protocol, bound: SocketAddr) -> Self {
+        PORTS.write().unwrap_or_else(PoisonError::into_inner).push((protocol, bound));
+        Self((protocol, bound))
+    }
+}
+
+impl Drop for OwnPort {
+    fn drop(&mut self) {
+        let mut ports = PORTS.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(index) = ports.iter().position(|port| *port == self.0) {
+            ports.swap_remove(index);
+        }
+    }
+}
+
+/// Whether what is sent to this address would arrive at an [`OwnPort`].
+#[must_use]
+pub fn is_own(protocol: Protocol, to: SocketAddr) -> bool {
+    let ip = to.ip().to_canonical();
+    // Only the machine's own addresses can be bound. When in doubt, it is one.
+    let is_local =
+        || !UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
+    let ports = PORTS.read().unwrap_or_else(PoisonError::into_inner);
+    ports.iter().filter(|(spoken, bound)| (*spoken, bound.port()) == (protocol, to.port())).any(
+        |(_, bound)| {
+            let bound = bound.ip().to_canonical();
+            bound == ip || ip.is_unspecified() || bound.is_unspecified() && is_local()
+        },
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_on_all_addresses_is_own_on_those_of_the_machine() {
+        let own = |protocol, to: &str| is_own(protocol, to.parse().unwrap());
+        let port = OwnPort::new(Protocol::Tcp, "0.0.0.0:9".parse().unwrap());
+        assert!(own(Protocol::Tcp, "127.0.0.1:9") && own(Protocol::Tcp, "[::ffff:127.0.0.1]:9"));
+        assert!(!own(Protocol::Udp, "127.0.0.1:9") && !own(Protocol::Tcp, "127.0.0.1:10"));
+        drop(port);
+        assert!(!own(Protocol::Tcp, "127.0.0.1:9"));
+    }
+}

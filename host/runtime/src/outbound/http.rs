@@ -1,0 +1,148 @@
+//! Requests of guests, in HTTP/1.1, each on a connection of its own.
+
+use super::Network;
+use crate::turn::Gate;
+use crate::wasi::heads::HEADERS;
+use bytes::Bytes;
+use http::{Request, Response, Uri};
+use http_body::{Body, Frame};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use numax_os::ports::Protocol;
+use numax_policy::Capability;
+use numax_policy::network::{Host, Outbound, is_public};
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, Sleep, sleep, timeout, timeout_at};
+use tokio_util::either::Either;
+use tokio_util::task::AbortOnDropHandle;
+use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
+
+/// How long a server may be silent, before its answer and within it, unless the guest says otherwise.
+const SILENCE: Duration = Duration::from_secs(30);
+
+/// An answer, and what holds its connection for as long as the guest has a part of it.
+pub(crate) type Exchange = (Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
+
+/// Sends a request once all is durable that its guest has written or seen by now.
+pub(crate) fn send(
+    network: Network,
+    gate: Arc<Gate>,
+    mut request: Request<WasiBody>,
+    options: RequestOptions,
+) -> impl Future<Output = Result<Exchange, Error>> + Send {
+    let tag = gate.tag();
+    // At once, so that requests which wait are counted too, and refused ones hold nothing.
+    let admitted = origin(&network, request.uri()).and_then(|origin| {
+        *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        Ok((origin, request, network.room().ok_or(Error::ConnectionLimitReached)?))
+    });
+    async move {
+        if !gate.wait(tag).await {
+            return Err(Error::InternalError(Some("the log failed".to_owned())));
+        }
+        let (origin, request, room) = admitted?;
+        let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
+        let addresses =
+            timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
+        let stream = connect(&addresses, end).await?;
+        let stream = if origin.tls {
+            let secure = network.runtime.tls().secure(network.runtime.backend(), &origin.host, stream);
+            Either::Left(timeout_at(end, secure).await.map_err(|_| Error::ConnectionTimeout)??)
+        } else {
+            Either::Right(stream)
+        };
+        let (mut sender, connection) =
+            http1::Builder::new().max_buf_size(HEADERS).handshake(TokioIo::new(stream)).await?;
+        // Errors of the connection show in the answer or in its body.
+        let connection = AbortOnDropHandle::new(tokio::spawn(connection));
+        let answer = timeout(options.first_byte_timeout.unwrap_or(SILENCE), sender.send_request(request));
+        let answer = answer.await.map_err(|_| Error::HttpResponseTimeout)??;
+        let limit = options.between_bytes_timeout.unwrap_or(SILENCE);
+        let held = async move {
+            let _held = (connection, room);
+            std::future::pending().await
+        };
+        Ok((answer.map(|body| Timed { body, limit, end: None }.boxed_unsync()), Box::new(held) as _))
+    }
+}
+
+/// The origin of a request, if the policy grants it.
+fn origin(network: &Network, uri: &Uri) -> Result<Outbound, Error> {
+    let (scheme, authority) = uri.scheme().zip(uri.authority()).ok_or(Error::HttpRequestUriInvalid)?;
+    let origin = Outbound::parse(&format!("{scheme}://{authority}")).ok();
+    let origin = origin.filter(|origin| matches!(origin.host, Host::Name(_) | Host::Address(_)));
+    let origin = origin.ok_or(Error::HttpRequestUriInvalid)?;
+    match network.grant.authorise(Capability::Outbound, &origin.to_string()).is_ok() && network.exists() {
+        true => Ok(origin),
+        false => Err(Error::HttpRequestDenied),
+    }
+}
+
+/// Those addresses of a granted origin to which the module may connect.
+async fn addresses(network: &Network, origin: &Outbound) -> Result<Vec<SocketAddr>, Error> {
+    let found = match &origin.host {
+        Host::Address(address) => vec![*address],
+        name => network.resolve(name.to_string()).await.unwrap_or_default(),
+    };
+    let first = *found.first().ok_or(Error::DnsError { rcode: None, info_code: None })?;
+    let subject = |address: IpAddr| Outbound { host: Host::Address(address), ..*origin }.to_string();
+    let granted =
+        |ip: &IpAddr| is_public(*ip) || network.grant.policy().allows(Capability::Outbound, &subject(*ip));
+    let mut open: Vec<_> =
+        found.into_iter().filter(granted).map(|ip| SocketAddr::new(ip, origin.port)).collect();
+    if open.is_empty() {
+        network.grant.deny(Capability::Outbound, &subject(first));
+    }
+    open.retain(|address| !network.is_own(Protocol::Tcp, *address));
+    if open.is_empty() { Err(Error::DestinationIpProhibited) } else { Ok(open) }
+}
+
+/// Connects to the first address that answers. Each but the last gets half of the time that is left.
+async fn connect(addresses: &[SocketAddr], end: Instant) -> Result<TcpStream, Error> {
+    let mut error = Error::DestinationNotFound;
+    for address in addresses {
+        let left = end.saturating_duration_since(Instant::now());
+        let time = if Some(address) == addresses.last() { left } else { left / 2 };
+        error = match timeout(time, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => {
+                // Without it a body waits for the acknowledgement of its head; if it fails, it does.
+                let _ = stream.set_nodelay(true);
+                return Ok(stream);
+            }
+            Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Error::ConnectionRefused,
+            Ok(Err(_)) => Error::DestinationIpUnroutable,
+            Err(_) => Error::ConnectionTimeout,
+        };
+    }
+    Err(error)
+}
+
+/// An answer's body that ends with an error when its server is silent for too long.
+struct Timed {
+    body: Incoming,
+    limit: Duration,
+    end: Option<Pin<Box<Sleep>>>,
+}
+
+impl Body for Timed {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        let me = self.get_mut();
+        if let Poll::Ready(frame) = Pin::new(&mut me.body).poll_frame(cx) {
+            me.end = None;
+            return Poll::Ready(frame.map(|frame| frame.map_err(|_| Error::HttpResponseIncomplete)));
+        }
+        ready!(me.end.get_or_insert_with(|| Box::pin(sleep(me.limit))).as_mut().poll(cx));
+        Poll::Ready(Some(Err(Error::ConnectionReadTimeout)))
+    }
+}

@@ -1,0 +1,91 @@
+//! `wasi:sockets/ip-name-lookup`. wasmtime's own knows no policy, no time limit, and does not say what it has found.
+
+use crate::instance::Data;
+use crate::turn::{WASI, must_exist};
+use numax_policy::Capability;
+use numax_policy::network::Host;
+use std::net::IpAddr;
+use std::task::{Context, Waker};
+use std::vec::IntoIter;
+use tokio_util::task::AbortOnDropHandle;
+use wasmtime::component::{Linker, Resource, ResourceType};
+use wasmtime::{Result, StoreContextMut};
+use wasmtime_wasi::p2::bindings::sockets::network::{ErrorCode, IpAddress};
+use wasmtime_wasi::p2::{Pollable, SocketResult, subscribe};
+
+type Found = std::result::Result<IntoIter<IpAddr>, ErrorCode>;
+
+/// A `resolve-address-stream`.
+pub(crate) enum Lookup {
+    Asked(AbortOnDropHandle<Found>),
+    Done(Found),
+}
+
+#[async_trait::async_trait]
+impl Pollable for Lookup {
+    async fn ready(&mut self) {
+        if let Lookup::Asked(task) = self {
+            *self = Lookup::Done(task.await.unwrap_or(Err(ErrorCode::TemporaryResolverFailure)));
+        }
+    }
+}
+
+impl Lookup {
+    fn next(&mut self) -> std::result::Result<Option<IpAddress>, ErrorCode> {
+        // Whether it is ready shows in its state.
+        let _ = self.ready().as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        match self {
+            Lookup::Asked(_) => Err(ErrorCode::WouldBlock),
+            Lookup::Done(Ok(addresses)) => Ok(addresses.next().map(Into::into)),
+            Lookup::Done(Err(code)) => Err(*code),
+        }
+    }
+}
+
+/// `resolve-addresses`. An address is its own answer, and needs no grant.
+pub(crate) fn begin(data: &mut Data, name: &str) -> SocketResult<Resource<Lookup>> {
+    let name = match Host::parse(name) {
+        Ok(Host::Name(name)) => name,
+        Ok(Host::Address(address)) => {
+            return Ok(data.table.push(Lookup::Done(Ok(vec![address].into_iter())))?);
+        }
+        _ => return Err(ErrorCode::InvalidArgument.into()),
+    };
+    let (network, filter) = (data.hooks.network.clone(), data.sockets.filter.clone());
+    if network.grant.authorise(Capability::Resolve, &name).is_err() || !network.exists() {
+        return Err(ErrorCode::AccessDenied.into());
+    }
+    let room = network.room().ok_or(ErrorCode::TemporaryResolverFailure)?;
+    let task = tokio::spawn(async move {
+        let found = tokio::time::timeout(network.timeout(), network.resolve(name.clone())).await;
+        drop(room);
+        let found = found.map_err(|_| ErrorCode::TemporaryResolverFailure)?;
+        let found = found.map_err(|_| ErrorCode::NameUnresolvable)?;
+        if let Some(filter) = filter {
+            filter.learn(&name, &found);
+        }
+        Ok(found.into_iter())
+    });
+    Ok(data.table.push(Lookup::Asked(AbortOnDropHandle::new(task)))?)
+}
+
+/// All but `resolve-addresses`, which is a commit point.
+pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
+    const NEXT: &str = "[method]resolve-address-stream.resolve-next-address";
+    const SUBSCRIBE: &str = "[method]resolve-address-stream.subscribe";
+    let interface = format!("wasi:sockets/ip-name-lookup@{WASI}");
+    for name in ["resolve-address-stream", NEXT, SUBSCRIBE] {
+        must_exist(l, &interface, name)?;
+    }
+    let mut l = l.instance(&interface)?;
+    l.resource("resolve-address-stream", ResourceType::host::<Lookup>(), |mut cx, handle| {
+        cx.data_mut().table.delete(Resource::<Lookup>::new_own(handle))?;
+        Ok(())
+    })?;
+    l.func_wrap(NEXT, |mut cx: StoreContextMut<'_, Data>, (lookup,): (Resource<Lookup>,)| {
+        Ok((cx.data_mut().table.get_mut(&lookup)?.next(),))
+    })?;
+    l.func_wrap(SUBSCRIBE, |mut cx: StoreContextMut<'_, Data>, (lookup,): (Resource<Lookup>,)| {
+        Ok((subscribe(&mut cx.data_mut().table, lookup)?,))
+    })
+}

@@ -1,0 +1,72 @@
+//! The way from a guest to other machines: requests, sockets, name look-ups.
+//!
+//! A name is checked before it is looked up, because the query itself can carry data out. Then each address is checked, and
+//! the connection is made to that very address: a name server is never asked twice. A granted name opens public addresses
+//! only, and nothing opens the node's own ports. Redirects are not followed: each hop is a request of the guest's.
+
+mod http;
+pub(crate) mod lookup;
+pub(crate) mod sockets;
+mod tls;
+
+pub(crate) use http::{Exchange, send};
+pub(crate) use tls::Tls;
+
+use crate::runtime::Runtime;
+use crate::session::ModuleGrant;
+use crate::shares::Open;
+use numax_os::ports::{self, Protocol};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Addresses that are taken of one name.
+const MAX_ADDRESSES: usize = 16;
+
+/// The network as one module reaches it.
+#[derive(Clone)]
+pub(crate) struct Network {
+    pub(crate) runtime: Runtime,
+    pub(crate) grant: Arc<ModuleGrant>,
+}
+
+impl Network {
+    /// Whether there is a network at all; if not, the denial is noted.
+    fn exists(&self) -> bool {
+        let repeats = self.runtime.engine().deterministic().is_some();
+        if repeats {
+            self.grant.refuse("uses the network, which a deterministic run does not have");
+        }
+        !repeats
+    }
+
+    /// Whether this is a port of the node itself; if so, the denial is noted.
+    fn is_own(&self, protocol: Protocol, to: SocketAddr) -> bool {
+        let own = ports::is_own(protocol, to);
+        if own {
+            self.grant.refuse("calls a port of its own node, which no policy can allow");
+        }
+        own
+    }
+
+    fn room(&self) -> Option<Open> {
+        self.runtime.shares().open(&self.grant, 0)
+    }
+
+    fn timeout(&self) -> Duration {
+        self.runtime.engine().connect_timeout()
+    }
+
+    /// The addresses of a name that was authorised.
+    async fn resolve(&self, name: String) -> io::Result<Vec<IpAddr>> {
+        let turn = self.grant.lookups().clone().acquire_owned().await;
+        let backend = self.runtime.backend().clone();
+        let found = tokio::task::spawn_blocking(move || {
+            // The thread stays taken when the guest gives up, and so does the turn.
+            let _turn = turn;
+            backend.resolve(&name)
+        });
+        Ok(found.await??.iter().take(MAX_ADDRESSES).map(IpAddr::to_canonical).collect())
+    }
+}

@@ -1,0 +1,199 @@
+//! TCP and UDP: wasmtime's sockets, with a filter on their addresses, a limit on their number and a time for connecting.
+//! Guests are clients: they neither listen nor choose their port.
+
+use super::Network;
+use crate::instance::Data;
+use crate::shares::Open;
+use crate::turn::{closes, wrap};
+use numax_os::ports::Protocol;
+use numax_policy::Capability;
+use numax_policy::network::{Endpoint, Host, is_public};
+use std::collections::{BTreeMap, VecDeque};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Waker};
+use tokio::time::Instant;
+use wasmtime::Result;
+use wasmtime::component::{Linker, Resource};
+use wasmtime_wasi::WasiCtxBuilder;
+use wasmtime_wasi::p2::bindings::sockets::network::{self, ErrorCode, IpAddressFamily};
+use wasmtime_wasi::p2::bindings::sockets::tcp::HostTcpSocket;
+use wasmtime_wasi::p2::bindings::sockets::{tcp_create_socket::Host as _, udp_create_socket::Host as _};
+use wasmtime_wasi::p2::{Pollable, SocketResult, TcpSocket, UdpSocket};
+use wasmtime_wasi::sockets::{SocketAddrUse, WasiSocketsView};
+
+/// Addresses of which an instance remembers by what name it has found them.
+const REMEMBERED: usize = 256;
+
+/// What an instance has for its sockets.
+#[derive(Default)]
+pub(crate) struct Sockets {
+    /// None if its policy grants no sockets.
+    pub(super) filter: Option<Arc<Filter>>,
+    /// Sockets that connect, by their handle: until when they may, or none once that has passed.
+    connecting: BTreeMap<u32, Option<Instant>>,
+}
+
+impl Sockets {
+    /// Lets a context have the sockets that the policy grants.
+    pub(crate) fn new(network: &Network, context: &mut WasiCtxBuilder) -> Sockets {
+        let policy = network.grant.policy();
+        if policy.tcp().is_empty() && policy.udp().is_empty() {
+            return Sockets::default();
+        }
+        let filter = Arc::new(Filter { network: network.clone(), names: Mutex::default() });
+        let sockets = Sockets { filter: Some(filter.clone()), ..Sockets::default() };
+        context.allow_tcp(true).allow_udp(true);
+        context
+            .socket_addr_check(move |address, how| Box::pin(std::future::ready(filter.allows(address, how))));
+        sockets
+    }
+
+    /// When [`expire`] is due, if a socket connects.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.connecting.values().flatten().min().copied()
+    }
+}
+
+/// Decides over every address that a socket of one instance is used with.
+pub(super) struct Filter {
+    network: Network,
+    /// Public addresses that the instance has looked up, the newest last.
+    names: Mutex<VecDeque<(IpAddr, String)>>,
+}
+
+impl Filter {
+    /// A socket is connected to an address, so a grant of a name is one of the public addresses that were found for it.
+    pub(super) fn learn(&self, name: &str, found: &[IpAddr]) {
+        let mut names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        names.retain(|(address, known)| known != name || !found.contains(address));
+        names.extend(found.iter().filter(|ip| is_public(**ip)).map(|ip| (*ip, name.to_owned())));
+        let excess = names.len().saturating_sub(REMEMBERED);
+        names.drain(..excess);
+    }
+
+    /// How the policy may know an address: by a granted name, else as it is.
+    fn subject(&self, capability: Capability, to: SocketAddr) -> String {
+        let names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        let named = names.iter().filter(|(address, _)| *address == to.ip());
+        named
+            .map(|(_, name)| format!("{name}:{}", to.port()))
+            .find(|subject| self.network.grant.policy().allows(capability, subject))
+            .unwrap_or_else(|| Endpoint { host: Host::Address(to.ip()), port: to.port() }.to_string())
+    }
+
+    fn allows(&self, address: SocketAddr, how: SocketAddrUse) -> bool {
+        let grant = &self.network.grant;
+        let reaches = |protocol, capability| {
+            !self.network.is_own(protocol, address)
+                && grant.authorise(capability, &self.subject(capability, address)).is_ok()
+        };
+        match how {
+            SocketAddrUse::TcpConnect => reaches(Protocol::Tcp, Capability::Tcp),
+            SocketAddrUse::UdpSend => reaches(Protocol::Udp, Capability::Udp),
+            // What strangers send is dropped without a word: it is no fault of the module's.
+            SocketAddrUse::UdpReceive => {
+                grant.policy().allows(Capability::Udp, &self.subject(Capability::Udp, address))
+            }
+            SocketAddrUse::TcpBind | SocketAddrUse::UdpBind if address.port() == 0 => true,
+            _ => {
+                grant.refuse("listens or binds a port of its choice, which no policy can allow");
+                false
+            }
+        }
+    }
+}
+
+/// The result of a call as WIT has it; what is no error of a socket ends the guest.
+pub(crate) fn answer<T>(
+    data: &mut Data,
+    result: SocketResult<T>,
+) -> Result<(std::result::Result<T, ErrorCode>,)> {
+    Ok((match result {
+        Ok(value) => Ok(value),
+        Err(e) => Err(network::Host::convert_error_code(&mut data.sockets(), e)?),
+    },))
+}
+
+/// A socket has begun to connect.
+pub(crate) fn connects(data: &mut Data, handle: u32) -> Result<()> {
+    data.sockets.connecting.insert(handle, Some(Instant::now() + data.hooks.network.timeout()));
+    // wasmtime sends nothing before it is asked how far it is.
+    is_ready(data, handle).map(drop)
+}
+
+fn is_ready(data: &mut Data, handle: u32) -> Result<bool> {
+    let socket = data.table.get_mut(&Resource::<TcpSocket>::new_borrow(handle))?;
+    Ok(socket.ready().as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready())
+}
+
+/// Ends the attempts to connect whose time is over; the system would go on for minutes. wasmtime cannot cancel one, so a
+/// new socket takes its place, which is ready at once for whoever waits.
+pub(crate) fn expire(data: &mut Data) -> Result<()> {
+    let now = Instant::now();
+    while let Some((&handle, _)) =
+        data.sockets.connecting.iter().find(|(_, end)| end.is_some_and(|end| end <= now))
+    {
+        data.sockets.connecting.remove(&handle);
+        if !is_ready(data, handle)? {
+            let family = HostTcpSocket::address_family(&mut data.sockets(), Resource::new_borrow(handle))?;
+            let new = data.sockets().create_tcp_socket(family)?;
+            *data.table.get_mut(&Resource::new_borrow(handle))? = data.table.delete(new)?;
+            data.sockets.connecting.insert(handle, None);
+        }
+    }
+    Ok(())
+}
+
+/// Room for a new socket. Which address is meant shows only later, so a denial cannot name the exact line.
+fn admit(network: &Network, protocol: Protocol) -> SocketResult<Open> {
+    let policy = network.grant.policy();
+    let (granted, denial) = match protocol {
+        Protocol::Tcp => {
+            (policy.tcp(), "opens a TCP socket; list where to, as network.tcp = [\"HOST:PORT\"]")
+        }
+        Protocol::Udp => {
+            (policy.udp(), "opens a UDP socket; list where to, as network.udp = [\"HOST:PORT\"]")
+        }
+    };
+    if granted.is_empty() {
+        network.grant.refuse(denial);
+    }
+    if granted.is_empty() || !network.exists() {
+        return Err(ErrorCode::AccessDenied.into());
+    }
+    Ok(network.room().ok_or(ErrorCode::NewSocketLimit)?)
+}
+
+/// All but the commit points.
+pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
+    wrap!(l, "wasi:sockets/tcp-create-socket", "create-tcp-socket", |d, family: IpAddressFamily| {
+        let made = admit(&d.hooks.network, Protocol::Tcp)
+            .and_then(|room| d.sockets().create_tcp_socket(family).map(|made| d.outputs.opened(made, room)));
+        answer(d, made)
+    });
+    wrap!(l, "wasi:sockets/udp-create-socket", "create-udp-socket", |d, family: IpAddressFamily| {
+        let made = match admit(&d.hooks.network, Protocol::Udp) {
+            Ok(room) => d.sockets().create_udp_socket(family).await.map(|made| d.outputs.opened(made, room)),
+            Err(e) => Err(e),
+        };
+        answer(d, made)
+    });
+    wrap!(l, "wasi:sockets/tcp", "[method]tcp-socket.finish-connect", |d, socket: Resource<TcpSocket>| {
+        expire(d)?;
+        let handle = socket.rep();
+        if d.sockets.connecting.get(&handle) == Some(&None) {
+            return Ok((Err(ErrorCode::Timeout),));
+        }
+        let streams = d.sockets().finish_connect(socket);
+        if let Ok((_, output)) = &streams {
+            d.sockets.connecting.remove(&handle);
+            d.outputs.direct.insert(output.rep());
+        }
+        answer(d, streams)
+    });
+    closes::<TcpSocket>(l, "wasi:sockets/tcp", "tcp-socket", |d, handle| {
+        d.sockets.connecting.remove(&handle);
+    })?;
+    closes::<UdpSocket>(l, "wasi:sockets/udp", "udp-socket", |_, _| {})
+}

@@ -1,0 +1,54 @@
+//! TLS for the requests of guests.
+
+use crate::backend::Backend;
+use numax_policy::network::Host;
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, RootCertStore};
+use std::sync::Arc;
+use tokio::net::TcpStream;
+use tokio::sync::OnceCell;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use wasmtime_wasi_http::Error;
+
+/// Set up by the first request that needs it: reading the system's authorities takes longer than starting a node.
+#[derive(Default)]
+pub(crate) struct Tls(OnceCell<TlsConnector>);
+
+impl Tls {
+    /// Shakes hands with a server that must prove to be this host.
+    pub(super) async fn secure(
+        &self,
+        backend: &Arc<dyn Backend>,
+        host: &Host,
+        stream: TcpStream,
+    ) -> Result<TlsStream<TcpStream>, Error> {
+        let name = match host {
+            Host::Address(address) => ServerName::from(*address),
+            name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,
+        };
+        let connector = self.0.get_or_try_init(|| connector(backend.clone())).await?;
+        connector.connect(name, stream).await.map_err(|error| match error.downcast() {
+            Ok(rustls::Error::InvalidCertificate(_)) => Error::TlsCertificateError,
+            _ => Error::TlsProtocolError,
+        })
+    }
+}
+
+async fn connector(backend: Arc<dyn Backend>) -> Result<TlsConnector, Error> {
+    let authorities = tokio::task::spawn_blocking(move || backend.authorities()).await;
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(authorities.map_err(|_| Error::ConfigurationError)?);
+    if roots.is_empty() {
+        tracing::warn!(
+            "this system has no certificate authorities, so modules cannot use HTTPS; install them, or name a file of them \
+             in SSL_CERT_FILE, and start the node again"
+        );
+    }
+    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|_| Error::ConfigurationError)?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(Arc::new(config).into())
+}

@@ -1,0 +1,108 @@
+//! The folders that a policy shows to a module. They are opened once, when it is loaded; wasmtime keeps every path inside of
+//! them, wherever `..` and links lead. What a guest opens in them counts against its share of the node's open files.
+
+use crate::error::LoadError;
+use crate::instance::Data;
+use crate::shares::Open;
+use crate::turn::{WASI, closes, must_exist, wrap};
+use numax_policy::Policy;
+use wasmtime::Result;
+use wasmtime::component::{Linker, Resource, ResourceType};
+use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemCtx, WasiFilesystemView};
+use wasmtime_wasi::p2::bindings::filesystem::types::{ErrorCode, Host, HostDescriptor};
+use wasmtime_wasi::p2::bindings::io::streams::HostInputStream;
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, FsResult, ReaddirIterator};
+use wasmtime_wasi::{FsPerms, WasiCtxBuilder};
+
+const TYPES: &str = "wasi:filesystem/types";
+
+/// wasmtime holds the whole listing of a folder, which takes about so many times what the folder does on the disk.
+const LISTING: u64 = 4;
+
+type Fd = Resource<Descriptor>;
+
+/// Opens the folders of a module's policy. Blocking.
+pub(crate) fn open(module: &str, policy: &Policy) -> std::result::Result<WasiFilesystemCtx, LoadError> {
+    let mut context = WasiCtxBuilder::new();
+    for folder in policy.fs() {
+        let rights = if folder.write { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
+        context.preopened_dir(&folder.path, &folder.guest, rights).map_err(|error| LoadError::Folder {
+            module: module.to_owned(),
+            folder: folder.path.clone(),
+            detail: error.to_string(),
+        })?;
+    }
+    Ok(context.build().filesystem().clone())
+}
+
+/// The result of a call as WIT has it; what is no error of a file ends the guest.
+pub(crate) fn answer<T>(
+    data: &mut Data,
+    result: FsResult<T>,
+) -> Result<(std::result::Result<T, ErrorCode>,)> {
+    Ok((match result {
+        Ok(value) => Ok(value),
+        Err(e) => Err(Host::convert_error_code(&mut data.filesystem(), e)?),
+    },))
+}
+
+/// Room for one more handle, for which the host holds so many bytes. Streams need their own: they keep a file open after
+/// its descriptor is dropped.
+pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
+    Ok(data.hooks.network.runtime.shares().open(data.session.grant(), bytes).ok_or(ErrorCode::Quota)?)
+}
+
+/// A stream that writes from an offset on, or appends.
+fn writer(data: &mut Data, fd: Fd, offset: Option<u64>) -> FsResult<Resource<DynOutputStream>> {
+    let room = room(data, 0)?;
+    let stream = match offset {
+        Some(offset) => data.filesystem().write_via_stream(fd, offset)?,
+        None => data.filesystem().append_via_stream(fd)?,
+    };
+    data.outputs.direct.insert(stream.rep());
+    Ok(data.outputs.opened(stream, room))
+}
+
+async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>> {
+    let size = data.filesystem().stat(Resource::new_borrow(fd.rep())).await?.size;
+    let room = room(data, size.saturating_mul(LISTING))?;
+    let listing = data.filesystem().read_directory(fd).await?;
+    Ok(data.outputs.opened(listing, room))
+}
+
+/// All but the commit points.
+pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
+    wrap!(l, TYPES, "[method]descriptor.read-via-stream", |d, fd: Fd, offset: u64| {
+        let made = room(d, 0).and_then(|room| {
+            d.filesystem().read_via_stream(fd, offset).map(|made| d.outputs.opened(made, room))
+        });
+        answer(d, made)
+    });
+    wrap!(l, TYPES, "[method]descriptor.write-via-stream", |d, fd: Fd, offset: u64| {
+        let made = writer(d, fd, Some(offset));
+        answer(d, made)
+    });
+    wrap!(l, TYPES, "[method]descriptor.append-via-stream", |d, fd: Fd| {
+        let made = writer(d, fd, None);
+        answer(d, made)
+    });
+    wrap!(l, TYPES, "[method]descriptor.read-directory", |d, fd: Fd| {
+        let made = listing(d, fd).await;
+        answer(d, made)
+    });
+    closes::<Descriptor>(l, TYPES, "descriptor", |_, _| {})?;
+    closes::<ReaddirIterator>(l, TYPES, "directory-entry-stream", |_, _| {})?;
+    let streams = format!("wasi:io/streams@{WASI}");
+    must_exist(l, &streams, "input-stream")?;
+    l.instance(&streams)?.resource_async(
+        "input-stream",
+        ResourceType::host::<DynInputStream>(),
+        |mut cx, handle| {
+            Box::new(async move {
+                let d = cx.data_mut();
+                d.outputs.closed(handle);
+                HostInputStream::drop(&mut d.table, Resource::new_own(handle)).await
+            })
+        },
+    )
+}

@@ -1,0 +1,112 @@
+//! The network and files, mostly through the standard library. A request's body is a list of steps, one a line; the answer
+//! is what the last one has come to.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream, ToSocketAddrs, UdpSocket};
+use test_guests::{answer, incr, read_all, write};
+use wasip2::filesystem::preopens::get_directories;
+use wasip2::filesystem::types::{DescriptorFlags, OpenFlags, PathFlags};
+use wasip2::http::outgoing_handler;
+use wasip2::http::types::{
+    ErrorCode, Fields, IncomingRequest, Method, OutgoingBody, OutgoingRequest, RequestOptions, ResponseOutparam,
+    Scheme, http_error_code,
+};
+use wasip2::io::streams::StreamError;
+use wasip2::sockets::{network::IpAddressFamily, tcp_create_socket::create_tcp_socket};
+
+struct Outside;
+
+wasip2::http::proxy::export!(Outside);
+
+impl wasip2::exports::http::incoming_handler::Guest for Outside {
+    fn handle(request: IncomingRequest, out: ResponseOutparam) {
+        let body = request.consume().expect("consume");
+        let steps = String::from_utf8(read_all(&body.stream().expect("stream"))).expect("text");
+        let mut last = String::new();
+        for line in steps.lines() {
+            last = step(&line.split(' ').collect::<Vec<_>>()).unwrap_or_else(|e| format!("{:?}", e.kind()));
+        }
+        answer(out, 200, &last);
+    }
+}
+
+fn step(words: &[&str]) -> io::Result<String> {
+    match *words {
+        ["count"] => incr("a"),
+        ["http", url, ref rest @ ..] => return Ok(http(url, rest.first()).unwrap_or_else(|e| format!("{e:?}"))),
+        ["resolve", name] => return Ok(format!("{:?}", (name, 0).to_socket_addrs()?.collect::<Vec<_>>())),
+        ["tcp", to] => {
+            let mut stream = TcpStream::connect(to)?;
+            incr("connected");
+            stream.write_all(b"ping")?;
+            stream.shutdown(Shutdown::Write)?;
+            return io::read_to_string(stream);
+        }
+        ["udp", to] => {
+            let (socket, mut bytes) = (UdpSocket::bind("0.0.0.0:0")?, [0; 100]);
+            socket.send_to(b"ping", to)?;
+            let length = socket.recv_from(&mut bytes)?.0;
+            return io::read_to_string(bytes.take(length as u64));
+        }
+        // Sends nothing.
+        ["aim", to] => UdpSocket::bind("0.0.0.0:0")?.connect(to)?,
+        ["bind", at] => drop(UdpSocket::bind(at)?),
+        ["listen", at] => drop(TcpListener::bind(at)?),
+        ["sockets"] => return Ok(all(|| create_tcp_socket(IpAddressFamily::Ipv4).ok())),
+        ["read", path] => return fs::read_to_string(path),
+        ["write", path] => {
+            let mut file = File::create(path)?;
+            incr("created");
+            file.write_all(b"written")?;
+        }
+        ["list", path] => return Ok(fs::read_dir(path)?.count().to_string()),
+        ["remove", path] => fs::remove_file(path)?,
+        ["rename", from, to] => fs::rename(from, to)?,
+        ["link", from, to] => fs::hard_link(from, to)?,
+        ["symlink", to] => {
+            return Ok(get_directories()[0].0.symlink_at(to, "made").map_or_else(|e| e.name(), |()| "ok").into());
+        }
+        ["streams", name] => {
+            let folder = &get_directories()[0].0;
+            let open = || folder.open_at(PathFlags::empty(), name, OpenFlags::empty(), DescriptorFlags::READ);
+            return Ok(all(|| open().ok()?.read_via_stream(0).ok()));
+        }
+        _ => panic!("no such step: {words:?}"),
+    }
+    Ok("ok".to_owned())
+}
+
+/// How many it can have at once.
+fn all<T>(open: impl FnMut() -> Option<T>) -> String {
+    std::iter::from_fn(open).collect::<Vec<_>>().len().to_string()
+}
+
+/// Posts "ping", and waits only a moment for the "head" or the "body" if it is told so.
+fn http(url: &str, impatient: Option<&&str>) -> Result<String, ErrorCode> {
+    let (scheme, rest) = url.split_once("://").expect("a URL");
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let request = OutgoingRequest::new(Fields::from_list(&[("content-length".into(), b"4".into())]).expect("fields"));
+    request.set_method(&Method::Post).expect("method");
+    request.set_scheme(Some(if scheme == "https" { &Scheme::Https } else { &Scheme::Http })).expect("scheme");
+    request.set_authority(Some(authority)).map_err(|()| ErrorCode::HttpRequestUriInvalid)?;
+    request.set_path_with_query(Some(if path.is_empty() { "/" } else { path })).expect("path");
+    let body = request.body().expect("body");
+    write(&body.write().expect("write"), b"ping");
+    OutgoingBody::finish(body, None)?;
+    let (options, moment) = (RequestOptions::new(), |part| (impatient == Some(&part)).then_some(10_000_000));
+    options.set_first_byte_timeout(moment("head")).expect("timeout");
+    options.set_between_bytes_timeout(moment("body")).expect("timeout");
+    let coming = outgoing_handler::handle(request, Some(options))?;
+    coming.subscribe().block();
+    let response = coming.get().expect("ready").expect("first")?;
+    let body = response.consume().expect("consume");
+    let (stream, mut text) = (body.stream().expect("stream"), format!("{} ", response.status()));
+    loop {
+        match stream.blocking_read(64 << 10) {
+            Ok(bytes) => text.push_str(&String::from_utf8_lossy(&bytes)),
+            Err(StreamError::Closed) => return Ok(text),
+            Err(StreamError::LastOperationFailed(e)) => return Err(http_error_code(&e).expect("a code")),
+        }
+    }
+}

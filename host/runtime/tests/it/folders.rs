@@ -1,0 +1,90 @@
+//! Folders that a policy shows to a module, and the ways out of them.
+
+use crate::guests::Guest;
+use crate::node::{Node, OPEN, engine, engine_with, load_with};
+use crate::outbound::{does, lost, outside};
+use crate::server::{serve, serve_on};
+use numax_policy::{BUILT, Policy};
+use numax_runtime::{Module, ModuleOptions};
+use std::fs;
+use tempfile::TempDir;
+
+/// A folder to write in, one to read, a secret beside them, and the grant of the two.
+fn folders() -> (TempDir, String) {
+    let root = tempfile::tempdir().unwrap();
+    let [rw, ro] = ["rw", "ro"].map(|name| root.path().join(name));
+    for folder in [&rw, &ro] {
+        fs::create_dir(folder).unwrap();
+        fs::write(folder.join("file"), "content").unwrap();
+    }
+    fs::write(root.path().join("secret"), "secret").unwrap();
+    (
+        root,
+        format!(
+            "fs = [{{ host = {rw:?}, guest = '/rw', write = true }}, {{ host = {ro:?}, guest = '/ro' }}]"
+        ),
+    )
+}
+
+#[tokio::test]
+async fn files_are_read_and_written_inside_of_their_folders_only() {
+    let (node, (root, grants)) = (Node::new(), folders());
+    let at = |name: &str| root.path().join(name);
+    for (link, to) in [("rw/absolute", at("secret")), ("rw/up", "..".into()), ("rw/inside", "file".into())] {
+        numax_os::files::symlink(to, at(link)).unwrap();
+    }
+    let server = outside(&node, "folders-inside", &grants).await;
+    for (steps, result) in [
+        ("read /ro/file", "content"),
+        ("read /rw/inside", "content"),
+        ("list /ro", "1"),
+        ("write /rw/a\nrename /rw/a /rw/b\nread /rw/b", "written"),
+        ("read /secret", "NotFound"),
+        ("symlink ../secret", "not-permitted"),
+    ] {
+        assert_eq!(does(&server, steps).await, result, "{steps}");
+    }
+    let denied = "read /rw/../secret,read /rw/absolute,read /rw/up/secret,list /rw/up/,write /rw/absolute,\
+                  write /rw/../new,rename /rw/b /rw/../b,link /rw/../secret /rw/c,write /ro/file,remove /ro/file,\
+                  rename /ro/file /rw/c,link /ro/file /rw/c";
+    for step in denied.split(',') {
+        assert_eq!(does(&server, step).await, "PermissionDenied", "{step}");
+    }
+    let read = ["rw/b", "ro/file", "secret"].map(|name| fs::read_to_string(at(name)).unwrap());
+    assert_eq!(read, ["written", "content", "secret"]);
+}
+
+#[tokio::test]
+async fn no_file_changes_before_the_batch_is_durable() {
+    let (root, grants) = folders();
+    for steps in ["count\nwrite /rw/file", "count\nremove /rw/file", "write /rw/new"] {
+        lost(&grants, steps).await;
+    }
+    let read = ["rw/file", "rw/new"].map(|name| fs::read_to_string(root.path().join(name)).unwrap());
+    assert_eq!(read, ["content", ""]);
+}
+
+#[tokio::test]
+async fn streams_that_outlive_their_descriptors_count_as_open_files() {
+    let (node, (_root, grants), engine) =
+        (Node::new(), folders(), engine_with(|config| config.max_open = 10));
+    let policy = format!("{OPEN}{grants}");
+    let module = load_with(&engine, Guest::Outside, "folders-open", &policy, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    assert_eq!(does(&server, "list /rw\nwrite /rw/a\nstreams file\nstreams file").await, "7");
+}
+
+#[tokio::test]
+async fn folders_count_from_the_policy_or_from_its_project() {
+    let (node, (root, _)) = (Node::new(), folders());
+    let load = |file: &str, first: &str| {
+        let file = root.path().join(file);
+        fs::write(&file, format!("{first}{OPEN}fs = [{{ host = 'ro', guest = '/' }}]")).unwrap();
+        Module::load(&engine(), Guest::Outside.path(), Policy::load(&file).unwrap(), ModuleOptions::default())
+    };
+    for module in [load("policy.toml", ""), load("rw/policy.toml", BUILT)] {
+        assert_eq!(does(&serve(&node, module.unwrap()).await, "read /file").await, "content");
+    }
+    let error = load("rw/policy.toml", "").unwrap_err().to_string();
+    assert!(error.contains("cannot be given the folder"), "{error}");
+}
