@@ -56,7 +56,7 @@ impl RuntimeIntrospection for Modules {
             }
         }
         let cluster = node.cluster_address().and_then(|address| address.listen);
-        let http = self.http_address().map(|address| format!("http://{address}"));
+        let http = self.http_address().map(|address| config.http_url(address));
         let listeners = [("http", http), ("cluster", cluster.map(|address| address.to_string()))];
         let disk = numax_os::files::Space::of(node.datastore());
         NodeFacts {

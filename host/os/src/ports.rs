@@ -5,6 +5,10 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::{PoisonError, RwLock};
 
+/// Whether listeners set `SO_REUSEADDR`, to get an address on which connections of an earlier process still end. Windows
+/// gives it to them anyway, and would let others take their port.
+pub const REUSE_ADDRESS: bool = cfg!(unix);
+
 static PORTS: RwLock<Vec<(Protocol, SocketAddr)>> = RwLock::new(Vec::new());
 
 /// What is spoken on a port.

@@ -44,6 +44,11 @@ impl Reader {
     pub fn vector(&self) -> VersionVector {
         self.shared.advertised().clone()
     }
+
+    /// Whether [`Reader::vector`] covers a batch.
+    pub fn has(&self, batch: numax_crdt::Dot) -> bool {
+        self.shared.advertised().covers(batch)
+    }
 }
 
 impl std::fmt::Debug for Reader {

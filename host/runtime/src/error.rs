@@ -18,6 +18,9 @@ pub enum StartError {
         /// What the system said.
         source: std::io::Error,
     },
+    /// The certificate for HTTP cannot be used.
+    #[error("cannot serve HTTPS: {0}")]
+    Tls(String),
     /// Two modules want the same path.
     #[error(
         "{first} and {second} both have the route {route:?}; give one of them another under [http] in its policy"
@@ -263,6 +266,9 @@ pub enum RunError {
         /// What it ended itself with.
         code: i32,
     },
+    /// The guest returned without having answered its request.
+    #[error("the guest returned without a response")]
+    NoAnswer,
     /// The guest did not begin its answer in time, or went on for too long behind the end of it.
     #[error(
         "the guest had {0:?} to begin its answer, and as long again after the end of it, and was stopped"

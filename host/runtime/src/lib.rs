@@ -30,7 +30,7 @@ pub use backend::{Backend, PeerState, PeerView};
 pub use deterministic::Deterministic;
 pub use engine::{Allocation, Engine, EngineConfig};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
-pub use http::{HttpConfig, HttpScript, HttpServer};
+pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use module::{Artifact, Module, ModuleKind, ModuleOptions};
 pub use reactive::{Prepared, Reactive};
 pub use runtime::Runtime;

@@ -53,6 +53,8 @@ macro_rules! settings {
             $($(#[doc = $help])+ pub $field: Setting<$type>,)+
             /// How object stores are reached, and with what credentials.
             pub aws: AwsVariables,
+            /// Clients are told why a module failed. No setting: only `numax dev` does that.
+            pub show_errors: bool,
             /// Modules of the file.
             pub modules: Vec<ModuleConfig>,
         }
@@ -61,6 +63,13 @@ macro_rules! settings {
         pub const KEYS: &[Key] = &[$(key::<$type>($names, concat!($($help),+), &[$($default)?])),+];
 
         impl NodeConfig {
+            /// The URL of HTTP modules that are served on this address.
+            #[must_use]
+            pub fn http_url(&self, address: SocketAddr) -> String {
+                let plain = self.http_cert.value.is_none() && self.http_key.value.is_none();
+                format!("{}://{address}", if plain { "http" } else { "https" })
+            }
+
             pub(super) fn resolve(
                 resolver: &mut Resolver<'_>,
                 aws: AwsVariables,
@@ -69,6 +78,7 @@ macro_rules! settings {
                 Ok(Self {
                     $($field: resolver.setting(&key::<$type>($names, "", &[$($default)?]))?,)+
                     aws,
+                    show_errors: false,
                     modules,
                 })
             }
@@ -116,6 +126,10 @@ settings! {
 
     /// Address for HTTP modules; a free port if the default is taken
     http: SocketAddr = "127.0.0.1:8080", ["http", "listen", "NX_HTTP", "--http", "ADDR"];
+    /// Certificate for HTTPS with its chain, PEM, read again when it changes; without it plain HTTP
+    http_cert: Option<PathBuf>, ["http", "cert", "NX_HTTP_CERT", "--http-cert", "FILE"];
+    /// Its key, PEM; without it the certificate's file has it
+    http_key: Option<PathBuf>, ["http", "key", "NX_HTTP_KEY", "--http-key", "FILE"];
 
     /// Connections for HTTP at the same time; without it 4096, or half of the files that may be open
     http_max_connections: Option<usize>,

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 
-use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError};
+use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
 use tokio::sync::Mutex;
 
 use super::ModuleError;
@@ -67,7 +67,11 @@ async fn listen(config: &NodeConfig, runtime: &Runtime, first: &Module) -> Resul
 fn settings(config: &NodeConfig) -> HttpConfig {
     let default = HttpConfig::default();
     let bytes = |size: ByteSize| usize::try_from(size.0).unwrap_or(usize::MAX);
+    let (cert, key) = (config.http_cert.value.as_ref(), config.http_key.value.as_ref());
     HttpConfig {
+        // One file may hold both. A key alone is then an error, and never plain HTTP.
+        tls: cert.or(key).cloned().zip(key.or(cert).cloned()).map(|(cert, key)| TlsFiles { cert, key }),
+        show_errors: config.show_errors,
         max_connections: config.http_max_connections.value.unwrap_or(default.max_connections),
         max_body: config.http_max_body.value.map_or(default.max_body, bytes),
         first_body: config.http_first_body.value.map_or(default.first_body, bytes),

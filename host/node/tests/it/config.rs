@@ -31,6 +31,8 @@ snapshot_interval = "1h"
 snapshot_keep = 3
 [http]
 listen = "127.0.0.1:8081"
+cert = "site.pem"
+key = "site.key"
 max_connections = 100
 max_body = "1MiB"
 first_body = "0B"

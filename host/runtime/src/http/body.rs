@@ -2,12 +2,11 @@
 
 use super::config::HttpConfig;
 use super::connections::Silence;
-use super::slow::SlowBody;
+use super::slow::TimedBody;
 use crate::turn::Gate;
 use bytes::{Bytes, BytesMut};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty, LengthLimitError, Limited};
-use hyper::body::Incoming;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -15,9 +14,21 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use wasmtime_wasi_http::{Error, WasiBody};
 
+/// A request's body as either version of HTTP gives it.
+pub(super) trait Incoming:
+    Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + Sync + Unpin + 'static
+{
+}
+
+impl Incoming for hyper::body::Incoming {}
+
 /// A request's body once enough of it is there for a guest to begin. It ends with an error when it is too long, and when
 /// its client is too slow.
-pub(super) async fn begun(body: Incoming, config: &HttpConfig, silence: Silence) -> Result<WasiBody, Error> {
+pub(super) async fn begun(
+    body: impl Incoming,
+    config: &HttpConfig,
+    silence: Silence,
+) -> Result<WasiBody, Error> {
     if body.is_end_stream() {
         return Ok(Empty::new().map_err(|never| match never {}).boxed_unsync());
     }
@@ -42,7 +53,7 @@ pub(super) async fn begun(body: Incoming, config: &HttpConfig, silence: Silence)
     Ok(Begun { first, rest: Some(rest) }.boxed_unsync())
 }
 
-fn limited(body: Incoming, config: &HttpConfig, silence: Silence) -> WasiBody {
+fn limited(body: impl Incoming, config: &HttpConfig, silence: Silence) -> WasiBody {
     let too_long = u64::try_from(config.max_body).ok();
     let limited =
         Limited::new(body, config.max_body).map_err(move |e| match e.downcast::<LengthLimitError>() {
@@ -52,7 +63,7 @@ fn limited(body: Incoming, config: &HttpConfig, silence: Silence) -> WasiBody {
                 Err(e) => Error::InternalError(Some(e.to_string())),
             },
         });
-    SlowBody::new(limited, config.slow_timeout, silence).boxed_unsync()
+    TimedBody::new(limited, config.slow_timeout, silence).boxed_unsync()
 }
 
 /// A body whose beginning is here already.

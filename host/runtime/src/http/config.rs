@@ -1,5 +1,6 @@
 //! Settings of the HTTP server.
 
+use super::tls::TlsFiles;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
@@ -21,8 +22,15 @@ pub struct HttpConfig {
     /// Time that a client may keep the node waiting: for the head of a request, for its body, and for taking the answer.
     /// Every 4 KiB of a body or an answer give it another second, up to this again.
     pub slow_timeout: Duration,
-    /// Time for a guest to begin its answer, and for what it goes on to do after the end of it.
+    /// Time for a guest to begin its answer, and for what it goes on to do after the end of it. An answer that takes longer
+    /// gives way when its module needs room.
     pub timeout: Duration,
+    /// Time that a client which has closed its sending side may wait for more of its answer. Then it is taken for gone.
+    pub linger: Duration,
+    /// Speaks TLS, and nothing else, with this certificate.
+    pub tls: Option<TlsFiles>,
+    /// Tells clients why a guest failed, and its stack: for development.
+    pub show_errors: bool,
     /// Connections that are open at the same time. Half of the files that the process may open is the limit in any case,
     /// because the rest is for storage; and what they hold takes at most half as much memory as guests may have. One more
     /// ends the one that has been idle longest, and waits if there is none.
@@ -41,6 +49,9 @@ impl Default for HttpConfig {
             max_headers: 100,
             slow_timeout: Duration::from_secs(30),
             timeout: Duration::from_secs(120),
+            linger: Duration::from_secs(5),
+            tls: None,
+            show_errors: false,
             max_connections: 4096,
             drain: Duration::from_secs(10),
         }

@@ -1,5 +1,5 @@
 //! The open connections: no more than there is room for, none that is idle keeps another one out, and one module's requests
-//! do not keep all of them busy.
+//! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
 use crate::session::ModuleGrant;
 use crate::shares::Supply;
@@ -20,7 +20,7 @@ const RETRY: Duration = Duration::from_millis(20);
 /// Stands for the time since when a connection is idle while it is not.
 const BUSY: u64 = u64::MAX;
 
-/// How long a request may have waited for its client, or have been a stream of events, in milliseconds, before it gives way
+/// How long a request may have waited for its client, or have been endless, in milliseconds, before it gives way
 /// to those that need its room.
 const SILENCE: u64 = 2000;
 
@@ -39,11 +39,13 @@ struct State {
     idle: AtomicU64,
     /// The same for when it began to wait for its client: for more of his request, and for him to take more of his answer.
     waits: [AtomicU64; 2],
-    /// The same for when its answer became a stream of events.
-    events: AtomicU64,
+    /// The same for when its answer counts as endless: a stream of events at once, any other after its time.
+    endless: AtomicU64,
+    /// It has a request whose answer has not all been sent.
+    asked: AtomicBool,
     /// Its answer is over, but for what has not been sent yet.
     over: AtomicBool,
-    /// It has been given an answer in this turn of its task.
+    /// It has been given an answer in this poll of its task.
     answered: AtomicBool,
     /// Whose request it has.
     grant: Mutex<Option<Arc<ModuleGrant>>>,
@@ -57,9 +59,9 @@ impl State {
         self.idle.load(Ordering::Relaxed).min(silent)
     }
 
-    /// Since when it has been a stream of events.
-    fn events_since(&self, now: u64) -> u64 {
-        long(&self.events, now)
+    /// Since when its answer has been endless.
+    fn endless_since(&self, now: u64) -> u64 {
+        long(&self.endless, now)
     }
 
     fn grant(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {
@@ -100,8 +102,14 @@ impl Silence {
     /// All that there was for the client is on its way to him.
     pub(super) fn sent(&self) {
         if self.state.over.swap(false, Ordering::Relaxed) {
+            self.state.asked.store(false, Ordering::Relaxed);
             self.state.idle.store(self.all.now(), Ordering::Relaxed);
         }
+    }
+
+    /// Whether the client is owed an answer, or the rest of one.
+    pub(super) fn is_asked(&self) -> bool {
+        self.state.asked.load(Ordering::Relaxed)
     }
 
     fn set(&self, since: u64) {
@@ -154,7 +162,8 @@ impl Connections {
         let state = Arc::new(State {
             idle: AtomicU64::new(self.now()),
             waits: [AtomicU64::new(BUSY), AtomicU64::new(BUSY)],
-            events: AtomicU64::new(BUSY),
+            endless: AtomicU64::new(BUSY),
+            asked: AtomicBool::new(false),
             over: AtomicBool::new(false),
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
@@ -170,11 +179,16 @@ impl Connections {
         self.close(|_| true, State::idle_since);
     }
 
-    /// Closes one of a module's requests and lets it end: that which has waited longest for its client, else the oldest
-    /// stream of events, whose client asks again by himself. False if there is neither.
-    pub(super) async fn close_silent(&self, grant: &Arc<ModuleGrant>) -> bool {
+    /// Closes one of a module's requests: that which has waited longest for its client, else the oldest
+    /// endless answer. False if there is neither.
+    pub(super) fn close_silent(&self, grant: &Arc<ModuleGrant>) -> bool {
         let its = |state: &State| state.grant().as_ref().is_some_and(|of| of.is_of(grant));
-        let closes = self.close(its, State::idle_since) || self.close(its, State::events_since);
+        self.close(its, State::idle_since) || self.close(its, State::endless_since)
+    }
+
+    /// The same, and lets it end.
+    pub(super) async fn make_room(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let closes = self.close_silent(grant);
         if closes {
             tokio::time::sleep(RETRY).await;
         }
@@ -183,8 +197,9 @@ impl Connections {
 
     fn close(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
         let (now, open) = (self.now(), self.open());
-        let idle = open.values().filter(|state| may(state)).map(|state| (since(state, now), state));
-        let longest = idle.min_by_key(|(since, _)| *since).filter(|(since, _)| *since != BUSY);
+        let idle = open.values().map(|state| (since(state, now), state));
+        let longest =
+            idle.filter(|(since, state)| *since != BUSY && may(state)).min_by_key(|(since, _)| *since);
         if let Some((_, state)) = longest {
             state.close.notify_one();
         }
@@ -206,14 +221,24 @@ impl Connection {
         loop {
             self.state.close.notified().await;
             let now = self.all.now();
-            if self.state.idle_since(now) != BUSY || self.state.events_since(now) != BUSY {
+            if self.state.idle_since(now) != BUSY || self.state.endless_since(now) != BUSY {
                 return;
             }
         }
     }
 
-    /// A turn of its task begins.
-    pub(super) fn turn(&self) {
+    /// All connections of the server.
+    pub(super) fn all(&self) -> &Arc<Connections> {
+        &self.all
+    }
+
+    /// Whether it carries streams of HTTP/2 from now on. Those give way by themselves, and it is idle only without any.
+    pub(super) fn carries(&self, streams: bool) {
+        self.state.idle.store(if streams { BUSY } else { self.all.now() }, Ordering::Relaxed);
+    }
+
+    /// A poll of its task begins.
+    pub(super) fn polled(&self) {
         self.state.answered.store(false, Ordering::Relaxed);
     }
 
@@ -222,9 +247,11 @@ impl Connection {
         Silence { all: self.all.clone(), state: self.state.clone(), side }
     }
 
-    /// A request has come; it lasts until the answer to it is dropped.
-    pub(super) fn begin(self: &Arc<Self>) -> Request {
-        Request { connection: self.clone() }
+    /// A request has come; it lasts until the answer to it is dropped, and keeps so many connections busy.
+    pub(super) fn begin(self: &Arc<Self>, weight: u64) -> Request {
+        self.state.over.store(false, Ordering::Relaxed);
+        self.state.asked.store(true, Ordering::Relaxed);
+        Request { connection: self.clone(), weight }
     }
 }
 
@@ -238,21 +265,28 @@ impl Drop for Connection {
 /// room.
 pub(super) struct Request {
     connection: Arc<Connection>,
+    weight: u64,
 }
 
 impl Request {
-    /// It is there, and for this module. False if others could not connect any more when so many are.
-    pub(super) fn is_for(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let may = self.connection.all.quiet.take(&grant.held().connections, 1);
-        if may {
-            self.connection.state.idle.store(BUSY, Ordering::Relaxed);
-            *self.connection.state.grant() = Some(grant.clone());
+    /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, one of
+    /// the module's requests makes room. False if none can.
+    pub(super) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
+        let Connection { all, state, .. } = &*self.connection;
+        while !all.quiet.take(&grant.held().connections, self.weight) {
+            if !all.make_room(grant).await {
+                return false;
+            }
         }
-        may
+        let time = u64::try_from(time.as_millis()).unwrap_or(BUSY);
+        state.endless.store(all.now().saturating_add(time), Ordering::Relaxed);
+        state.idle.store(BUSY, Ordering::Relaxed);
+        *state.grant() = Some(grant.clone());
+        true
     }
 
     /// Lets others go first if this connection has had an answer already: its client may have sent thousands in advance.
-    pub(super) async fn turn(&self) {
+    pub(super) async fn give_way(&self) {
         let answered = &self.connection.state.answered;
         if answered.load(Ordering::Relaxed) {
             tokio::task::yield_now().await;
@@ -262,16 +296,11 @@ impl Request {
 
     /// The answer is a stream of events.
     pub(super) fn has_events(&self) {
-        self.connection.state.events.store(self.connection.all.now(), Ordering::Relaxed);
+        self.connection.state.endless.store(self.connection.all.now(), Ordering::Relaxed);
     }
 
     pub(super) fn connection(&self) -> &Connection {
         &self.connection
-    }
-
-    /// All connections of the server.
-    pub(super) fn all(&self) -> &Arc<Connections> {
-        &self.connection.all
     }
 
     /// The body of the answer, which ends the request.
@@ -284,9 +313,9 @@ impl Drop for Request {
     fn drop(&mut self) {
         let Connection { all, state, .. } = &*self.connection;
         if let Some(grant) = state.grant().take() {
-            all.quiet.give_back(&grant.held().connections, 1);
+            all.quiet.give_back(&grant.held().connections, self.weight);
         }
-        state.events.store(BUSY, Ordering::Relaxed);
+        state.endless.store(BUSY, Ordering::Relaxed);
         state.over.store(true, Ordering::Relaxed);
     }
 }
@@ -325,9 +354,11 @@ mod tests {
     async fn what_has_not_been_sent_keeps_a_connection_open() {
         let all = Connections::new(1);
         let connection = Arc::new(all.admit().await);
-        let request = connection.begin();
+        let request = connection.begin(1);
         let policy = numax_policy::Policy::default_denied();
-        assert!(request.is_for(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None))));
+        assert!(
+            request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await
+        );
         drop(request);
         all.close_idle();
         let mut closed = std::pin::pin!(connection.closed());
@@ -342,9 +373,11 @@ mod tests {
     async fn the_one_that_has_been_idle_longest_makes_room() {
         let all = Connections::new(2);
         let first = Arc::new(all.admit().await);
-        let busy = first.begin();
+        let busy = first.begin(1);
         let policy = numax_policy::Policy::default_denied();
-        assert!(busy.is_for(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None))));
+        assert!(
+            busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await
+        );
         let second = Arc::new(all.admit().await);
         let third = tokio::spawn({
             let all = all.clone();

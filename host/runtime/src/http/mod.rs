@@ -1,4 +1,4 @@
-//! HTTP for modules: an own server on hyper, one thread with its own event loop per core, and one that gives each new
+//! HTTP for modules: an own server on hyper and h2, one thread with its own event loop per core, and one that gives each new
 //! connection to the thread that has the fewest.
 //!
 //! A guest is polled inside its connection's task, so a request that never waits costs no task and no wake-up; one that
@@ -6,10 +6,13 @@
 //! guest. By default every request gets a fresh instance; a policy with `http.reuse.max` above one lets an instance serve
 //! several, one after the other.
 
+mod batch;
 mod body;
 mod config;
 mod connections;
 mod files;
+mod http2;
+mod protocol;
 mod reply;
 mod request;
 mod router;
@@ -18,7 +21,9 @@ mod script;
 mod server;
 mod site;
 mod slow;
+mod tls;
 
 pub use config::HttpConfig;
 pub use script::HttpScript;
 pub use server::HttpServer;
+pub use tls::TlsFiles;

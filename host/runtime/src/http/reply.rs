@@ -1,9 +1,11 @@
 //! Answers that the server gives by itself. They say what happened in a word; the details are in the log.
 
 use crate::error::RunError;
+use crate::session::ModuleGrant;
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
 use http_body_util::{BodyExt, Full};
+use numax_policy::Capability;
 use wasmtime_wasi_http::{Error, WasiBody};
 
 /// A plain answer.
@@ -14,6 +16,12 @@ pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
     let kind = header::HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
     response
+}
+
+/// The answer of a module that may not give any.
+pub(super) fn forbidden(grant: &ModuleGrant) -> Option<Response<WasiBody>> {
+    let text = "the module may not answer HTTP; the node's log names the policy line";
+    grant.authorise(Capability::Serve, "").is_err().then(|| plain(StatusCode::FORBIDDEN, text))
 }
 
 /// The answer to a request whose body did not come as it should.

@@ -1,20 +1,22 @@
 //! One request from its head to the guest's response.
 
-use super::body::{Running, Watched, begun};
+use super::batch;
+use super::body::{Incoming, Running, Watched, begun};
 use super::config::HttpConfig;
 use super::connections::{self, Side};
 use super::files;
-use super::reply::{failed, plain, refused};
+use super::reply::{failed, forbidden, plain, refused};
 use super::routes::Routes;
 use super::site::{Head, Site};
+use super::tls::Certificate;
 use crate::error::RunError;
+use crate::instance::FRAME;
 use crate::session::ModuleGrant;
 use crate::turn::Gate;
-use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
+use http::uri::Authority;
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Version, header};
 use http_body::Body;
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
-use numax_policy::Capability;
 use numax_replica::Seldom;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -41,13 +43,14 @@ pub(super) struct Worker {
     pub(super) host: HeaderValue,
     /// Requests for which there was no place or no memory.
     pub(super) busy: Arc<Seldom>,
+    pub(super) certificate: Option<Arc<Certificate>>,
 }
 
 impl Worker {
     /// Answers a request; every failure is an answer too.
     pub(super) async fn answer(
-        self: Arc<Self>,
-        mut request: Request<Incoming>,
+        &self,
+        mut request: Request<impl Incoming>,
         connection: &connections::Request,
     ) -> Response<WasiBody> {
         if request.version() == Version::HTTP_10 && request.uri().authority().is_none() {
@@ -68,24 +71,17 @@ impl Worker {
     async fn ask(
         &self,
         site: &Arc<Site>,
-        request: Request<Incoming>,
+        request: Request<impl Incoming>,
         connection: &connections::Request,
     ) -> Response<WasiBody> {
-        let grant = site.module.grant();
-        if !grant.policy().network_serve() {
-            grant.deny(Capability::Serve, "");
-            return plain(
-                StatusCode::FORBIDDEN,
-                "the module may not answer HTTP; the node's log names the policy line",
-            );
-        }
-        if let Some(refusal) = self.refuse(&request) {
+        let (grant, limit) = (site.module.grant(), self.config.timeout);
+        if let Some(refusal) = forbidden(grant).or_else(|| self.refuse(&request)) {
             return refusal;
         }
         if let Some(folder) = site.module.files()
             && let Some(file) = files::answer(folder, &request).await
         {
-            return if connection.is_for(grant) { file } else { self.full(grant) };
+            return if connection.claim(grant, limit).await { file } else { self.full(grant) };
         }
         let bodiless = *request.method() == Method::HEAD;
         let (parts, body) = request.into_parts();
@@ -93,32 +89,64 @@ impl Worker {
             Ok(body) => Request::from_parts(parts, body),
             Err(error) => return refused(&error),
         };
-        if !connection.is_for(grant) {
+        let missing = match batch::named(request.headers()).filter(|_| grant.policy().reaches_data()) {
+            Some(named) => !batch::arrives(&**site.runtime.backend(), named).await,
+            None => false,
+        };
+        if !connection.claim(grant, limit).await {
             return self.full(grant);
         }
-        let turn = grant.processors().first().await;
-        let (head, response) = oneshot::channel();
-        let run = Box::pin(site.clone().run(request, head, Some(connection.all().clone())));
-        self.first_of(site, run, turn, response, bodiless).await
+        let Ok(permit) = timeout(limit, grant.processors().first()).await else {
+            return self.fail(grant, &RunError::Late(limit));
+        };
+        let ((head, response), all) = (oneshot::channel(), connection.connection().all().clone());
+        let run = Box::pin(site.clone().run(request, self.certificate.is_some(), head, Some(all)));
+        let mut answer = self.first_of(site, run, permit, response, bodiless).await;
+        if missing {
+            batch::forget(answer.headers_mut());
+        }
+        answer
     }
 
     /// The module has all connections that it may have.
     fn full(&self, grant: &ModuleGrant) -> Response<WasiBody> {
-        let error = RunError::Busy(format!("{} connections", self.config.max_connections));
-        say(grant, &error, &self.busy);
-        failed(&error)
+        self.fail(grant, &RunError::Busy(format!("{} connections", self.config.max_connections)))
+    }
+
+    /// Logs a failure and answers it. A 500 has the id of its line in the log.
+    fn fail(&self, grant: &ModuleGrant, error: &RunError) -> Response<WasiBody> {
+        let (id, answer) = (say(grant, error, &self.busy), failed(error));
+        let Some(id) = id.filter(|_| answer.status() == StatusCode::INTERNAL_SERVER_ERROR) else {
+            return answer;
+        };
+        let mut text = format!("the module failed; the node's log says why under the id {id}");
+        if self.config.show_errors {
+            text = format!("{text}\n\n{}", error.to_string().replace(FRAME, "\n    at "));
+        }
+        plain(answer.status(), &text)
     }
 
     /// What no guest needs to see.
-    fn refuse(&self, request: &Request<Incoming>) -> Option<Response<WasiBody>> {
+    fn refuse(&self, request: &Request<impl Incoming>) -> Option<Response<WasiBody>> {
         if request.body().size_hint().lower() > u64::try_from(self.config.max_body).unwrap_or(u64::MAX) {
             return Some(plain(StatusCode::PAYLOAD_TOO_LARGE, "the request's body is too large"));
         }
-        let named = match request.uri().authority() {
-            Some(_) => true,
-            None => request.headers().get(header::HOST).is_some_and(|h| h.to_str().is_ok()),
+        if request.headers().len() > self.config.max_headers {
+            return Some(plain(
+                StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+                "the request has too many headers",
+            ));
+        }
+        // Of two, a proxy in front may have judged by the other one (RFC 9112, 3.2).
+        let mut hosts = request.headers().get_all(header::HOST).iter();
+        let named = match (hosts.next(), hosts.next()) {
+            (None, _) => request.uri().authority().is_some(),
+            (Some(host), None) => {
+                !host.as_bytes().contains(&b'@') && Authority::try_from(host.as_bytes()).is_ok()
+            }
+            (Some(_), Some(_)) => false,
         };
-        (!named).then(|| plain(StatusCode::BAD_REQUEST, "the request names no host"))
+        (!named).then(|| plain(StatusCode::BAD_REQUEST, "the request must name one host"))
     }
 
     /// Polls the guest here until it has given its response. If it goes on after that, the rest is another task's.
@@ -126,7 +154,7 @@ impl Worker {
         &self,
         site: &Arc<Site>,
         mut run: Pin<Box<impl Future<Output = Result<(), RunError>> + Send + 'static>>,
-        mut turn: Option<SemaphorePermit<'_>>,
+        mut permit: Option<SemaphorePermit<'_>>,
         response: oneshot::Receiver<Head>,
         bodiless: bool,
     ) -> Response<WasiBody> {
@@ -139,7 +167,7 @@ impl Worker {
             {
                 ended = Some(result);
             }
-            turn = None;
+            permit = None;
             let answer = if silent { Poll::Pending } else { response.as_mut().poll(cx) };
             // A guest that has let go of the means to answer has failed, and still ends as any other does.
             silent |= matches!(answer, Poll::Ready(Err(_)));
@@ -178,18 +206,15 @@ impl Worker {
             }
             Some(Ok(())) => None,
             Some(Err(e)) => {
-                say(grant, &e, &self.busy);
+                let answer = self.fail(grant, &e);
                 if head.is_none() || matches!(e, RunError::Commit(_)) && !passed(&head) {
-                    return failed(&e);
+                    return answer;
                 }
                 None
             }
         };
-        let Some(Head { tag, gate, response }) = head else {
-            if grant.may_log() {
-                tracing::warn!(module = grant.name(), "the guest returned without a response");
-            }
-            return plain(StatusCode::INTERNAL_SERVER_ERROR, "the module gave no response");
+        let Some(Head { tag, written, gate, response }) = head else {
+            return self.fail(grant, &RunError::NoAnswer);
         };
         if !gate.wait(tag).await {
             return failed(&RunError::Commit("the log failed".to_owned()));
@@ -202,14 +227,18 @@ impl Worker {
         });
         let bodiless = bodiless || !has_body(response.status());
         if !bodiless
-            && content_length(&response) == Some(0)
+            && content_length(response.headers()) == Some(0)
             && let Err(e) = empty(response.body_mut(), &gate, limit).await
         {
-            return failed(&e);
+            return self.fail(grant, &e);
+        }
+        if let Some(written) = written {
+            batch::name(response.headers_mut(), written);
         }
         match running {
             Some(running) if !bodiless => {
-                let length = content_length(&response).or_else(|| response.body().size_hint().exact());
+                let length =
+                    content_length(response.headers()).or_else(|| response.body().size_hint().exact());
                 response.map(|body| Watched::wrap(body, running, gate, length))
             }
             Some(mut running) => {
@@ -236,16 +265,16 @@ fn passed(head: &Option<Head>) -> bool {
     head.as_ref().is_some_and(|head| head.gate.now(head.tag) != Some(false))
 }
 
-fn has_body(status: StatusCode) -> bool {
+pub(super) fn has_body(status: StatusCode) -> bool {
     !(status.is_informational() || status == StatusCode::NO_CONTENT || status == StatusCode::NOT_MODIFIED)
 }
 
-fn content_length(response: &Response<WasiBody>) -> Option<u64> {
-    response.headers().get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
+    headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
-/// One line for a run that failed, unless clients make it fail too often.
-fn say(grant: &ModuleGrant, error: &RunError, busy: &Seldom) {
+/// One line for a run that failed, unless clients make it fail too often. Gives the id of a line that is its own.
+fn say(grant: &ModuleGrant, error: &RunError, busy: &Seldom) -> Option<String> {
     let module = grant.name();
     match error {
         // Said by the session, where it happened.
@@ -257,7 +286,12 @@ fn say(grant: &ModuleGrant, error: &RunError, busy: &Seldom) {
                 tracing::warn!(module, requests, %error, "requests were turned away with 503");
             }
         }
-        _ if grant.may_log() => tracing::warn!(module, %error, "a request failed"),
+        _ if grant.may_log() => {
+            let id = format!("{:016x}", rand::random::<u64>());
+            tracing::warn!(module, id, %error, "a request failed");
+            return Some(id);
+        }
         _ => {}
     }
+    None
 }

@@ -39,9 +39,8 @@ impl Routes {
 
     /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on.
     pub(super) fn add(&self, module: &Module) -> Result<(), StartError> {
-        if !module.grant().policy().network_serve() {
-            module.grant().deny(Capability::Serve, "");
-        }
+        // So that the log names a missing line at the start; each request is refused by itself.
+        let _ = module.grant().authorise(Capability::Serve, "");
         let sites = (0..self.workers).map(|_| Site::new(self.runtime.clone(), module.clone())).collect();
         self.change(|served| {
             served.retain(|served| served.module.name() != module.name());

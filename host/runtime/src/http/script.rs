@@ -1,6 +1,6 @@
 //! Requests without a listener, one after the other: for runs that repeat, and whose requests are written down.
 
-use super::reply::{failed, plain};
+use super::reply::{failed, forbidden, plain};
 use super::routes::Routes;
 use super::site::Head;
 use crate::error::{RunError, StartError};
@@ -9,7 +9,6 @@ use crate::runtime::Runtime;
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
-use numax_policy::Capability;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
@@ -41,17 +40,12 @@ impl HttpScript {
         let Some(site) = self.0.find(request.uri().path(), 0) else {
             return plain(StatusCode::NOT_FOUND, "no module has this path");
         };
-        let grant = site.module.grant();
-        if !grant.policy().network_serve() {
-            grant.deny(Capability::Serve, "");
-            return plain(
-                StatusCode::FORBIDDEN,
-                "the module may not answer HTTP; the node's log names the policy line",
-            );
+        if let Some(refusal) = forbidden(site.module.grant()) {
+            return refusal;
         }
         let request = request.map(|body| Full::new(body).map_err(|never| match never {}).boxed_unsync());
         let (head, response) = oneshot::channel();
-        let mut run = pin!(site.clone().run(request, head, None));
+        let mut run = pin!(site.clone().run(request, false, head, None));
         let mut read = pin!(read(response));
         let (mut ended, mut answer) = (None, None);
         // The guest always comes first, and what it has given is taken behind it: the same order each time.
@@ -82,7 +76,7 @@ impl HttpScript {
 
 /// The guest's response with its whole body; none when it gave none.
 async fn read(head: oneshot::Receiver<Head>) -> Option<Response<WasiBody>> {
-    let Head { tag, gate, response } = head.await.ok()?;
+    let Head { tag, gate, response, .. } = head.await.ok()?;
     if !gate.wait(tag).await {
         return Some(failed(&RunError::Commit("the log failed".to_owned())));
     }

@@ -1,27 +1,24 @@
 //! The listener and its workers.
 
 use super::config::HttpConfig;
-use super::connections::{Connection, Connections, Side};
+use super::connections::{Connection, Connections};
+use super::protocol;
 use super::request::Worker;
 use super::routes::Routes;
-use super::slow::SlowReader;
+use super::tls::Certificate;
 use crate::error::StartError;
 use crate::module::Module;
 use crate::runtime::Runtime;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
 use numax_os::ports::{self, OwnPort};
 use numax_os::process::raise_open_files;
 use numax_replica::Seldom;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::convert::Infallible;
-use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -31,9 +28,6 @@ const BACKLOG: i32 = 1024;
 
 /// Bytes that hyper reads at once, whatever it is told.
 const LEAST_HEAD: usize = 8 << 10;
-
-/// Bytes of an answer that the system takes before the client has room for them.
-const UNSENT: u32 = 128 << 10;
 
 /// Threads of each worker that read files and rows: so many files are open for it at a time, however many clients ask.
 const READERS: usize = 32;
@@ -73,7 +67,8 @@ impl HttpServer {
     /// Serves modules on an address; port 0 takes a free one.
     ///
     /// # Errors
-    /// If the address cannot be listened on, if two modules have one route, or if no thread can be started.
+    /// If the address cannot be listened on, if two modules have one route, if the certificate is of no use, or
+    /// if no thread can be started.
     pub async fn start_with(
         runtime: &Runtime,
         modules: Vec<Module>,
@@ -90,6 +85,20 @@ impl HttpServer {
         let max_head = config.max_head.max(LEAST_HEAD);
         let memory = memory / max_head.saturating_mul(2).saturating_add(config.first_body);
         let max_connections = config.max_connections.min(files / 2).min(memory);
+        if max_connections < config.max_connections
+            && config.max_connections != HttpConfig::default().max_connections
+        {
+            let short =
+                if max_connections == memory { "guests.max_memory" } else { "the limit of open files" };
+            tracing::warn!(
+                "HTTP takes {max_connections} connections, not {}; raise {short}",
+                config.max_connections
+            );
+        }
+        let certificate = match config.tls.clone() {
+            Some(files) => Some(Certificate::load(files).await?),
+            None => None,
+        };
         let config = HttpConfig { max_connections, max_head, ..config };
         let (listener, addr) = listen(addr).map_err(|source| StartError::Listen { addr, source })?;
         let port = OwnPort::new(ports::Protocol::Tcp, addr);
@@ -107,6 +116,7 @@ impl HttpServer {
                 guests: TaskTracker::new(),
                 host: host.clone(),
                 busy: busy.clone(),
+                certificate: certificate.clone(),
             };
             let (sender, inbox) = mpsc::unbounded_channel();
             let load = Arc::new(());
@@ -123,6 +133,9 @@ impl HttpServer {
         }
         let connections = Connections::new(config.max_connections);
         thread("numax-http", async move {
+            if let Some(certificate) = certificate {
+                tokio::spawn(certificate.renew());
+            }
             let accepting = accept(listener, port, &connections, &inboxes);
             if let Some(Err(e)) = stop.run_until_cancelled(accepting).await {
                 tracing::error!(error = %e, "HTTP takes no more connections");
@@ -170,9 +183,7 @@ impl Drop for HttpServer {
 /// A listener, and where it is.
 fn listen(addr: SocketAddr) -> std::io::Result<(std::net::TcpListener, SocketAddr)> {
     let socket = Socket::new(Domain::for_address(addr), Type::STREAM, Some(Protocol::TCP))?;
-    // An address on which connections of an earlier process still end is free.
-    #[cfg(unix)]
-    socket.set_reuse_address(true)?;
+    socket.set_reuse_address(ports::REUSE_ADDRESS)?;
     socket.set_nonblocking(true)?;
     socket.bind(&addr.into())?;
     socket.listen(BACKLOG)?;
@@ -242,7 +253,7 @@ async fn serve(
     while let Some((stream, connection)) = inbox.recv().await {
         let (worker, stop, load) = (worker.clone(), stop.clone(), load.clone());
         connections.spawn(async move {
-            serve_connection(worker, stream, connection, stop).await;
+            protocol::serve(worker, stream, connection, stop).await;
             drop(load);
         });
     }
@@ -258,58 +269,6 @@ async fn serve(
             guests = worker.guests.len(),
             "requests did not end in time and are cut off; their open turns are rolled back"
         );
-    }
-}
-
-async fn serve_connection(
-    worker: Arc<Worker>,
-    stream: std::net::TcpStream,
-    connection: Connection,
-    stop: CancellationToken,
-) {
-    // Without it small answers wait for the client's acknowledgement; if it fails, they do.
-    let _ = stream.set_nodelay(true);
-    // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
-    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-    let Ok(stream) = TcpStream::from_std(stream) else { return };
-    let connection = Arc::new(connection);
-    let config = &worker.config;
-    let mut builder = http1::Builder::new();
-    builder
-        .timer(TokioTimer::new())
-        .header_read_timeout(config.slow_timeout)
-        .max_headers(config.max_headers)
-        .max_buf_size(config.max_head);
-    let (answering, busy) = (worker.clone(), connection.clone());
-    let service = service_fn(move |request| {
-        let (worker, busy) = (answering.clone(), busy.begin());
-        async move {
-            busy.turn().await;
-            let answer = worker.answer(request, &busy).await;
-            Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
-        }
-    });
-    let stream = SlowReader::new(stream, config.slow_timeout, connection.silence(Side::Answer));
-    let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
-    let result = tokio::select! {
-        result = poll_fn(|cx| {
-            connection.turn();
-            serving.as_mut().poll(cx)
-        }) => result,
-        () = connection.closed() => return,
-        () = stop.cancelled() => {
-            serving.as_mut().graceful_shutdown();
-            serving.await
-        }
-    };
-    match result {
-        // The client must not take it for whole. Why, and of which module it was, was said where it happened.
-        Err(e) if e.is_user() => tracing::debug!(
-            error = %std::error::Error::source(&e).map_or_else(|| e.to_string(), ToString::to_string),
-            "an answer was cut off, because its body ended with an error"
-        ),
-        Err(e) => tracing::debug!(error = %e, "a connection ended"),
-        Ok(()) => {}
     }
 }
 

@@ -9,6 +9,7 @@ use crate::session::ModuleGrant;
 use crate::shares::Keeper;
 use crate::turn::{Gate, Tag};
 use http::Request;
+use numax_crdt::Dot;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -23,6 +24,8 @@ const MAX_IDLE: usize = 64;
 /// What a guest hands over as its response, with the number of the batch before it.
 pub(super) struct Head {
     pub(super) tag: Tag,
+    /// The last batch that the guest has written for this request.
+    pub(super) written: Option<Dot>,
     pub(super) gate: Arc<Gate>,
     pub(super) response: Result<http::Response<WasiBody>, ErrorCode>,
 }
@@ -30,7 +33,7 @@ pub(super) struct Head {
 /// One module on one worker.
 pub(super) struct Site {
     pub(super) module: Module,
-    runtime: Runtime,
+    pub(super) runtime: Runtime,
     idle: Mutex<VecDeque<Idle>>,
 }
 
@@ -71,24 +74,30 @@ impl Site {
     pub(super) async fn run(
         self: Arc<Self>,
         request: Request<WasiBody>,
+        tls: bool,
         head: oneshot::Sender<Head>,
         connections: Option<Arc<Connections>>,
     ) -> Result<(), RunError> {
         let reuse = self.module.grant().policy().http().reuse.max;
         let mut idle = match if reuse > 1 { self.waiting() } else { None } {
             Some(idle) => idle,
-            None => self.room(connections).await?,
+            None => self.room(connections.as_deref()).await?,
         };
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
-        let call = metered(&meter, Box::pin(call(&mut idle, request, head))).await;
-        call.map_err(|e| match classify(e, self.module.engine()) {
+        let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
+        let ended = call.map_err(|e| match classify(e, self.module.engine()) {
             // Most guests have no better answer to a failing datastore than to stop.
             RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
                 RunError::Unavailable(format!("storage failed, and then the guest trapped: {trap}"))
             }
             e => e,
-        })?;
+        });
+        if let (Err(RunError::Busy(_)), Some(connections)) = (&ended, connections) {
+            // The guest has run and cannot be run again, but its client is told to come back.
+            connections.close_silent(self.module.grant());
+        }
+        ended?;
         idle.uses += 1;
         if idle.uses < reuse {
             idle.since = Instant::now();
@@ -111,14 +120,13 @@ impl Site {
         None
     }
 
-    async fn room(&self, connections: Option<Arc<Connections>>) -> Result<Idle, RunError> {
+    async fn room(&self, connections: Option<&Connections>) -> Result<Idle, RunError> {
         loop {
             let fresh = self.fresh().await;
-            let Some(connections) = connections.as_ref().filter(|_| matches!(fresh, Err(RunError::Busy(_))))
-            else {
+            let Some(connections) = connections.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };
-            if !connections.close_silent(self.module.grant()).await {
+            if !connections.make_room(self.module.grant()).await {
                 return fresh;
             }
         }
@@ -151,17 +159,21 @@ impl Keeper for Site {
 async fn call(
     idle: &mut Idle,
     request: Request<WasiBody>,
+    tls: bool,
     head: oneshot::Sender<Head>,
 ) -> wasmtime::Result<()> {
     let store = &mut idle.slot.store;
     let data = store.data_mut();
     let gate = data.session.gate().clone();
-    let request = data.http().new_incoming_request(Scheme::Http, request)?;
+    // What an instance wrote behind its last answer is not this client's.
+    gate.take_written();
+    let request =
+        data.http().new_incoming_request(if tls { Scheme::Https } else { Scheme::Http }, request)?;
     // Runs inside `response-outparam.set`, after that has committed: so the tag is that of the batch before the head.
     let out = data.http().new_response_outparam_from_callback(move |response| {
         let tag = gate.tag();
         // Nobody waits any more: the client has left, and the guest learns it from its body.
-        let _ = head.send(Head { tag, gate, response });
+        let _ = head.send(Head { tag, written: gate.take_written(), gate, response });
     })?;
     idle.proxy.wasi_http_incoming_handler().call_handle(&mut *store, request, out).await?;
     // Returning is a commit point.

@@ -4,11 +4,12 @@
 //! soon, and a byte now and then does not help. An answer for which the guest has nothing to send at the moment, such as a
 //! stream of events, waits for nobody.
 
+use super::config::HttpConfig;
 use super::connections::Silence;
 use http_body::{Body, Frame, SizeHint};
 use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
@@ -18,7 +19,7 @@ use wasmtime_wasi_http::Error as HttpError;
 const BYTES_PER_SECOND: u64 = 4096;
 
 /// A client's time.
-struct Clock {
+pub(super) struct Clock {
     limit: Duration,
     left: Duration,
     waits: Option<(Instant, Pin<Box<Sleep>>)>,
@@ -26,12 +27,12 @@ struct Clock {
 }
 
 impl Clock {
-    fn new(limit: Duration, silence: Silence) -> Self {
+    pub(super) fn new(limit: Duration, silence: Silence) -> Self {
         Clock { limit, left: limit, waits: None, silence }
     }
 
     /// Takes note of what was polled: the bytes that moved, none if it is not ready. True when the client's time is up.
-    fn expired(&mut self, cx: &mut Context<'_>, moved: Option<usize>) -> bool {
+    pub(super) fn expired(&mut self, cx: &mut Context<'_>, moved: Option<usize>) -> bool {
         let Some(bytes) = moved else {
             let (limit, left) = (self.limit, self.left);
             let (_, end) = self.waits.get_or_insert_with(|| {
@@ -54,18 +55,18 @@ impl Clock {
 }
 
 /// A request's body that ends with an error when its client is too slow.
-pub(super) struct SlowBody<B> {
+pub(super) struct TimedBody<B> {
     body: B,
     clock: Clock,
 }
 
-impl<B> SlowBody<B> {
+impl<B> TimedBody<B> {
     pub(super) fn new(body: B, limit: Duration, silence: Silence) -> Self {
-        SlowBody { body, clock: Clock::new(limit, silence) }
+        TimedBody { body, clock: Clock::new(limit, silence) }
     }
 }
 
-impl<B: Body<Data = bytes::Bytes, Error = HttpError> + Unpin> Body for SlowBody<B> {
+impl<B: Body<Data = bytes::Bytes, Error = HttpError> + Unpin> Body for TimedBody<B> {
     type Data = B::Data;
     type Error = HttpError;
 
@@ -96,14 +97,25 @@ impl<B: Body<Data = bytes::Bytes, Error = HttpError> + Unpin> Body for SlowBody<
 }
 
 /// A connection that fails when its client takes its answer too slowly.
-pub(super) struct SlowReader<S> {
+///
+/// A client that has closed only its sending side looks like one that has left, until something is written to it. So the end
+/// of its input is kept from the server while it is owed an answer, unless nothing of that moves for a while.
+pub(super) struct TimedStream<S> {
     stream: S,
     clock: Clock,
+    linger: Duration,
+    /// Its input has ended; when it is taken for gone.
+    gone: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> SlowReader<S> {
-    pub(super) fn new(stream: S, limit: Duration, silence: Silence) -> Self {
-        SlowReader { stream, clock: Clock::new(limit, silence) }
+impl<S> TimedStream<S> {
+    pub(super) fn new(stream: S, config: &HttpConfig, silence: Silence) -> Self {
+        TimedStream {
+            stream,
+            clock: Clock::new(config.slow_timeout, silence),
+            linger: config.linger,
+            gone: None,
+        }
     }
 
     fn judge<T>(
@@ -116,6 +128,12 @@ impl<S> SlowReader<S> {
             Poll::Ready(done) => Some(done.as_ref().map_or(0, bytes)),
             Poll::Pending => None,
         };
+        if (moved.is_some_and(|bytes| bytes > 0) || !self.clock.silence.is_asked())
+            && self.gone.take().is_some()
+        {
+            // The server waits for input, and has to ask for it again.
+            cx.waker().wake_by_ref();
+        }
         if self.clock.expired(cx, moved) {
             return Poll::Ready(Err(Error::new(
                 ErrorKind::TimedOut,
@@ -126,13 +144,22 @@ impl<S> SlowReader<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for SlowReader<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
+        let (me, before) = (self.get_mut(), buf.filled().len());
+        ready!(Pin::new(&mut me.stream).poll_read(cx, buf))?;
+        if buf.filled().len() == before && me.clock.silence.is_asked() {
+            ready!(me.gone.get_or_insert_with(|| Box::pin(sleep(me.linger))).as_mut().poll(cx));
+            // While a write waits for the client, its clock decides.
+            if me.clock.waits.is_some() {
+                return Poll::Pending;
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for SlowReader<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<Result<usize>> {
         let me = self.get_mut();
         let polled = Pin::new(&mut me.stream).poll_write(cx, buf);
@@ -157,7 +184,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for SlowReader<S> {
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
         let me = self.get_mut();
         let polled = Pin::new(&mut me.stream).poll_flush(cx);
-        me.clock.silence.sent();
+        if polled.is_ready() {
+            me.clock.silence.sent();
+        }
         me.judge(cx, polled, |()| 0)
     }
 

@@ -3,9 +3,11 @@
 mod cpu;
 mod data;
 mod memory;
+mod stack;
 mod store;
 
 pub(crate) use cpu::{Processors, metered};
 pub(crate) use data::Data;
 pub(crate) use memory::Lent;
+pub(crate) use stack::FRAME;
 pub(crate) use store::{Stdio, begin_call, classify, new_store};

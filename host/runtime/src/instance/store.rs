@@ -3,6 +3,7 @@
 use super::cpu::CpuMeter;
 use super::data::{Data, Outputs};
 use super::memory::MemoryLimit;
+use super::stack::describe;
 use crate::deterministic::FUEL_PER_MS;
 use crate::engine::Engine;
 use crate::error::RunError;
@@ -117,12 +118,4 @@ pub(crate) fn classify(error: wasmtime::Error, engine: &Engine) -> RunError {
         Ok(ours) => ours,
         Err(error) => RunError::Trap(describe(&error)),
     }
-}
-
-/// A trap in one line: its cause first, then where the guest was.
-fn describe(error: &wasmtime::Error) -> String {
-    let cause = error.root_cause().to_string();
-    let Some(backtrace) = error.downcast_ref::<wasmtime::WasmBacktrace>() else { return cause };
-    let frames: Vec<_> = backtrace.frames().iter().filter_map(|f| f.func_name()).take(8).collect();
-    if frames.is_empty() { cause } else { format!("{cause} (in {})", frames.join(" < ")) }
 }

@@ -128,6 +128,9 @@ impl Session {
         match open.replica.commit(batch).await {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
+                if let Some(batch) = ticket.dot {
+                    self.gate.wrote(batch);
+                }
                 self.grant.committed();
                 Ok(())
             }

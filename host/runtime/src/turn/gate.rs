@@ -6,9 +6,10 @@
 //! behind the last batch that its guest wrote or can have seen, and leaves when the log is durable up to there. So
 //! one fsync releases the output of all turns that it covers.
 
+use numax_crdt::Dot;
 use numax_replica::Durable;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tokio::sync::watch;
 
 /// Shared by an instance, the bodies that it writes and the server that sends them.
@@ -20,6 +21,8 @@ pub struct Gate {
     passed: AtomicU64,
     /// Known from the instance's first use of the datastore on.
     durable: OnceLock<watch::Receiver<Durable>>,
+    /// The last batch that this instance committed, until an answer names it.
+    written: Mutex<Option<Dot>>,
 }
 
 /// Position behind the last batch before a piece of output.
@@ -46,6 +49,16 @@ impl Gate {
         if position > self.reached.load(Ordering::Relaxed) {
             self.reached.fetch_max(position, Ordering::AcqRel);
         }
+    }
+
+    /// The instance has committed this batch.
+    pub(crate) fn wrote(&self, batch: Dot) {
+        *self.written.lock().unwrap_or_else(PoisonError::into_inner) = Some(batch);
+    }
+
+    /// The last batch that it has committed since this was last asked.
+    pub(crate) fn take_written(&self) -> Option<Dot> {
+        self.written.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Whether output with this tag may leave (`Some(true)`), never will (`Some(false)`), or has to wait.

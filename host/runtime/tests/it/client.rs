@@ -56,6 +56,11 @@ impl Client {
         self.stream.get_mut().write_all(bytes.as_ref()).await.unwrap();
     }
 
+    /// Closes the sending side.
+    pub async fn half_close(&mut self) {
+        self.stream.get_mut().shutdown().await.unwrap();
+    }
+
     /// Sends a request without a body.
     pub async fn request(&mut self, method: &str, target: &str) {
         self.send(format!("{method} {target} HTTP/1.1\r\nhost: test\r\n\r\n")).await;

@@ -1,6 +1,6 @@
 //! HTTP itself: connections, bodies, routes and instances.
 
-use crate::client::{Client, get, post};
+use crate::client::{Client, ask, get, post};
 use crate::guests::Guest;
 use crate::logs;
 use crate::node::{Node, OPEN, load, soon};
@@ -382,4 +382,85 @@ async fn http_1_0_needs_no_host() {
     let mut client = Client::connect(server.addr()).await;
     client.send("GET /instance HTTP/1.1\r\n\r\n").await;
     assert_eq!(client.answer().await.unwrap().status(), 400);
+}
+
+#[tokio::test]
+async fn a_request_names_one_host() {
+    let node = Node::new();
+    let server = web(&node, "http-hosts").await;
+    for target in ["/instance", "http://test/instance"] {
+        for hosts in ["host: test\r\nhost: other", "host: a b", "host: a/b", "host: a@b"] {
+            let mut client = Client::connect(server.addr()).await;
+            client.send(format!("GET {target} HTTP/1.1\r\n{hosts}\r\n\r\n")).await;
+            assert_eq!(client.answer().await.unwrap().status(), 400, "{target} {hosts}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_closes_its_sending_side_gets_its_answers_and_then_the_end() {
+    let (node, hour) = (Node::new(), Duration::from_secs(3600));
+    let module = load(Guest::Web, "http-half-closed", OPEN);
+    let server = serve_with(&node, vec![module], |c| (c.linger, c.slow_timeout) = (hour, hour)).await;
+    for targets in [&["/visit"][..], &["/visit", "/bytes?3000000"]] {
+        let mut client = Client::connect(server.addr()).await;
+        for target in targets {
+            client.request("GET", target).await;
+        }
+        client.half_close().await;
+        for _ in targets {
+            assert_eq!(soon("an answer", client.answer()).await.unwrap().status(), 200);
+        }
+        assert!(soon("the end", client.rest()).await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_500_has_the_id_under_which_the_log_has_the_stack() {
+    let node = Node::new();
+    for shown in [false, true] {
+        let server =
+            serve_with(&node, vec![load(Guest::Web, "http-id", OPEN)], |c| c.show_errors = shown).await;
+        let text = get(server.addr(), "/trap").await.text();
+        let id = text.lines().next().unwrap().split_once("the id ").unwrap().1;
+        let lines = logs::of(id);
+        assert!(lines.len() == 1 && lines[0].contains("at web::give_up; at "), "{lines:?}");
+        assert_eq!(text.contains("give_up"), shown, "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() {
+    let (mut here, there) = (Node::new(), Node::elsewhere());
+    let (first, next) = (web(&here, "http-here").await, web(&there, "http-there").await);
+    for visits in 1..=2 {
+        let head = get(first.addr(), "/visit").await.head;
+        let named = match visits {
+            1 => format!("numax-batch: {}\r\n", head.header("numax-batch").unwrap()),
+            _ => {
+                format!("cookie: a=ä; {}\r\n", head.header("set-cookie").unwrap().split(';').next().unwrap())
+            }
+        };
+        let batch = here.applied().await.bytes.clone();
+        let (answer, ()) = tokio::join!(ask(next.addr(), "GET", "/visits", &named), async {
+            // Time enough for an answer that does not wait.
+            tokio::time::sleep(Duration::from_millis(30)).await;
+            assert_eq!(get(next.addr(), "/visits").await.text(), (visits - 1).to_string());
+            there.replica.ingest(vec![batch]).await.unwrap();
+        });
+        assert!(
+            answer.text() == visits.to_string() || answer.head.header("set-cookie").is_some(),
+            "{answer:?}"
+        );
+        for server in [&first, &next] {
+            let answer = ask(server.addr(), "GET", "/visits", &named).await;
+            assert_eq!((answer.text(), answer.head.header("set-cookie")), (visits.to_string(), None));
+        }
+    }
+    let future = format!("{}.1.{}", here.replica.node(), u64::MAX);
+    for (name, taken) in [(future.as_str(), true), ("ä.x.-1", false), ("", false)] {
+        let answer = ask(next.addr(), "GET", "/visits", &format!("cookie: numax-batch={name}\r\n")).await;
+        let cookie = answer.head.header("set-cookie").unwrap_or_default();
+        assert_eq!((answer.text().as_str(), cookie.contains("Max-Age=0")), ("2", taken), "{name}");
+    }
 }

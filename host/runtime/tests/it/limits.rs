@@ -104,8 +104,8 @@ async fn a_thousand_silent_connections_keep_nobody_out() {
         client.begin("POST", "/keep?0").await;
         busy.push((client.head().await.unwrap().status, client));
     }
-    let served = busy.iter().filter(|(status, _)| *status == 200).count();
-    assert!((50..=80).contains(&served), "{served}");
+    assert!(busy.iter().filter(|(status, _)| *status == 200).count() >= 50);
+    assert!(server.runtime.instances() <= 81);
     neighbour(&server, "beside a module with all connections that it may have").await;
 }
 
@@ -186,18 +186,21 @@ async fn a_thousand_clients_of_a_guest_with_much_memory_do_not_fill_the_node() {
     let node = Node::new();
     let engine = engine_with(|config| config.max_memory = 512 << 20);
     let modules = neighbours(&engine, "limits-hungry", "\"/keep\"");
+    let hungry = modules[0].clone();
     let server = serve_on(engine, &node, modules, |_| {}).await;
     neighbour(&server, "before").await;
     let mut clients = Vec::new();
     for _ in 0..MANY {
         let mut client = Client::connect(server.addr()).await;
         client.begin("POST", "/keep?50").await;
-        clients.push((client.head().await.unwrap().status, client));
+        clients.push(client);
     }
-    let served = clients.iter().filter(|(status, _)| *status == 200).count();
-    // Ten have room at a time. Whoever waits for its client for long gives way, and another one gets its place.
-    assert!((1..MANY / 2).contains(&served), "{served}");
-    assert!(clients.iter().all(|(status, _)| [200, 503].contains(status)));
+    for client in &mut clients {
+        // One that has waited for long may have given way.
+        assert!(client.head().await.ok().is_none_or(|head| [200, 503].contains(&head.status)));
+        assert!(hungry.grant().counters().memory <= 512 << 20);
+    }
+    assert!(matches!(hungry.grant().counters().answers, [_, 1.., _, _, 1..]));
     neighbour(&server, "beside a thousand clients who want 50 MiB each").await;
 }
 
@@ -338,4 +341,33 @@ async fn writes_over_the_quota_are_told_to_wait() {
     // The guest treats an error as a fault of its own: the first writes pass, and one of the next does not.
     let refused = async { while get(server.addr(), "/visit").await.status() == 200 {} };
     soon("a refusal", refused).await;
+}
+
+#[tokio::test]
+async fn whatever_a_module_is_short_of_its_stalled_requests_give_way() {
+    let (node, hour) = (Node::new(), Duration::from_secs(3600));
+    let gives_way = async |stalled: &str, count: usize, wanted: &str, timeout: Duration| {
+        let engine = engine_with(|config| (config.max_memory, config.max_instances) = (100 << 20, 10));
+        let module = load_with(&engine, Guest::Web, "limits-stalled", OPEN, ModuleOptions::default());
+        let limits = |c: &mut HttpConfig| (c.max_connections, c.slow_timeout, c.timeout) = (5, hour, timeout);
+        let server = serve_on(engine, &node, vec![module], limits).await;
+        let mut clients = Vec::new();
+        for _ in 0..count {
+            let mut client = Client::connect(server.addr()).await;
+            client.begin("POST", stalled).await;
+            client.head().await.unwrap();
+            clients.push(client);
+        }
+        soon(stalled, async {
+            while get(server.addr(), wanted).await.status() != 200 {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        })
+        .await;
+    };
+    tokio::join!(
+        gives_way("/hold", 4, "/instance", hour),
+        gives_way("/stall", 4, "/instance", Duration::from_millis(300)),
+        gives_way("/keep?50", 1, "/grow?45", hour),
+    );
 }

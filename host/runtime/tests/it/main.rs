@@ -22,5 +22,6 @@ mod loading;
 mod logs;
 mod node;
 mod outbound;
+mod protocols;
 mod server;
 mod turns;

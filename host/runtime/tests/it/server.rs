@@ -36,6 +36,8 @@ pub async fn serve_on(
     config.drain = Duration::ZERO;
     // Tests keep their guests by not ending their requests.
     config.first_body = 0;
+    // A client that closes has left.
+    config.linger = Duration::ZERO;
     change(&mut config);
     let runtime = Runtime::new(engine, node.backend());
     let server = HttpServer::start_with(&runtime, modules, SocketAddr::from(ANY), config).await.unwrap();

@@ -31,6 +31,7 @@ pub(super) fn sites(config: &NodeConfig, count: usize) -> Result<Vec<Site>, Fail
     let site = |number: usize| {
         let mut config = config.clone();
         config.http.value = (Ipv4Addr::LOCALHOST, 0).into();
+        (config.http_cert.value, config.http_key.value, config.show_errors) = (None, None, true);
         if number > 0 {
             let beside = format!("{}-{}", config.datastore.value.display(), number + 1);
             config.datastore.value = beside.into();

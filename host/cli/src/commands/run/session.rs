@@ -169,10 +169,10 @@ async fn until_done(
             }
         });
     }
-    let (serving, node, format) = (modules.clone(), node.clone(), config.log_format.value);
+    let (serving, node, settings) = (modules.clone(), node.clone(), config.clone());
     tokio::spawn(async move {
         if let Some(address) = serving.listening().await {
-            announce(format, &format!("listening on http://{address}"));
+            announce(settings.log_format.value, &format!("listening on {}", settings.http_url(address)));
             // The node is asked and told through its datastore, also if its modules want none.
             if let Err(error) = node.open().await {
                 tracing::warn!("this node cannot be asked how it is: {error}");

@@ -23,7 +23,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             "/bytes" => bytes(query.parse().expect("a number"), out),
             "/request" => describe(&request, out),
             "/hold" => hold(&request, out),
-            "/trap" => panic!("as asked"),
+            "/trap" => give_up(),
             "/grow" => {
                 let mib: usize = query.parse().expect("a number");
                 let block = std::hint::black_box(vec![1_u8; mib << 20]);
@@ -31,7 +31,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             }
             "/keep" => {
                 let mib: usize = query.parse().expect("a number");
-                let block = std::hint::black_box(vec![1_u8; mib << 20]);
+                let block = std::hint::black_box(Vec::<u8>::with_capacity(mib << 20));
                 hold(&request, out);
                 drop(block);
             }
@@ -45,11 +45,13 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let all: Vec<_> = (0..1000).map(full).collect();
                 answer(out, 200, &all.len().to_string());
             }
-            "/events" => events(out),
+            "/events" => events("text/event-stream", out),
+            "/stall" => events("text/plain", out),
             "/forget" => std::mem::forget(out),
             "/spin" => loop {
                 std::hint::black_box(());
             },
+            "/visits" => answer(out, 200, &numax::Counter("visits").get().expect("get").to_string()),
             "/visit" => {
                 incr("visits");
                 answer(out, 200, "");
@@ -57,6 +59,11 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             _ => answer(out, 404, "the guest has no such path"),
         }
     }
+}
+
+#[inline(never)]
+fn give_up() {
+    panic!("as asked");
 }
 
 /// Sends the request's body back while it comes.
@@ -124,8 +131,8 @@ fn hold(request: &IncomingRequest, out: ResponseOutparam) {
 }
 
 /// One event, and then nothing for an hour.
-fn events(out: ResponseOutparam) {
-    let headers = Fields::from_list(&[("content-type".to_owned(), b"text/event-stream".to_vec())]).expect("headers");
+fn events(kind: &str, out: ResponseOutparam) {
+    let headers = Fields::from_list(&[("content-type".to_owned(), kind.into())]).expect("headers");
     let response = OutgoingResponse::new(headers);
     let body = response.body().expect("body");
     ResponseOutparam::set(out, Ok(response));

@@ -1,0 +1,71 @@
+//! Read your writes, on whichever node the next request arrives.
+//!
+//! An answer names the last batch that its guest wrote before it, in a header and a cookie. A request that names a batch
+//! waits until this node has it. One name is enough, because batches are applied in causal order. The wait is short and takes
+//! no instance, so a forged name costs nobody but its sender.
+
+use crate::backend::Backend;
+use http::header::{COOKIE, SET_COOKIE};
+use http::{HeaderMap, HeaderValue};
+use numax_crdt::{Dot, Origin};
+use std::time::Duration;
+
+/// Of the header and of the cookie.
+const NAME: &str = "numax-batch";
+
+/// How long a request waits. A node that is cut off then answers with what it has.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The longest pause between two looks. To be told instead would wake every waiting request at every commit.
+const PAUSE: Duration = Duration::from_millis(32);
+
+/// Names a batch in an answer. After a minute it is on every node that can be reached.
+pub(super) fn name(headers: &mut HeaderMap, Dot { origin, seq }: Dot) {
+    let name = format!("{}.{:x}.{seq}", origin.node, origin.start);
+    set_cookie(headers, &name, 60);
+    if let Ok(name) = HeaderValue::try_from(name) {
+        headers.insert(NAME, name);
+    }
+}
+
+/// Takes the cookie of a batch that did not come, so that its browser does not wait with every request.
+pub(super) fn forget(headers: &mut HeaderMap) {
+    if !headers.contains_key(NAME) {
+        set_cookie(headers, "", 0);
+    }
+}
+
+fn set_cookie(headers: &mut HeaderMap, value: &str, seconds: u32) {
+    if let Ok(cookie) =
+        format!("{NAME}={value}; Max-Age={seconds}; Path=/; HttpOnly; SameSite=Lax").try_into()
+    {
+        headers.append(SET_COOKIE, cookie);
+    }
+}
+
+/// The batch that a request names, if it does.
+pub(super) fn named(headers: &HeaderMap) -> Option<Dot> {
+    let name = headers.get(NAME).map(HeaderValue::as_bytes).or_else(|| {
+        let mut cookies =
+            headers.get_all(COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+        cookies.find_map(|cookie| cookie.trim_ascii().strip_prefix(NAME.as_bytes())?.strip_prefix(b"="))
+    })?;
+    let (node, rest) = str::from_utf8(name).ok()?.split_once('.')?;
+    let (start, seq) = rest.split_once('.')?;
+    let origin = Origin { node: node.parse().ok()?, start: u64::from_str_radix(start, 16).ok()? };
+    Some(Dot { origin, seq: seq.parse().ok()? })
+}
+
+/// Waits until this node has a batch. False if it does not come in time.
+pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
+    // The guest is told why there is no datastore.
+    let Ok(replica) = backend.replica().await else { return false };
+    let arrival = async {
+        let mut pause = Duration::from_millis(1);
+        while !replica.reader().has(batch) {
+            tokio::time::sleep(pause).await;
+            pause = PAUSE.min(pause * 2);
+        }
+    };
+    tokio::time::timeout(PATIENCE, arrival).await.is_ok()
+}

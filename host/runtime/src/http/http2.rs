@@ -1,0 +1,213 @@
+//! HTTP/2, on h2 itself. A client can stall one stream by flow control while its socket stays lively, and hyper would neither
+//! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
+
+use super::body::Incoming;
+use super::connections::{Connection, Connections, Side};
+use super::protocol::Stream;
+use super::request::{Worker, content_length, has_body};
+use super::slow::Clock;
+use bytes::Bytes;
+use h2::server::{Builder, SendResponse};
+use h2::{Error, Reason, RecvStream, SendStream};
+use http::header::{COOKIE, DATE};
+use http::{HeaderMap, HeaderValue, Method, Request, Response};
+use http_body::{Body, Frame, SizeHint};
+use http_body_util::BodyExt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, SystemTime};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use wasmtime_wasi_http::WasiBody;
+
+/// Streams of one connection at a time: the least that RFC 9113 recommends.
+const STREAMS: u32 = 100;
+
+/// Bytes of its body that each stream may send ahead. A connection's window has room for all of them, so that a guest which
+/// does not read holds up no other stream.
+const WINDOW: u32 = 64 << 10;
+
+/// How long a stream waits for room on a full server. Unlike a connection it holds memory meanwhile.
+const ADMISSION: Duration = Duration::from_millis(100);
+
+/// How long a client without streams has to take note that its connection ends.
+const FAREWELL: Duration = Duration::from_secs(1);
+
+pub(super) async fn serve(
+    worker: &Arc<Worker>,
+    stream: Stream,
+    connection: &Connection,
+    stop: &CancellationToken,
+) -> Result<(), Error> {
+    let handshake = Builder::new()
+        .max_concurrent_streams(STREAMS)
+        .max_header_list_size(u32::try_from(worker.config.max_head).unwrap_or(u32::MAX))
+        .initial_window_size(WINDOW)
+        .initial_connection_window_size(WINDOW * STREAMS)
+        .handshake(stream);
+    let patience = worker.config.slow_timeout;
+    let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
+    let (mut streams, mut ending) = (JoinSet::new(), false);
+    loop {
+        connection.carries(!streams.is_empty());
+        let idle = sleep(if ending { FAREWELL } else { patience });
+        tokio::select! {
+            biased;
+            Some(_) = streams.join_next() => continue,
+            () = stop.cancelled(), if !ending => {}
+            () = idle, if streams.is_empty() => if ending { return Ok(()) },
+            next = h2.accept() => {
+                let Some((request, respond)) = next.transpose()? else { return Ok(()) };
+                connection.carries(true);
+                streams.spawn(admit(worker.clone(), connection.all().clone(), request, respond));
+                // One request, and then the other connections.
+                tokio::task::yield_now().await;
+                continue;
+            }
+        }
+        ending = true;
+        h2.graceful_shutdown();
+    }
+}
+
+/// Serves a stream until it ends, or another one needs its room.
+async fn admit(
+    worker: Arc<Worker>,
+    all: Arc<Connections>,
+    request: Request<RecvStream>,
+    mut respond: SendResponse<Bytes>,
+) {
+    let Ok(room) = timeout(ADMISSION, all.admit()).await.map(Arc::new) else {
+        return respond.send_reset(Reason::REFUSED_STREAM);
+    };
+    let ended = tokio::select! {
+        ended = exchange(&worker, &room, request, &mut respond) => ended,
+        () = room.closed() => Err(Reason::CANCEL.into()),
+    };
+    if let Err(error) = ended {
+        respond.send_reset(error.reason().unwrap_or(Reason::INTERNAL_ERROR));
+    }
+}
+
+async fn exchange(
+    worker: &Worker,
+    room: &Arc<Connection>,
+    mut request: Request<RecvStream>,
+    respond: &mut SendResponse<Bytes>,
+) -> Result<(), Error> {
+    // It keeps its own room busy, and that of its connection.
+    let busy = room.begin(2);
+    join_cookies(request.headers_mut());
+    let (is_head, announced) = (request.method() == Method::HEAD, content_length(request.headers()));
+    let answer = tokio::select! {
+        biased;
+        _ = poll_fn(|cx| respond.poll_reset(cx)) => return Ok(()),
+        answer = worker.answer(request.map(|stream| Received { stream, announced }), &busy) => answer,
+    };
+    let (mut head, body) = answer.into_parts();
+    if let Ok(now) = HeaderValue::try_from(httpdate::fmt_http_date(SystemTime::now())) {
+        head.headers.entry(DATE).or_insert(now);
+    }
+    let length = content_length(&head.headers).or(body.size_hint().exact());
+    let bodiless = is_head || !has_body(head.status) || length == Some(0);
+    let stream = respond.send_response(Response::from_parts(head, ()), bodiless)?;
+    if bodiless {
+        return Ok(());
+    }
+    send(body, length, stream, Clock::new(worker.config.slow_timeout, room.silence(Side::Answer))).await
+}
+
+/// Sends a body of which so many bytes are left, if that is known. Each piece waits until the one before is gone, so h2 never
+/// holds more than one, and none of a stream that has given its room back.
+async fn send(
+    mut body: WasiBody,
+    mut left: Option<u64>,
+    mut stream: SendStream<Bytes>,
+    mut clock: Clock,
+) -> Result<(), Error> {
+    while left != Some(0) {
+        let frame = tokio::select! {
+            biased;
+            _ = poll_fn(|cx| stream.poll_reset(cx)) => return Ok(()),
+            frame = body.frame() => frame.transpose().map_err(|_| Reason::INTERNAL_ERROR)?,
+        };
+        let bytes = match frame.map(Frame::into_data) {
+            Some(Ok(bytes)) => bytes,
+            Some(Err(trailers)) => return stream.send_trailers(trailers.into_trailers().unwrap_or_default()),
+            None => return stream.send_data(Bytes::new(), true),
+        };
+        let (length, (_gone, mut gone)) = (bytes.len(), oneshot::channel());
+        left = left.map(|left| left.saturating_sub(length as u64));
+        stream.send_data(Bytes::from_owner(Piece { bytes, _gone }), left == Some(0))?;
+        poll_fn(|cx| {
+            let gone = Pin::new(&mut gone).poll(cx);
+            match clock.expired(cx, gone.is_ready().then_some(length)) {
+                true => Poll::Ready(Err(Reason::CANCEL)),
+                false => gone.map(|_| Ok(())),
+            }
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Bytes that tell when h2 has let go of them.
+struct Piece {
+    bytes: Bytes,
+    _gone: oneshot::Sender<()>,
+}
+
+impl AsRef<[u8]> for Piece {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Clients send each cookie in a field of its own, and applications must get one (RFC 9113, 8.2.3).
+fn join_cookies(headers: &mut HeaderMap) {
+    let cookies: Vec<_> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
+    if cookies.len() > 1
+        && let Ok(joined) = HeaderValue::try_from(cookies.join(&b"; "[..]))
+    {
+        headers.insert(COOKIE, joined);
+    }
+}
+
+/// The body of a request.
+struct Received {
+    stream: RecvStream,
+    /// Its length, until it is first read.
+    announced: Option<u64>,
+}
+
+impl Incoming for Received {}
+
+impl Body for Received {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        self.announced = None;
+        Poll::Ready(match ready!(self.stream.poll_data(cx)?) {
+            Some(bytes) => {
+                Some(self.stream.flow_control().release_capacity(bytes.len()).map(|()| Frame::data(bytes)))
+            }
+            None => ready!(self.stream.poll_trailers(cx)?).map(|trailers| Ok(Frame::trailers(trailers))),
+        })
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.stream.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.announced.map(SizeHint::with_exact).unwrap_or_default()
+    }
+}

@@ -1,0 +1,104 @@
+//! One connection: TLS if the server has a certificate, then HTTP/1 or HTTP/2.
+
+use super::connections::{Connection, Side};
+use super::http2;
+use super::request::Worker;
+use super::slow::TimedStream;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use std::convert::Infallible;
+use std::error::Error;
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use tokio::net::TcpStream;
+use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
+use tokio_util::sync::CancellationToken;
+
+/// Bytes of an answer that the system takes before the client has room for them.
+const UNSENT: u32 = 128 << 10;
+
+type Transport = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
+pub(super) type Stream = TimedStream<Transport>;
+
+/// Serves a connection until it ends, or another one needs its room.
+pub(super) async fn serve(
+    worker: Arc<Worker>,
+    stream: std::net::TcpStream,
+    connection: Connection,
+    stop: CancellationToken,
+) {
+    let connection = Arc::new(connection);
+    let serving = async {
+        let opening = Box::pin(tokio::time::timeout(worker.config.slow_timeout, open(&worker, stream)));
+        let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
+        let (transport, is_http2) = opened??;
+        let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
+        match is_http2 {
+            true => Box::pin(http2::serve(&worker, stream, &connection, &stop)).await?,
+            false => serve_http1(&worker, stream, &connection, &stop).await?,
+        }
+        Ok::<(), Box<dyn Error + Send + Sync>>(())
+    };
+    tokio::select! {
+        ended = serving => if let Err(error) = ended {
+            // What a module had to do with it was said where it happened.
+            tracing::debug!(?error, "a connection ended");
+        },
+        () = connection.closed() => {}
+    }
+}
+
+/// Shakes hands, and finds out whether the client speaks HTTP/2: by ALPN, or without TLS by its first bytes.
+async fn open(worker: &Worker, stream: std::net::TcpStream) -> io::Result<(Transport, bool)> {
+    // Without it small answers wait for the client's acknowledgement; if it fails, they do.
+    let _ = stream.set_nodelay(true);
+    // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
+    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
+    let stream = TcpStream::from_std(stream)?;
+    let Some(certificate) = &worker.certificate else {
+        let mut first = [0; 4];
+        stream.peek(&mut first).await?;
+        return Ok((Either::Left(stream), &first == b"PRI "));
+    };
+    let stream = certificate.acceptor().accept(stream).await?;
+    let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+    Ok((Either::Right(Box::new(stream)), is_http2))
+}
+
+async fn serve_http1(
+    worker: &Arc<Worker>,
+    stream: Stream,
+    connection: &Arc<Connection>,
+    stop: &CancellationToken,
+) -> hyper::Result<()> {
+    let mut builder = http1::Builder::new();
+    builder
+        .timer(TokioTimer::new())
+        .header_read_timeout(worker.config.slow_timeout)
+        .max_headers(worker.config.max_headers)
+        .max_buf_size(worker.config.max_head);
+    let (worker, asked) = (worker.clone(), connection.clone());
+    let service = service_fn(move |request| {
+        let (worker, busy) = (worker.clone(), asked.begin(1));
+        async move {
+            busy.give_way().await;
+            let answer = worker.answer(request, &busy).await;
+            Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
+        }
+    });
+    let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
+    tokio::select! {
+        result = poll_fn(|cx| {
+            connection.polled();
+            serving.as_mut().poll(cx)
+        }) => result,
+        () = stop.cancelled() => {
+            serving.as_mut().graceful_shutdown();
+            serving.await
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The server's certificate. Its files are read again and again, so that a renewed one needs neither a signal nor a restart.
+
+use crate::error::StartError;
+use arc_swap::ArcSwap;
+use rustls::ServerConfig;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_rustls::TlsAcceptor;
+
+/// How often the files are read. Their content is compared: tools that renew them swap links and keep times.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Where the certificate of an [`HttpServer`](crate::HttpServer) is.
+#[derive(Clone, Debug)]
+pub struct TlsFiles {
+    /// The certificate, followed by those of intermediate authorities; PEM.
+    pub cert: PathBuf,
+    /// Its key; PEM.
+    pub key: PathBuf,
+}
+
+/// What is in both files, or why they cannot be read.
+type Content = Result<[Vec<u8>; 2], String>;
+
+impl TlsFiles {
+    async fn read(&self) -> Content {
+        async fn read(path: &Path) -> Result<Vec<u8>, String> {
+            tokio::fs::read(path).await.map_err(|e| format!("cannot read {}: {e}", path.display()))
+        }
+        Ok([read(&self.cert).await?, read(&self.key).await?])
+    }
+
+    fn parse(&self, content: &Content) -> Result<Arc<ServerConfig>, String> {
+        let ([chain, secret], cert, key) = (content.as_ref()?, self.cert.display(), self.key.display());
+        let chain = CertificateDer::pem_slice_iter(chain).collect::<Result<Vec<_>, _>>().unwrap_or_default();
+        if chain.is_empty() {
+            return Err(format!("{cert} holds no certificate in PEM"));
+        }
+        let secret = PrivateKeyDer::from_pem_slice(secret)
+            .map_err(|_| format!("{key} holds no private key in PEM"))?;
+        let mut config =
+            ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+                .with_safe_default_protocol_versions()
+                .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret))
+                .map_err(|e| format!("{key} does not go with {cert}: {e}"))?;
+        config.alpn_protocols = vec![b"h2".into(), b"http/1.1".into(), b"http/1.0".into()];
+        Ok(Arc::new(config))
+    }
+}
+
+/// The certificate that new connections get.
+pub(super) struct Certificate {
+    files: TlsFiles,
+    first: Content,
+    config: ArcSwap<ServerConfig>,
+}
+
+impl Certificate {
+    pub(super) async fn load(files: TlsFiles) -> Result<Arc<Certificate>, StartError> {
+        let first = files.read().await;
+        let config = ArcSwap::new(files.parse(&first).map_err(StartError::Tls)?);
+        Ok(Arc::new(Certificate { files, first, config }))
+    }
+
+    pub(super) fn acceptor(&self) -> TlsAcceptor {
+        self.config.load_full().into()
+    }
+
+    /// Follows the files for as long as it is polled.
+    pub(super) async fn renew(self: Arc<Self>) {
+        let mut last = self.first.clone();
+        loop {
+            tokio::time::sleep(PERIOD).await;
+            let content = self.files.read().await;
+            if content != last {
+                match self.files.parse(&content) {
+                    Ok(config) => {
+                        self.config.store(config);
+                        tracing::info!(file = %self.files.cert.display(), "HTTPS has a new certificate");
+                    }
+                    Err(error) => tracing::warn!(error, "HTTPS keeps the certificate that it has"),
+                }
+                last = content;
+            }
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! HTTP/2 and TLS.
+
+use crate::client::{Client, get};
+use crate::guests::Guest;
+use crate::logs;
+use crate::node::{Node, OPEN, engine, load, soon};
+use crate::server::{serve, serve_with};
+use bytes::Bytes;
+use h2::client::{Builder, SendRequest};
+use h2::{Reason, RecvStream};
+use http::{Request, Response};
+use numax_runtime::{HttpConfig, HttpServer, Runtime, TlsFiles};
+use rcgen::Certificate;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+async fn over(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> SendRequest<Bytes> {
+    let (client, connection) =
+        Builder::new().initial_connection_window_size(1 << 30).handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    client
+}
+
+async fn connect(addr: SocketAddr) -> SendRequest<Bytes> {
+    let stream = TcpStream::connect(addr).await.unwrap();
+    stream.set_nodelay(true).unwrap();
+    over(stream).await
+}
+
+async fn ask(client: &SendRequest<Bytes>, method: &str, path: &str, body: &[u8]) -> Response<RecvStream> {
+    let request = Request::builder().method(method).uri(format!("http://test{path}"));
+    let request =
+        request.header("cookie", "a=1").header("cookie", "b=2").header("content-length", body.len());
+    let mut client = client.clone().ready().await.unwrap();
+    let (answer, mut stream) = client.send_request(request.body(()).unwrap(), false).unwrap();
+    stream.send_data(Bytes::copy_from_slice(body), true).unwrap();
+    soon("an answer", answer).await.unwrap()
+}
+
+async fn text(mut answer: Response<RecvStream>) -> Result<String, Option<Reason>> {
+    let mut text = String::new();
+    while let Some(bytes) =
+        soon("more", answer.body_mut().data()).await.transpose().map_err(|e| e.reason())?
+    {
+        let _ = answer.body_mut().flow_control().release_capacity(bytes.len());
+        text.push_str(&String::from_utf8_lossy(&bytes));
+    }
+    Ok(text)
+}
+
+#[tokio::test]
+async fn streams_are_served_side_by_side_and_end_with_their_clients() {
+    let node = Node::new();
+    let server =
+        serve_with(&node, vec![load(Guest::Web, "h2-streams", OPEN)], |c| c.max_body = 1 << 20).await;
+    let client = connect(server.addr()).await;
+    let open = [ask(&client, "GET", "/events", b"").await, ask(&client, "GET", "/bytes?9000000", b"").await];
+    let seen = text(ask(&client, "POST", "/request", b"abc").await).await.unwrap();
+    assert!(seen.contains("cookie: a=1; b=2\n") && seen.ends_with("3 bytes\n"), "{seen}");
+    let large = "0123456789".repeat(100_000);
+    assert!(text(ask(&client, "POST", "/echo", large.as_bytes()).await).await == Ok(large));
+    assert_eq!(text(ask(&client, "HEAD", "/bytes?10", b"").await).await.unwrap(), "");
+    assert_eq!(ask(&client, "POST", "/echo", &vec![0; 2 << 20]).await.status(), 413);
+    drop(open);
+    server.idle().await;
+}
+
+#[tokio::test]
+async fn an_answer_that_breaks_off_resets_its_stream_alone() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Turns, "h2-trap", OPEN)).await;
+    let client = connect(server.addr()).await;
+    assert_eq!(text(ask(&client, "GET", "/trap", b"").await).await, Err(Some(Reason::INTERNAL_ERROR)));
+    assert_eq!(text(ask(&client, "GET", "/seq", b"").await).await.unwrap(), "onetwothree");
+}
+
+#[tokio::test]
+async fn a_closed_window_is_a_slow_client_and_so_is_silence() {
+    let node = Node::new();
+    let module = load(Guest::Web, "h2-window", OPEN);
+    let server = serve_with(&node, vec![module], |c| c.slow_timeout = Duration::from_secs(1)).await;
+    let mut silent = Client::connect(server.addr()).await;
+    silent.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await;
+    let request = Request::get("http://test/bytes?9000000").body(()).unwrap();
+    let (answer, _) = connect(server.addr()).await.send_request(request, true).unwrap();
+    let _unread = answer.await;
+    soon("the end of a silent connection", silent.rest()).await;
+    server.idle().await;
+}
+
+#[tokio::test]
+async fn streams_count_against_their_modules_share_of_connections() {
+    let node = Node::new();
+    let module = load(Guest::Web, "h2-share", &format!("{OPEN}[http]\nroutes = ['/stall']"));
+    let modules = vec![module, load(Guest::Web, "h2-neighbour", OPEN)];
+    let server = serve_with(&node, modules, |c| c.max_connections = 20).await;
+    let (client, mut answers) = (connect(server.addr()).await, Vec::new());
+    for _ in 0..30 {
+        answers.push(ask(&client, "GET", "/stall", b"").await);
+    }
+    assert_eq!(answers.iter().filter(|answer| answer.status() == 200).count(), 8);
+    assert_eq!(get(server.addr(), "/instance").await.status(), 200);
+}
+
+async fn secure(
+    addr: SocketAddr,
+    trusted: &Certificate,
+    protocol: &str,
+) -> std::io::Result<TlsStream<TcpStream>> {
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(trusted.der().clone()).unwrap();
+    let mut config = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    config.alpn_protocols = vec![protocol.into()];
+    TlsConnector::from(Arc::new(config))
+        .connect("test".try_into().unwrap(), TcpStream::connect(addr).await?)
+        .await
+}
+
+#[tokio::test]
+async fn a_certificate_is_renewed_when_both_of_its_files_are() {
+    let (node, folder) = (Node::new(), tempfile::tempdir().unwrap());
+    let files = TlsFiles { cert: folder.path().join("renewed.pem"), key: folder.path().join("renewed.key") };
+    let [old, new] = [(); 2].map(|()| rcgen::generate_simple_self_signed(["test".to_owned()]).unwrap());
+    std::fs::write(&files.cert, old.cert.pem()).unwrap();
+    let config = HttpConfig { tls: Some(files.clone()), ..HttpConfig::default() };
+    let runtime = Runtime::new(engine(), node.backend());
+    let error =
+        HttpServer::start_with(&runtime, Vec::new(), ([127, 0, 0, 1], 0).into(), config).await.unwrap_err();
+    assert!(error.to_string().contains("renewed.key"), "{error}");
+
+    std::fs::write(&files.key, old.signing_key.serialize_pem()).unwrap();
+    let settings =
+        |c: &mut HttpConfig| (c.tls, c.slow_timeout) = (Some(files.clone()), Duration::from_secs(3600));
+    let server = serve_with(&node, vec![load(Guest::Web, "tls", OPEN)], settings).await;
+    let logged = async |text: &str| {
+        while !logs::of("renewed.pem").iter().any(|line| line.contains(text)) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    std::fs::write(&files.cert, new.cert.pem()).unwrap();
+    soon("a warning", logged("does not go with")).await;
+    let client = over(secure(server.addr(), &old.cert, "h2").await.unwrap()).await;
+    std::fs::write(&files.key, new.signing_key.serialize_pem()).unwrap();
+    soon("the renewal", logged("a new certificate")).await;
+    secure(server.addr(), &old.cert, "h2").await.unwrap_err();
+
+    let (mut stream, mut answer) =
+        (secure(server.addr(), &new.cert, "http/1.1").await.unwrap(), String::new());
+    stream.write_all(b"GET /request HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n").await.unwrap();
+    stream.read_to_string(&mut answer).await.unwrap();
+    for answer in [answer, text(ask(&client, "GET", "/request", b"").await).await.unwrap()] {
+        assert!(answer.contains("Some(Scheme::Https)"), "{answer}");
+    }
+}
