@@ -101,4 +101,21 @@ pub struct ModuleFacts {
     pub commits: u64,
     /// Calls that its policy denied.
     pub denials: u64,
+    /// Processor time of all its calls, in nanoseconds.
+    pub cpu_ns: u64,
+    /// How it stands with each of its limits.
+    pub quotas: Vec<QuotaFacts>,
+}
+
+/// One limit of a module.
+#[derive(Debug, Clone, Serialize)]
+pub struct QuotaFacts {
+    /// Its name, which says its unit.
+    pub name: &'static str,
+    /// What the module uses of it, where that is measured.
+    pub used: Option<u64>,
+    /// What it may use, where that is limited and known.
+    pub limit: Option<u64>,
+    /// How often it has wanted more.
+    pub exceeded: u64,
 }

@@ -11,7 +11,7 @@ pub mod text;
 mod values;
 
 pub use control::{Command, RuntimeControl};
-pub use facts::{MemberFacts, ModuleFacts, NodeFacts, NodeState, Trouble};
+pub use facts::{MemberFacts, ModuleFacts, NodeFacts, NodeState, QuotaFacts, Trouble};
 pub use metrics::prometheus;
 pub use problem::Problem;
 pub use values::{KeyFacts, KeyPage, KeyQuery, ValueFacts, ValueQuery};

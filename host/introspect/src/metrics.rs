@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::{MemberFacts, ModuleFacts, NodeFacts, NodeState, RuntimeIntrospection};
+use crate::{MemberFacts, ModuleFacts, NodeFacts, NodeState, QuotaFacts, RuntimeIntrospection};
 
 /// Everything of one moment that metrics are read from.
 struct Facts {
@@ -48,6 +48,16 @@ const METRICS: &[Metric] = &[
     }),
     ("module_instances", "gauge", "Instances.", |facts| each(facts, |module| module.instances)),
     ("module_memory_bytes", "gauge", "Memory of all instances.", |facts| each(facts, |module| module.memory)),
+    ("module_cpu_ms", "counter", "Processor time of all calls, with the host's part in them.", |facts| {
+        each(facts, |module| module.cpu_ns / 1_000_000)
+    }),
+    ("module_quota_limit", "gauge", "What a module may use.", |facts| quotas(facts, |quota| quota.limit)),
+    ("module_quota_used", "gauge", "What it uses; of a call or an instance, the most so far.", |facts| {
+        quotas(facts, |quota| quota.used)
+    }),
+    ("module_quota_exceeded_total", "counter", "Times that it wanted more.", |facts| {
+        quotas(facts, |quota| Some(quota.exceeded))
+    }),
     ("module_commits_total", "counter", "Batches committed.", |facts| each(facts, |module| module.commits)),
     ("module_denials_total", "counter", "Calls that the policy denied.", |facts| {
         each(facts, |module| module.denials)
@@ -76,6 +86,14 @@ fn one(value: u64) -> Vec<Sample> {
 
 fn each(facts: &Facts, read: impl Fn(&ModuleFacts) -> u64) -> Vec<Sample> {
     facts.modules.iter().map(|module| (vec![("module", module.name.clone())], read(module))).collect()
+}
+
+fn quotas(facts: &Facts, read: impl Fn(&QuotaFacts) -> Option<u64>) -> Vec<Sample> {
+    let all = facts.modules.iter().flat_map(|module| module.quotas.iter().map(|quota| (&module.name, quota)));
+    all.filter_map(|(module, quota)| {
+        Some((vec![("module", module.clone()), ("quota", quota.name.to_owned())], read(quota)?))
+    })
+    .collect()
 }
 
 /// All metrics in Prometheus' text format.

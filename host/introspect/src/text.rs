@@ -77,6 +77,7 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
             module.state.to_owned(),
             ago(module.since_ms),
             module.instances.to_string(),
+            format!("{:.2} s", Duration::from_nanos(module.cpu_ns).as_secs_f64()),
             size(module.memory),
             module.answers.iter().sum::<u64>().to_string(),
             module.commits.to_string(),
@@ -90,6 +91,7 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
         "STATE",
         "SINCE",
         "INSTANCES",
+        "CPU",
         "MEMORY",
         "REQUESTS",
         "COMMITS",
@@ -98,6 +100,13 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
     ];
     let mut text = table(head, modules.iter().map(row).collect());
     for module in modules {
+        for quota in module.quotas.iter().filter(|quota| quota.exceeded > 0) {
+            let limit = quota.limit.map(|limit| format!(" = {limit}")).unwrap_or_default();
+            text.push_str(&format!(
+                "! {} exceeded {}{limit}: {}×\n",
+                module.name, quota.name, quota.exceeded
+            ));
+        }
         if let Some(trouble) = &module.trouble {
             text.push_str(&format!("! {} failed last: {trouble}\n", module.name));
         }

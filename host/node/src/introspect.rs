@@ -5,13 +5,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use numax_introspect::{
-    Command, KeyPage, KeyQuery, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem, RuntimeControl,
-    RuntimeIntrospection, Trouble, ValueFacts, ValueQuery,
+    Command, KeyPage, KeyQuery, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem, QuotaFacts,
+    RuntimeControl, RuntimeIntrospection, Trouble, ValueFacts, ValueQuery,
 };
 use numax_policy::PolicyError;
 use numax_replica::Health;
 use numax_rest::RestError;
 use numax_rest::store::Store;
+use numax_runtime::session::QuotaUse;
 use numax_runtime::{Backend, Module, PeerState, RunError};
 use tokio::sync::mpsc::Sender;
 
@@ -172,6 +173,8 @@ fn facts(name: String, status: &Status) -> ModuleFacts {
     let kind = status.module.as_ref().map(Module::kind).unwrap_or_default();
     let kinds = [(kind.command, "command"), (kind.http, "http"), (kind.reactive(), "reactive")];
     let routes = grant.filter(|_| kind.http).map(|grant| &grant.policy().http().routes);
+    let quota =
+        |QuotaUse { quota, used, limit, exceeded }| QuotaFacts { name: quota.name(), used, limit, exceeded };
     ModuleFacts {
         name,
         kind: kinds.into_iter().filter_map(|(is, name)| is.then_some(name)).collect(),
@@ -186,6 +189,8 @@ fn facts(name: String, status: &Status) -> ModuleFacts {
         answers: counters.answers,
         commits: counters.commits,
         denials: counters.denials,
+        cpu_ns: u64::try_from(counters.cpu.as_nanos()).unwrap_or(u64::MAX),
+        quotas: status.module.iter().flat_map(Module::quotas).map(quota).collect(),
     }
 }
 

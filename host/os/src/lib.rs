@@ -2,6 +2,7 @@
 //! function here says what stands in.
 //!
 //! - [`files`]: positions in files, room on disks, names that survive a power cut;
+//! - [`memory`]: how much there is, and what the kernel knows of it;
 //! - [`owner`]: files that are their owner's alone;
 //! - [`ports`]: where this process listens;
 //! - [`process`]: what this process may use, and has used;
@@ -10,6 +11,7 @@
 #![forbid(unsafe_code)]
 
 pub mod files;
+pub mod memory;
 pub mod owner;
 pub mod ports;
 pub mod process;

@@ -251,6 +251,14 @@ pub enum RunError {
         /// The limit, in MiB.
         limit: u64,
     },
+    /// The guest holds too many objects of the host.
+    #[error(
+        "the guest holds {limit} handles (streams, timers, bodies), which is the limit; it has to drop them"
+    )]
+    Handles {
+        /// How many it may hold.
+        limit: usize,
+    },
     /// A capability without an error of its own was used without its grant.
     #[error("denied; the policy line is {0}")]
     Denied(String),

@@ -114,7 +114,7 @@ impl Runtime {
             Ok(code) => code,
             Err(e) => match RunError::exit_code(&e) {
                 Some(code) => code,
-                None => return Err(classify(e, &self.inner.engine)),
+                None => return Err(classify(e, module)),
             },
         };
         // The exit code tells the caller that everything is safe; so it waits for that.

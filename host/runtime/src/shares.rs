@@ -1,12 +1,17 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
-use crate::session::ModuleGrant;
+use crate::session::{ModuleGrant, Quota};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// How many times as much as it leaves free a module may have. So one alone gets four fifths, and whoever comes later
-/// finds something, however many there are.
+/// How many times as much as it leaves free a module may have. So one alone gets four fifths, and the next four fifths of
+/// the rest.
 const SHARE: u64 = 4;
+
+/// What a module gets of so much when it is alone.
+pub(crate) fn largest_share(total: u64) -> u64 {
+    total - total / (SHARE + 1)
+}
 
 /// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
 const BUFFERS: u64 = 256 << 10;
@@ -16,6 +21,8 @@ const BUFFERS: u64 = 256 << 10;
 pub(crate) struct Held {
     pub(crate) places: AtomicU64,
     pub(crate) memory: AtomicU64,
+    /// The most memory that one of its instances has had.
+    pub(crate) largest: AtomicU64,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.
@@ -38,7 +45,8 @@ impl Supply {
     pub(crate) fn take(&self, held: &AtomicU64, more: u64) -> bool {
         let has = held.load(Ordering::Relaxed).saturating_add(more);
         let taken = self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| {
-            free.checked_sub(more).filter(|_| has <= free.saturating_mul(SHARE))
+            free.checked_sub(more)
+                .filter(|left| more == 0 || has <= left.saturating_add(1).saturating_mul(SHARE))
         });
         if taken.is_ok() {
             held.fetch_add(more, Ordering::Relaxed);
@@ -53,7 +61,7 @@ impl Supply {
 }
 
 /// Keeps instances of a module that wait for their next call.
-pub(crate) trait Keeper: Send + Sync {
+pub(crate) trait IdlePool: Send + Sync {
     /// The module.
     fn grant(&self) -> &Arc<ModuleGrant>;
 
@@ -66,7 +74,7 @@ pub(crate) struct Shares {
     places: Supply,
     memory: Supply,
     open: Supply,
-    keepers: Mutex<Vec<Weak<dyn Keeper>>>,
+    pools: Mutex<Vec<Weak<dyn IdlePool>>>,
 }
 
 impl Shares {
@@ -76,7 +84,7 @@ impl Shares {
             places: Supply::new(u64::from(instances)),
             memory: Supply::new(memory),
             open: Supply::new(open),
-            keepers: Mutex::default(),
+            pools: Mutex::default(),
         }
     }
 
@@ -91,21 +99,21 @@ impl Shares {
     }
 
     /// Somebody whose waiting instances may be ended when others need their room.
-    pub(crate) fn register(&self, keeper: Weak<dyn Keeper>) {
-        let mut keepers = self.keepers.lock().unwrap_or_else(PoisonError::into_inner);
-        keepers.retain(|keeper| keeper.strong_count() > 0);
-        keepers.push(keeper);
+    pub(crate) fn register(&self, pool: Weak<dyn IdlePool>) {
+        let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
+        pools.retain(|pool| pool.strong_count() > 0);
+        pools.push(pool);
     }
 
     /// A place for an instance, unless the node or the module has too many.
     pub(crate) fn place(self: &Arc<Self>, grant: &Arc<ModuleGrant>) -> Option<Place> {
-        let taken = self.take(&self.places, &grant.held().places, grant, 1);
+        let taken = self.take(&self.places, &grant.held().places, grant, 1, Quota::Instances);
         taken.then(|| Place { shares: self.clone(), grant: grant.clone() })
     }
 
     /// Bytes of memory for an instance of a module.
     pub(crate) fn take_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
-        self.take(&self.memory, &grant.held().memory, grant, bytes)
+        self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
     }
 
     /// They are free again.
@@ -123,17 +131,25 @@ impl Shares {
             }
             self.open.give_back(&grant.held().open, 1);
         }
-        grant.refuse("has its share of the node's sockets and files open; see guests.max_open");
+        grant.exceeded(Quota::Open);
         None
     }
 
-    fn take(&self, supply: &Supply, held: &AtomicU64, grant: &Arc<ModuleGrant>, more: u64) -> bool {
+    fn take(
+        &self,
+        supply: &Supply,
+        held: &AtomicU64,
+        grant: &Arc<ModuleGrant>,
+        more: u64,
+        quota: Quota,
+    ) -> bool {
         while !supply.take(held, more) {
-            // A module that has its share makes room among its own.
-            let short = supply.free.load(Ordering::Relaxed) < more;
-            let keepers = self.keepers.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            let mut keepers = keepers.iter().filter_map(Weak::upgrade);
-            if !keepers.any(|keeper| (short || keeper.grant().is_of(grant)) && keeper.let_one_go()) {
+            let pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let mut pools: Vec<_> = pools.iter().filter_map(Weak::upgrade).collect();
+            // Its own idle instances go first.
+            pools.sort_by_key(|pool| !pool.grant().is_of(grant));
+            if !pools.iter().any(|pool| pool.let_one_go()) {
+                grant.exceeded(quota);
                 return false;
             }
         }
@@ -187,6 +203,12 @@ mod tests {
         assert_eq!((second, third), (160, 32));
         supply.give_back(&first, 800);
         assert_eq!(supply.free.load(Ordering::Relaxed), 808);
+    }
+
+    #[test]
+    fn a_share_is_the_same_when_it_is_taken_at_once() {
+        let (supply, held) = (Supply::new(1000), AtomicU64::new(0));
+        assert!(!supply.take(&held, 801) && supply.take(&held, largest_share(1000)));
     }
 
     #[test]

@@ -184,6 +184,9 @@ fn health_and_metrics_are_for_everybody() {
     for line in [
         "# TYPE numax_ready gauge",
         "numax_ready 1",
+        "# TYPE numax_module_cpu_ms counter",
+        "numax_module_quota_limit{module=\"web\",quota=\"memory_max_mb\"} 256",
+        "numax_module_quota_used{module=\"web\",quota=\"memory_max_mb\"} 2",
         "numax_http_requests_total{module=\"web\",class=\"4xx\"} 1",
         "numax_module_restarts_total{module=\"reactor\"} 0",
     ] {

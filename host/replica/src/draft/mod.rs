@@ -58,6 +58,8 @@ pub struct Draft {
     local: BTreeMap<Bytes, Option<Bytes>>,
     usage: Usage,
     supplied: Supplied,
+    /// About how much memory those take.
+    supplied_bytes: usize,
 }
 
 impl Draft {
@@ -75,6 +77,7 @@ impl Draft {
             local: BTreeMap::new(),
             usage: Usage::default(),
             supplied: Supplied::default(),
+            supplied_bytes: 0,
         }
     }
 
@@ -85,7 +88,22 @@ impl Draft {
 
     /// Gives the draft the rows of a [`Miss`]. They are used until the batch is taken or rolled back.
     pub fn supply(&mut self, loaded: Loaded) {
+        /// What a page takes beside its rows, and a row beside its bytes.
+        const OVERHEAD: usize = 128;
+        for (_, (_, page)) in &loaded.pages {
+            let rows = page.rows.iter().map(|(key, value)| OVERHEAD + key.len() + value.len());
+            self.supplied_bytes += OVERHEAD + rows.sum::<usize>();
+        }
         self.supplied.extend(loaded.pages);
+    }
+
+    /// Forgets the rows that it was supplied with, unless they take less than so many bytes; they are missed again when they
+    /// are needed. Not between the attempts of one read, which would never end.
+    pub fn keep_pages_below(&mut self, bytes: usize) {
+        if self.supplied_bytes >= bytes {
+            self.supplied.clear();
+            self.supplied_bytes = 0;
+        }
     }
 
     /// Whether nothing was written.
@@ -113,7 +131,7 @@ impl Draft {
         self.drop_texts();
         self.local.clear();
         self.usage = Usage::default();
-        self.supplied.clear();
+        self.keep_pages_below(0);
     }
 
     /// Reads committed rows through `read`; a miss carries everything that `read` missed.

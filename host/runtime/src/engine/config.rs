@@ -1,7 +1,7 @@
 //! Settings of the engine.
 
 use crate::deterministic::Deterministic;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,30 +48,11 @@ impl Default for EngineConfig {
             cache_dir: None,
             allocation: Allocation::Auto,
             max_instances: 1000,
-            max_memory: machine_memory() / 2,
+            max_memory: numax_os::memory::available() / 2,
             call_cpu: Duration::from_secs(5),
             max_open: 4096,
             connect_timeout: Duration::from_secs(10),
             deterministic: None,
         }
     }
-}
-
-/// Bytes of memory that this process can have: the machine's, or less if a control group around it says so.
-fn machine_memory() -> u64 {
-    let read = |path: PathBuf| std::fs::read_to_string(path).ok();
-    let installed = || {
-        let text = read("/proc/meminfo".into())?;
-        let kib = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?.split_whitespace().next()?;
-        Some(kib.parse::<u64>().ok()?.saturating_mul(1024))
-    };
-    let group = read("/proc/self/cgroup".into()).unwrap_or_default();
-    let group = group.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
-    // Without a limit there is a word, and in the older groups a huge number.
-    let around =
-        Path::new(group).ancestors().map(|group| Path::new("/sys/fs/cgroup").join(group).join("memory.max"));
-    let older = PathBuf::from("/sys/fs/cgroup/memory/memory.limit_in_bytes");
-    let limits = around.chain([older]).filter_map(|path| read(path)?.trim().parse().ok());
-    // Systems that say nothing have at least this.
-    limits.chain(installed()).min().unwrap_or(4 << 30)
 }

@@ -12,6 +12,7 @@ mod split;
 mod ticker;
 
 pub use config::{Allocation, EngineConfig};
+pub(crate) use pool::TABLES;
 
 use crate::deterministic::Deterministic;
 use crate::error::StartError;

@@ -4,10 +4,11 @@
 //! these, because a slot that goes back to the pool has only its dirty pages reset, by one system call, instead of
 //! being unmapped.
 
+use numax_os::memory::can_scan_pagemap;
 use wasmtime::{Config, Enabled, InstanceAllocationStrategy, PoolingAllocationConfig, WasmFeatures};
 
 /// Tables per component: a component that wit-component built has two or more.
-const TABLES: u32 = 4;
+pub(crate) const TABLES: u32 = 4;
 
 /// Core instances per component. Python's engine is linked of 14 modules, and JavaScript's has some 25 beside it for what a
 /// module does not use. The pool only counts them.
@@ -125,32 +126,9 @@ pub(super) fn address_space(instances: u32) -> Result<(), String> {
     }
 }
 
-/// Whether the kernel can find the dirty pages of a range by itself: PAGEMAP_SCAN, Linux 6.7, with
-/// `/proc/self/pagemap` readable (some containers hide it). wasmtime decides for itself in the same way; this is for
-/// the sizes that depend on it and for the report.
-fn can_scan_pagemap() -> bool {
-    let Ok(release) = std::fs::read_to_string("/proc/sys/kernel/osrelease") else { return false };
-    kernel_at_least(&release, 6, 7) && std::fs::File::open("/proc/self/pagemap").is_ok()
-}
-
-fn kernel_at_least(release: &str, major: u32, minor: u32) -> bool {
-    let mut parts = release.split(|c: char| !c.is_ascii_digit()).map(|p| p.parse::<u32>().unwrap_or(0));
-    let found = (parts.next().unwrap_or(0), parts.next().unwrap_or(0));
-    found >= (major, minor)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn kernel_releases_are_compared_by_number() {
-        assert!(kernel_at_least("6.18.44-fc-v657\n", 6, 7));
-        assert!(kernel_at_least("7.0.0", 6, 7));
-        assert!(!kernel_at_least("6.6.99", 6, 7));
-        assert!(!kernel_at_least("5.15.0-generic", 6, 7));
-        assert!(!kernel_at_least("", 6, 7));
-    }
 
     #[test]
     fn idle_slots_keep_a_quarter_of_the_memory_at_most() {

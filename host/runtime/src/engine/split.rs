@@ -148,9 +148,7 @@ impl<'a> Whole<'a> {
         for payload in Parser::new(0).parse_all(wasm) {
             let payload = payload.ok()?;
             let section = match payload.as_section() {
-                Some((id, range)) if depth < 2 => {
-                    Some((id, wasm.get(range)?))
-                }
+                Some((id, range)) if depth < 2 => Some((id, wasm.get(range)?)),
                 _ => None,
             };
             match &payload {

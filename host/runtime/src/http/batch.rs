@@ -60,6 +60,10 @@ pub(super) fn named(headers: &HeaderMap) -> Option<Dot> {
 pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
     // The guest is told why there is no datastore.
     let Ok(replica) = backend.replica().await else { return false };
+    // Readers see what was written here before other nodes are told of it.
+    if replica.origin() == Some(batch.origin) {
+        return true;
+    }
     let arrival = async {
         let mut pause = Duration::from_millis(1);
         while !replica.reader().has(batch) {

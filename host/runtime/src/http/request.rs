@@ -11,7 +11,7 @@ use super::site::{Head, Site};
 use super::tls::Certificate;
 use crate::error::RunError;
 use crate::instance::FRAME;
-use crate::session::ModuleGrant;
+use crate::session::{ModuleGrant, Quota};
 use crate::turn::Gate;
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Version, header};
@@ -110,6 +110,7 @@ impl Worker {
 
     /// The module has all connections that it may have.
     fn full(&self, grant: &ModuleGrant) -> Response<WasiBody> {
+        grant.exceeded(Quota::Connections);
         self.fail(grant, &RunError::Busy(format!("{} connections", self.config.max_connections)))
     }
 
@@ -221,7 +222,9 @@ impl Worker {
         }
         let mut response = response.unwrap_or_else(|code| {
             if grant.may_log() {
-                tracing::warn!(module = grant.name(), ?code, "the guest answered with an error");
+                // It can carry any text of the guest's.
+                let code = format!("{:.200}", code.to_string());
+                tracing::warn!(module = grant.name(), code, "the guest answered with an error");
             }
             plain(StatusCode::BAD_GATEWAY, "the module answered with an error")
         });
@@ -286,7 +289,7 @@ fn say(grant: &ModuleGrant, error: &RunError, busy: &Seldom) -> Option<String> {
                 tracing::warn!(module, requests, %error, "requests were turned away with 503");
             }
         }
-        _ if grant.may_log() => {
+        _ if grant.may_log_bytes(error.to_string().len()) => {
             let id = format!("{:016x}", rand::random::<u64>());
             tracing::warn!(module, id, %error, "a request failed");
             return Some(id);

@@ -6,7 +6,7 @@ use crate::instance::{Stdio, begin_call, classify, metered};
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot};
 use crate::session::ModuleGrant;
-use crate::shares::Keeper;
+use crate::shares::IdlePool;
 use crate::turn::{Gate, Tag};
 use http::Request;
 use numax_crdt::Dot;
@@ -47,8 +47,8 @@ struct Idle {
 impl Site {
     pub(super) fn new(runtime: Runtime, module: Module) -> Arc<Site> {
         let site = Arc::new(Site { module, runtime, idle: Mutex::default() });
-        let keeper: Weak<Site> = Arc::downgrade(&site);
-        site.runtime.shares().register(keeper);
+        let pool: Weak<Site> = Arc::downgrade(&site);
+        site.runtime.shares().register(pool);
         site
     }
 
@@ -86,7 +86,7 @@ impl Site {
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
-        let ended = call.map_err(|e| match classify(e, self.module.engine()) {
+        let ended = call.map_err(|e| match classify(e, &self.module) {
             // Most guests have no better answer to a failing datastore than to stop.
             RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
                 RunError::Unavailable(format!("storage failed, and then the guest trapped: {trap}"))
@@ -140,12 +140,12 @@ impl Site {
         let mut slot = self.runtime.slot(&self.module, Stdio::Log)?;
         let meter = slot.store.data().cpu.clone();
         let proxy = metered(&meter, Box::pin(http.instantiate_async(&mut slot.store))).await;
-        let proxy = proxy.map_err(|e| classify(e, self.module.engine()))?;
+        let proxy = proxy.map_err(|e| classify(e, &self.module))?;
         Ok(Idle { slot, proxy, uses: 0, since: Instant::now() })
     }
 }
 
-impl Keeper for Site {
+impl IdlePool for Site {
     fn grant(&self) -> &Arc<ModuleGrant> {
         self.module.grant()
     }

@@ -1,10 +1,12 @@
-//! The memory of an instance: its limit, over all its linear memories together, which wasmtime's own limiter does not do,
+//! The memory of an instance: its limit, over all its memories and tables together, which wasmtime's own limiter does not do,
 //! and its part of what all instances of the node may have.
 
+use crate::engine::TABLES;
 use crate::error::RunError;
-use crate::session::ModuleGrant;
-use crate::shares::Shares;
+use crate::session::{ModuleGrant, Quota};
+use crate::shares::{Place, Shares};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use wasmtime::ResourceLimiter;
 
 /// Memory of an instance whose policy sets none. Python's interpreter with a few packages fits in it.
@@ -17,6 +19,10 @@ const MAX_TABLE: usize = 20_000;
 pub(crate) struct MemoryLimit {
     limit: u64,
     used: u64,
+    memories: u32,
+    tables: u32,
+    /// Beside its first one.
+    places: Vec<Place>,
     shares: Arc<Shares>,
     grant: Arc<ModuleGrant>,
 }
@@ -26,17 +32,39 @@ impl MemoryLimit {
     pub(crate) fn new(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> MemoryLimit {
         let quota = grant.policy().quotas().memory_max_mb;
         let limit = quota.map_or(DEFAULT_MEMORY, |mib| mib.saturating_mul(1 << 20));
-        MemoryLimit { limit, used: 0, shares, grant }
+        MemoryLimit { limit, used: 0, memories: 0, tables: 0, places: Vec::new(), shares, grant }
     }
-}
 
-impl MemoryLimit {
-    /// Takes memory for what the host holds on the instance's behalf.
-    pub(crate) fn lend(&self, bytes: u64) -> Result<Lent, RunError> {
-        if !self.shares.take_memory(&self.grant, bytes) {
+    /// The engine's pool has one memory and a few tables for each place. An instance with more takes more places, or a module
+    /// could empty the pool within its share.
+    fn take_places(&mut self) -> Result<(), RunError> {
+        if self.memories.max(self.tables.div_ceil(TABLES)) as usize > self.places.len() + 1 {
+            let place = self.shares.place(&self.grant);
+            self.places.push(place.ok_or_else(|| RunError::Busy("so many memories and tables".to_owned()))?);
+        }
+        Ok(())
+    }
+
+    fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
+        let more = u64::try_from(bytes).unwrap_or(u64::MAX);
+        let total = self.used.saturating_add(more);
+        // A guest told "no" would stop in its allocator without a word about why.
+        if total > self.limit {
+            self.grant.exceeded(Quota::Memory);
+            return Err(RunError::Memory { limit: self.limit >> 20 });
+        }
+        if !self.shares.take_memory(&self.grant, more) {
             return Err(used_up(&self.shares));
         }
-        Ok(Lent { shares: self.shares.clone(), grant: self.grant.clone(), bytes })
+        self.used = total;
+        self.grant.held().largest.fetch_max(total, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Takes memory for what the host holds on the instance's behalf.
+    pub(crate) fn lend(&self, bytes: u64) -> Result<Lent, RunError> {
+        let mut lent = Lent::nothing(self.shares.clone(), self.grant.clone());
+        if lent.resize(bytes) { Ok(lent) } else { Err(used_up(&self.shares)) }
     }
 }
 
@@ -47,9 +75,26 @@ pub(crate) struct Lent {
     bytes: u64,
 }
 
+impl Lent {
+    pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> Lent {
+        Lent { shares, grant, bytes: 0 }
+    }
+
+    /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
+    pub(crate) fn resize(&mut self, bytes: u64) -> bool {
+        if bytes < self.bytes {
+            self.shares.give_back_memory(&self.grant, self.bytes - bytes);
+        } else if bytes > self.bytes && !self.shares.take_memory(&self.grant, bytes - self.bytes) {
+            return false;
+        }
+        self.bytes = bytes;
+        true
+    }
+}
+
 impl Drop for Lent {
     fn drop(&mut self) {
-        self.shares.give_back_memory(&self.grant, self.bytes);
+        self.resize(0);
     }
 }
 
@@ -74,26 +119,25 @@ impl ResourceLimiter for MemoryLimit {
         if maximum.is_some_and(|max| desired > max) {
             return Ok(false);
         }
-        let more = u64::try_from(desired.saturating_sub(current)).unwrap_or(u64::MAX);
-        let total = self.used.saturating_add(more);
-        // A guest told "no" would stop in its allocator without a word about why.
-        if total > self.limit {
-            return Err(RunError::Memory { limit: self.limit >> 20 }.into());
-        }
-        if !self.shares.take_memory(&self.grant, more) {
-            return Err(used_up(&self.shares).into());
-        }
-        self.used = total;
+        self.memories += u32::from(current == 0);
+        self.take_places()?;
+        self.grow(desired.saturating_sub(current))?;
         Ok(true)
     }
 
     fn table_growing(
         &mut self,
-        _current: usize,
+        current: usize,
         desired: usize,
-        _maximum: Option<usize>,
+        maximum: Option<usize>,
     ) -> Result<bool, wasmtime::Error> {
-        Ok(desired <= MAX_TABLE)
+        if desired > maximum.unwrap_or(MAX_TABLE).min(MAX_TABLE) {
+            return Ok(false);
+        }
+        self.tables += u32::from(current == 0);
+        self.take_places()?;
+        self.grow(desired.saturating_sub(current) * size_of::<usize>())?;
+        Ok(true)
     }
 }
 
@@ -105,16 +149,17 @@ mod tests {
     fn limit(quotas: &str, node: u64) -> MemoryLimit {
         let policy = Policy::parse(&format!("version = 1\n[quotas]\n{quotas}"), "test").unwrap();
         let grant = ModuleGrant::new("test".to_owned(), policy, None);
-        MemoryLimit::new(Arc::new(Shares::new(1, node, 0)), Arc::new(grant))
+        MemoryLimit::new(Arc::new(Shares::new(10, node, 0)), Arc::new(grant))
     }
 
     #[test]
-    fn memories_count_together() {
+    fn memories_and_tables_count_together() {
         let mut limit = limit("memory_max_mb = 1", 1 << 30);
         assert!(limit.memory_growing(0, 600 << 10, None).unwrap());
         let e = limit.memory_growing(0, 600 << 10, None).unwrap_err();
         assert!(e.to_string().contains("memory_max_mb"), "{e}");
         assert!(limit.memory_growing(600 << 10, 1 << 20, None).unwrap());
+        limit.table_growing(0, 1, None).unwrap_err();
     }
 
     #[test]

@@ -8,6 +8,6 @@ mod store;
 
 pub(crate) use cpu::{Processors, metered};
 pub(crate) use data::Data;
-pub(crate) use memory::Lent;
+pub(crate) use memory::{DEFAULT_MEMORY, Lent};
 pub(crate) use stack::FRAME;
-pub(crate) use store::{Stdio, begin_call, classify, new_store};
+pub(crate) use store::{MAX_HANDLES, Stdio, begin_call, classify, new_store};

@@ -5,25 +5,21 @@ use super::data::{Data, Outputs};
 use super::memory::MemoryLimit;
 use super::stack::describe;
 use crate::deterministic::FUEL_PER_MS;
-use crate::engine::Engine;
 use crate::error::RunError;
 use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
 use crate::runtime::{Runtime, too_many_instances};
-use crate::session::Session;
+use crate::session::{Quota, Session};
 use crate::wasi::{self, Hooks};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc::Sender;
-use wasmtime::component::ResourceTable;
+use wasmtime::component::{ResourceTable, ResourceTableError};
 use wasmtime::{Store, Trap, UpdateDeadline};
 
 /// Host objects (streams, bodies, handles) of one instance. A guest that leaks them hits this, not the node's memory.
-const MAX_RESOURCES: usize = 20_000;
-
-/// Handles that the guest's side may hold at the same time.
-const MAX_HANDLES: usize = 20_000;
+pub(crate) const MAX_HANDLES: usize = 20_000;
 
 /// Bytes that one call of a host function may make the host copy out of the guest. The largest argument of ours is a
 /// value of 1 MiB; body chunks are smaller.
@@ -51,13 +47,13 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let engine = runtime.engine();
     let deterministic = engine.deterministic().cloned();
     let grant = module.grant();
-    let session = Session::new(grant.clone(), runtime.backend().clone());
+    let session = Session::new(grant.clone(), runtime);
     let quota = grant.policy().quotas().cpu_ms_per_run.map(Duration::from_millis);
     // A command is started by the operator, who sees how long it takes. All else is asked for by others.
     let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.call_cpu()));
     let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone()));
     let mut table = ResourceTable::new();
-    table.set_max_capacity(MAX_RESOURCES);
+    table.set_max_capacity(MAX_HANDLES);
     let network = Network { runtime: runtime.clone(), grant: grant.clone() };
     let mut context = wasi::context(module, stdio, deterministic.as_ref());
     let sockets = Sockets::new(&network, &mut context);
@@ -77,12 +73,16 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     };
     let mut store = Store::new(engine.wasmtime(), data);
     store.limiter(|data| &mut data.memory);
-    store.set_max_component_handles(MAX_HANDLES);
+    // With room for resources of the guest's own, so that the host's table is full first and says why.
+    store.set_max_component_handles(2 * MAX_HANDLES);
     store.set_hostcall_fuel(HOSTCALL_BYTES);
     if store.data().deterministic.is_none() {
-        store.epoch_deadline_callback(move |_| match cpu.tick() {
+        store.epoch_deadline_callback(move |store| match cpu.tick() {
             Ok(turn) => Ok(UpdateDeadline::YieldCustom(1, Box::pin(turn))),
-            Err(quota) => Err(RunError::CpuQuota { quota }.into()),
+            Err(quota) => {
+                store.data().session.grant().exceeded(Quota::Cpu);
+                Err(RunError::CpuQuota { quota }.into())
+            }
         });
     }
     begin_call(&mut store)?;
@@ -103,12 +103,17 @@ pub(crate) fn begin_call(store: &mut Store<Data>) -> Result<(), RunError> {
 }
 
 /// How a call ended that did not end well.
-pub(crate) fn classify(error: wasmtime::Error, engine: &Engine) -> RunError {
+pub(crate) fn classify(error: wasmtime::Error, module: &Module) -> RunError {
     if error.downcast_ref::<wasmtime::PoolConcurrencyLimitError>().is_some() {
-        return too_many_instances(engine);
+        return too_many_instances(module.engine());
     }
     if error.downcast_ref::<Trap>() == Some(&Trap::OutOfFuel) {
+        module.grant().exceeded(Quota::Cpu);
         return RunError::Fuel;
+    }
+    if matches!(error.downcast_ref(), Some(ResourceTableError::Full)) {
+        module.grant().exceeded(Quota::Handles);
+        return RunError::Handles { limit: MAX_HANDLES };
     }
     // A command's exit is its end, and was looked at before.
     if let Some(code) = RunError::exit_code(&error) {

@@ -37,7 +37,7 @@ macro_rules! handler {
             wasmtime::Result::Ok(result)
         });
         let result = metered(&meter, call).await;
-        result.map_err(|e| classify(e, $self.module.engine()))
+        result.map_err(|e| classify(e, &$self.module))
     }};
 }
 
@@ -55,7 +55,7 @@ impl Instance {
             let change = exports.change.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             wasmtime::Result::Ok((lifecycle, tick, change))
         });
-        let made = metered(&meter, make).await.map_err(|e| classify(e, module.engine()))?;
+        let made = metered(&meter, make).await.map_err(|e| classify(e, module))?;
         let (lifecycle, tick, change) = made;
         Ok(Instance { slot, module: module.clone(), lifecycle, tick, change })
     }

@@ -1,8 +1,9 @@
 //! What a module is granted, and what its instances share: policy, quotas, counters.
 
+use super::bucket::Bucket;
 use super::error::SessionError;
 use super::locks::Locks;
-use super::quota::Bucket;
+use super::quota::Quota;
 use crate::deterministic::Deterministic;
 use crate::{instance::Processors, shares::Held};
 use numax_crdt::limits::MAX_KEY;
@@ -12,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
@@ -21,6 +22,9 @@ const MAX_LOGGED_DENIALS: usize = 100;
 
 /// Lines of output that one module may log a second, over all its instances.
 const LOG_LINES_PER_SECOND: u64 = 1000;
+
+/// A line counts once more for each so many bytes.
+const LOG_LINE: usize = 256;
 
 /// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes, and rows are
 /// read on the same threads.
@@ -58,7 +62,8 @@ struct Counters {
     writes: AtomicU64,
     denials: AtomicU64,
     commits: AtomicU64,
-    lines_dropped: AtomicU64,
+    /// In the order of [`Quota`], each with its lines in the log.
+    exceeded: [(AtomicU64, Seldom); Quota::ALL.len()],
     answers: [AtomicU64; 5],
 }
 
@@ -71,8 +76,8 @@ pub struct ModuleCounters {
     pub denials: u64,
     /// Batches committed.
     pub commits: u64,
-    /// Lines of output that did not go to the log because there were too many.
-    pub lines_dropped: u64,
+    /// Processor time of its calls, with the host's functions that they have called.
+    pub cpu: Duration,
     /// Answers over HTTP by the first digit of their status, from 1 to 5.
     pub answers: [u64; 5],
     /// Instances that it has now.
@@ -164,7 +169,7 @@ impl ModuleGrant {
             writes: get(&self.module.counters.writes),
             denials: get(&self.module.counters.denials),
             commits: get(&self.module.counters.commits),
-            lines_dropped: get(&self.module.counters.lines_dropped),
+            cpu: self.module.processors.spent(),
             answers: self.module.counters.answers.each_ref().map(get),
             instances: get(&self.module.held.places),
             memory: get(&self.module.held.memory),
@@ -221,7 +226,9 @@ impl ModuleGrant {
             return Ok(());
         }
         let now = self.now();
-        let over = |quota: &str, bucket: &Bucket, wait: std::time::Duration| {
+        let over = |quota: Quota, bucket: &Bucket, wait: Duration| {
+            self.exceeded(quota);
+            let quota = quota.name();
             SessionError::Quota(format!(
                 "{quota} = {}; try again in {} ms",
                 bucket.per_second(),
@@ -229,11 +236,11 @@ impl ModuleGrant {
             ))
         };
         if let Some(ops) = &self.ops {
-            ops.take(1, now).map_err(|wait| over("ops_per_sec", ops, wait))?;
+            ops.take(1, now).map_err(|wait| over(Quota::Ops, ops, wait))?;
         }
         if let Some(bucket) = &self.bytes {
             let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
-            bucket.take(bytes, now).map_err(|wait| over("bytes_written_per_sec", bucket, wait))?;
+            bucket.take(bytes, now).map_err(|wait| over(Quota::Bytes, bucket, wait))?;
         }
         self.module.counters.writes.fetch_add(1, Ordering::Relaxed);
         Ok(())
@@ -241,11 +248,39 @@ impl ModuleGrant {
 
     /// Whether another line of its output may go to the log. What is over the rate is dropped and counted.
     pub(crate) fn may_log(&self) -> bool {
-        let may = self.module.log.take(1, self.now()).is_ok();
-        if !may && self.module.counters.lines_dropped.fetch_add(1, Ordering::Relaxed) == 0 {
-            tracing::warn!(module = %self.name, "more than {LOG_LINES_PER_SECOND} lines a second; the rest is dropped");
+        self.may_log_bytes(0)
+    }
+
+    /// The same for a line whose length is the guest's choice.
+    pub(crate) fn may_log_bytes(&self, bytes: usize) -> bool {
+        let lines = u64::try_from(1 + bytes / LOG_LINE).unwrap_or(u64::MAX);
+        self.module.log.take(lines, self.now()).inspect_err(|_| self.exceeded(Quota::Log)).is_ok()
+    }
+
+    /// Counts that it has wanted more than a quota gives, and says so now and then.
+    pub(crate) fn exceeded(&self, quota: Quota) {
+        let (count, lines) = &self.module.counters.exceeded[quota as usize];
+        count.fetch_add(1, Ordering::Relaxed);
+        if let Some(warning) = quota.warning()
+            && let Some(times) = lines.due(Instant::now())
+        {
+            tracing::warn!(module = %self.name, quota = quota.name(), times, "{warning}");
         }
-        may
+    }
+
+    pub(super) fn times_exceeded(&self, quota: Quota) -> u64 {
+        self.module.counters.exceeded[quota as usize].0.load(Ordering::Relaxed)
+    }
+
+    /// What it has used of a rate in the last whole second, and the limit, if it has one.
+    pub(super) fn rate(&self, quota: Quota) -> Option<(u64, u64)> {
+        let bucket = match quota {
+            Quota::Ops => self.ops.as_ref()?,
+            Quota::Bytes => self.bytes.as_ref()?,
+            Quota::Log => &self.module.log,
+            _ => return None,
+        };
+        Some((bucket.used(self.now()), bucket.per_second()))
     }
 
     pub(crate) fn answered(&self, status: u16) {

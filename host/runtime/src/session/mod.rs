@@ -5,6 +5,7 @@
 //! for in here (a row that is not in memory, a quota) is never one, so how much memory the node has does not change
 //! what ends up in one batch.
 
+mod bucket;
 mod error;
 mod grant;
 mod locks;
@@ -14,10 +15,13 @@ mod registrations;
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub use grant::{ModuleCounters, ModuleGrant};
+pub use quota::{Quota, QuotaUse};
 pub use registrations::{Every, Registrations, Watch};
 
 use crate::backend::Backend;
 use crate::error::RunError;
+use crate::instance::Lent;
+use crate::runtime::Runtime;
 use crate::turn::Gate;
 use locks::Lock;
 use numax_crdt::Key;
@@ -37,6 +41,12 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Locks that one turn may hold. They are the host's memory and not the guest's.
 const MAX_LOCKS: usize = 100;
 
+/// Bytes in which a batch is counted as memory, so that the usual turn need not ask for any.
+const SMALL_BATCH: usize = 64 << 10;
+
+/// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.
+const KEPT_PAGES: usize = 256 << 10;
+
 /// A fresh writer id for each session of this process: it is how an instance's own changes are told from others'.
 fn next_writer() -> WriterId {
     static NEXT: AtomicU64 = AtomicU64::new(1);
@@ -51,6 +61,8 @@ pub struct Session {
     writer: WriterId,
     /// The replica and the batch; there from the first call that needs them.
     open: Option<Open>,
+    /// The batch counts as the module's memory.
+    memory: Lent,
     /// What the turn has locked.
     locks: BTreeMap<String, Lock>,
     /// There while `lifecycle.init` runs.
@@ -67,11 +79,12 @@ struct Open {
 
 impl Session {
     /// A session that has not done anything yet.
-    pub fn new(grant: Arc<ModuleGrant>, backend: Arc<dyn Backend>) -> Session {
+    pub(crate) fn new(grant: Arc<ModuleGrant>, runtime: &Runtime) -> Session {
         let (gate, writer) = (Gate::new(), next_writer());
         Session {
+            memory: Lent::nothing(runtime.shares().clone(), grant.clone()),
             grant,
-            backend,
+            backend: runtime.backend().clone(),
             gate,
             writer,
             open: None,
@@ -122,9 +135,13 @@ impl Session {
         }
         // The usual case: most calls that could end a turn end an empty one.
         if open.draft.is_empty() {
+            // It may hold documents all the same, and pages that it has read.
+            open.draft.rollback();
+            self.memory.resize(0);
             return Ok(());
         }
         let batch = open.draft.take();
+        self.memory.resize(0);
         match open.replica.commit(batch).await {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
@@ -270,9 +287,15 @@ impl Session {
         &mut self,
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
+        // Before the step, which cannot be taken back alone: so the count lags by one write.
+        let written = self.open.as_ref().map_or(0, |open| open.draft.bytes());
+        if !self.memory.resize(u64::try_from(written - written % SMALL_BATCH).unwrap_or(u64::MAX)) {
+            return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
+        }
         let open = self.open().await?;
         let mark = open.reader.mark();
         let result = Self::step_on(&mut open.draft, &mut step).await;
+        open.draft.keep_pages_below(KEPT_PAGES);
         let seen = open.reader.seen(mark);
         // Other sessions' rows are visible before they are safe.
         self.gate.reach(seen);

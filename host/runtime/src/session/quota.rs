@@ -1,116 +1,107 @@
-//! Token buckets for what a module may write per second, shared by all its instances on this node.
+//! Everything that a module can have too much of, and how much of it it has.
 
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use crate::instance::{DEFAULT_MEMORY, MAX_HANDLES};
+use crate::module::Module;
+use crate::shares::largest_share;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-/// A bucket that holds one second's worth and refills evenly.
-///
-/// One that takes more than the bucket holds needs it full and overdraws it, and the next ones wait until the debt is
-/// paid: so a value larger than a second's worth can still be written, and the average holds.
-#[derive(Debug)]
-pub(crate) struct Bucket {
-    per_second: u64,
-    state: Arc<Mutex<State>>,
+/// A limit of a module: one of its policy, its share of the node, or a fixed one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quota {
+    /// Processor time of one call. Used: the most that a call has had.
+    Cpu,
+    /// Memories and tables of one instance. Used: the most that an instance has had.
+    Memory,
+    /// Writes a second.
+    Ops,
+    /// Bytes written a second.
+    Bytes,
+    /// Lines of output a second.
+    Log,
+    /// Streams, timers and other objects that the host has for one instance.
+    Handles,
+    /// Its share of the node's instances.
+    Instances,
+    /// Its share of the memory of all instances.
+    NodeMemory,
+    /// Its share of the sockets and files that guests may open.
+    Open,
+    /// Its share of the connections of clients.
+    Connections,
 }
 
-#[derive(Debug)]
-struct State {
-    /// Millionths of a token, so that slow rates refill evenly too.
-    micro: i128,
-    at: Instant,
-}
+impl Quota {
+    /// All of them.
+    pub const ALL: [Quota; 10] = {
+        use Quota::*;
+        [Cpu, Memory, Ops, Bytes, Log, Handles, Instances, NodeMemory, Open, Connections]
+    };
 
-const MICRO: i128 = 1_000_000;
-
-impl Bucket {
-    /// A full bucket.
-    pub(crate) fn new(per_second: u64, now: Instant) -> Bucket {
-        let state = State { micro: i128::from(per_second) * MICRO, at: now };
-        Bucket { per_second, state: Arc::new(Mutex::new(state)) }
-    }
-
-    /// The same tokens, which refill at another rate for those who take them through this.
-    pub(crate) fn at_rate(&self, per_second: u64) -> Bucket {
-        Bucket { per_second, state: self.state.clone() }
-    }
-
-    /// Takes that many tokens if they are there.
-    ///
-    /// # Errors
-    /// How long until it is worth another try.
-    pub(crate) fn take(&self, tokens: u64, now: Instant) -> Result<(), Duration> {
-        let mut s = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let full = i128::from(self.per_second) * MICRO;
-        let passed = i128::try_from(now.saturating_duration_since(s.at).as_micros()).unwrap_or(i128::MAX / 2);
-        s.micro = s.micro.saturating_add(passed.saturating_mul(i128::from(self.per_second))).min(full);
-        s.at = s.at.max(now);
-        // All of it, or a full bucket if it is more than that.
-        let enough = i128::from(tokens.min(self.per_second)) * MICRO;
-        if self.per_second == 0 || s.micro < enough {
-            let missing = enough - s.micro;
-            let rate = i128::from(self.per_second.max(1));
-            let micros = (missing + rate - 1) / rate;
-            return Err(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)));
+    /// Its name, with its unit: the key under `[quotas]`, if it has one.
+    pub fn name(self) -> &'static str {
+        match self {
+            Quota::Cpu => "cpu_ms_per_run",
+            Quota::Memory => "memory_max_mb",
+            Quota::Ops => "ops_per_sec",
+            Quota::Bytes => "bytes_written_per_sec",
+            Quota::Log => "log_lines_per_sec",
+            Quota::Handles => "handles",
+            Quota::Instances => "instances",
+            Quota::NodeMemory => "memory_total_mb",
+            Quota::Open => "open_files",
+            Quota::Connections => "connections",
         }
-        s.micro -= i128::from(tokens) * MICRO;
-        Ok(())
     }
 
-    /// Tokens a second.
-    pub(crate) fn per_second(&self) -> u64 {
-        self.per_second
+    /// What the log says when it is exceeded. Nothing where that ends a run, whose error says it.
+    pub(super) fn warning(self) -> Option<&'static str> {
+        match self {
+            Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
+            Quota::Log => Some("the module logs too much; the rest is dropped"),
+            Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
+            _ => None,
+        }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// How a module stands with one quota, in the unit of its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QuotaUse {
+    /// Which one.
+    pub quota: Quota,
+    /// What it uses, where that is measured; of a rate, in the last whole second.
+    pub used: Option<u64>,
+    /// What it may use, where that is known; of a share, when it is alone on the node.
+    pub limit: Option<u64>,
+    /// How often it has wanted more.
+    pub exceeded: u64,
+}
 
-    #[test]
-    fn a_second_s_worth_goes_at_once_and_then_the_rate_holds() {
-        let start = Instant::now();
-        let bucket = Bucket::new(10, start);
-        for _ in 0..10 {
-            bucket.take(1, start).unwrap();
-        }
-        let wait = bucket.take(1, start).unwrap_err();
-        assert!(wait <= Duration::from_millis(100), "{wait:?}");
-        bucket.take(1, start + Duration::from_millis(101)).unwrap();
-        bucket.take(1, start + Duration::from_millis(102)).unwrap_err();
-    }
-
-    #[test]
-    fn a_large_take_is_let_through_and_paid_for_afterwards() {
-        let start = Instant::now();
-        let bucket = Bucket::new(10, start);
-        bucket.take(30, start).unwrap();
-        bucket.take(1, start + Duration::from_secs(1)).unwrap_err();
-        bucket.take(1, start + Duration::from_millis(2_101)).unwrap();
-    }
-
-    #[test]
-    fn another_rate_finds_what_was_used() {
-        let start = Instant::now();
-        let old = Bucket::new(10, start);
-        old.take(30, start).unwrap();
-        let new = old.at_rate(20);
-        new.take(1, start + Duration::from_secs(1)).unwrap_err();
-        new.take(1, start + Duration::from_millis(1_101)).unwrap();
-    }
-
-    #[test]
-    fn nothing_a_second_is_nothing() {
-        let start = Instant::now();
-        let bucket = Bucket::new(0, start);
-        bucket.take(1, start + Duration::from_secs(100)).unwrap_err();
-    }
-
-    #[test]
-    fn a_clock_that_steps_back_takes_nothing_away() {
-        let start = Instant::now();
-        let later = start + Duration::from_secs(5);
-        let bucket = Bucket::new(1, later);
-        bucket.take(1, start).unwrap();
-        bucket.take(1, start).unwrap_err();
+impl Module {
+    /// How it stands with each quota.
+    pub fn quotas(&self) -> [QuotaUse; Quota::ALL.len()] {
+        let (grant, engine) = (self.grant(), self.engine());
+        let (held, policy) = (grant.held(), grant.policy().quotas());
+        let count = |held: &AtomicU64| Some(held.load(Ordering::Relaxed));
+        let mib = |bytes: &AtomicU64| count(bytes).map(|bytes| bytes.div_ceil(1 << 20));
+        let ms = |time: Duration| u64::try_from(time.as_micros().div_ceil(1000)).ok();
+        let is_called = self.kind().http || self.kind().reactive();
+        Quota::ALL.map(|quota| {
+            let (used, limit) = match quota {
+                Quota::Cpu => {
+                    let usual = ms(engine.call_cpu()).filter(|_| is_called);
+                    (ms(grant.processors().longest()), policy.cpu_ms_per_run.or(usual))
+                }
+                Quota::Memory => (mib(&held.largest), policy.memory_max_mb.or(Some(DEFAULT_MEMORY >> 20))),
+                Quota::Ops | Quota::Bytes | Quota::Log => grant.rate(quota).unzip(),
+                Quota::Handles => (None, u64::try_from(MAX_HANDLES).ok()),
+                Quota::Instances => (count(&held.places), Some(largest_share(engine.max_instances().into()))),
+                Quota::NodeMemory => (mib(&held.memory), Some(largest_share(engine.max_memory()) >> 20)),
+                Quota::Open => (count(&held.open), Some(largest_share(engine.max_open()))),
+                Quota::Connections => (count(&held.connections), None),
+            };
+            QuotaUse { quota, used, limit, exceeded: grant.times_exceeded(quota) }
+        })
     }
 }

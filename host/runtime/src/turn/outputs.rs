@@ -121,7 +121,9 @@ fn finish(l: &mut Wraps<'_>) -> Result<()> {
                 tags.finish(d.session.gate().tag());
             }
             let r = types::HostOutgoingBody::finish(&mut d.http(), body, trailers);
-            if let Err(error) = &r {
+            if let Err(error) = &r
+                && d.session.grant().may_log()
+            {
                 let module = d.session.grant().name();
                 tracing::warn!(module, %error, "{NOT_WHOLE}");
             }

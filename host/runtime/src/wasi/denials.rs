@@ -14,9 +14,9 @@ use wasmtime_wasi::p2::bindings::clocks::monotonic_clock;
 use wasmtime_wasi::p2::bindings::random::random;
 use wasmtime_wasi::p2::{DynPollable, subscribe};
 
-/// The trap of a capability that is not granted.
-fn denied(data: &Data, capability: Capability) -> wasmtime::Error {
-    RunError::Denied(data.session.grant().deny(capability, "")).into()
+/// Traps unless the capability is granted.
+fn authorise(data: &Data, capability: Capability) -> Result<()> {
+    Ok(data.session.grant().authorise(capability, "").map_err(RunError::Denied)?)
 }
 
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
@@ -35,16 +35,12 @@ fn randomness(l: &mut Linker<Data>) -> Result<()> {
     let mut l = l.instance(&interface)?;
     l.func_wrap("get-random-bytes", |mut cx: StoreContextMut<'_, Data>, (len,): (u64,)| {
         let d = cx.data_mut();
-        if !d.session.grant().policy().random() {
-            return Err(denied(d, Capability::Random));
-        }
+        authorise(d, Capability::Random)?;
         Ok((random::Host::get_random_bytes(d.ctx().ctx.random(), len)?,))
     })?;
     l.func_wrap("get-random-u64", |mut cx: StoreContextMut<'_, Data>, (): ()| {
         let d = cx.data_mut();
-        if !d.session.grant().policy().random() {
-            return Err(denied(d, Capability::Random));
-        }
+        authorise(d, Capability::Random)?;
         Ok((random::Host::get_random_u64(d.ctx().ctx.random())?,))
     })?;
     Ok(())
@@ -61,9 +57,7 @@ fn waiting(l: &mut Linker<Data>) -> Result<()> {
         "subscribe-instant",
         |mut cx: StoreContextMut<'_, Data>, (when,): (u64,)| -> Result<(Pollable,)> {
             let d = cx.data_mut();
-            if !d.session.grant().policy().time() {
-                return Err(denied(d, Capability::Time));
-            }
+            authorise(d, Capability::Time)?;
             if let Some(world) = &d.deterministic {
                 let deadline = Deadline::at(world.clone(), when);
                 return wait_for(d, deadline);
@@ -75,9 +69,7 @@ fn waiting(l: &mut Linker<Data>) -> Result<()> {
         "subscribe-duration",
         |mut cx: StoreContextMut<'_, Data>, (time,): (u64,)| -> Result<(Pollable,)> {
             let d = cx.data_mut();
-            if !d.session.grant().policy().time() {
-                return Err(denied(d, Capability::Time));
-            }
+            authorise(d, Capability::Time)?;
             if let Some(world) = &d.deterministic {
                 let deadline = Deadline::after(world.clone(), time);
                 return wait_for(d, deadline);

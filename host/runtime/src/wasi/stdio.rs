@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use tokio::io::AsyncWrite;
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
-use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
+use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
 
-/// A longer line is logged in pieces of this many bytes, so that a guest that never ends one holds no memory.
+/// A longer line is logged in pieces of about this many bytes, so that a guest that never ends one holds no memory.
 const MAX_LINE: usize = 8 << 10;
 
 /// What a guest may write at once.
@@ -33,7 +33,7 @@ impl LineLog {
 
     fn take(&self, bytes: &[u8]) {
         let mut partial = self.0.partial.lock().unwrap_or_else(PoisonError::into_inner);
-        for piece in bytes.split_inclusive(|b| *b == b'\n') {
+        for piece in bytes.split_inclusive(|b| *b == b'\n').flat_map(|line| line.chunks(MAX_LINE)) {
             partial.extend_from_slice(piece);
             if piece.ends_with(b"\n") || partial.len() >= MAX_LINE {
                 self.0.say(&partial);
@@ -45,7 +45,7 @@ impl LineLog {
 
 impl Inner {
     fn say(&self, line: &[u8]) {
-        if self.grant.may_log() {
+        if self.grant.may_log_bytes(line.len()) {
             let text = String::from_utf8_lossy(line);
             tracing::info!(target: "numax::guest", module = %self.grant.name(), stream = self.stream, "{}", text.trim_end());
         }
@@ -84,6 +84,10 @@ impl Pollable for LineLog {
 
 impl OutputStream for LineLog {
     fn write(&mut self, bytes: Bytes) -> StreamResult<()> {
+        // Millions of lines in one call would hold the thread, whatever becomes of them.
+        if bytes.len() > PERMIT {
+            return Err(StreamError::trap("a write that was not permitted"));
+        }
         self.take(&bytes);
         Ok(())
     }

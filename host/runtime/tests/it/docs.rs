@@ -323,3 +323,12 @@ async fn a_module_without_the_grant_has_no_texts() {
         ["docs.keys", {"prefix": "other"}] => {"fails": "denied", "why": "docs = { read = [\"other*\"] }"},
     );
 }
+
+#[tokio::test]
+async fn an_instance_that_lives_on_lets_go_of_a_document_that_it_did_not_change() {
+    let node = Node::new();
+    let policy = format!("{FAMILIES}\n[http]\nreuse = {{ max = 100, idle = \"1h\" }}");
+    let server = serve(&node, load(Guest::Families, "texts-unchanged", &policy)).await;
+    tell(&server, json!([["docs.clear", "t"], ["docs.remove", "t", "text", 5, 1]])).await;
+    told!(&families(&node, "texts-next").await, ["docs.insert", "t", "text", 0, "a"] => null);
+}

@@ -200,7 +200,7 @@ async fn a_thousand_clients_of_a_guest_with_much_memory_do_not_fill_the_node() {
         assert!(client.head().await.ok().is_none_or(|head| [200, 503].contains(&head.status)));
         assert!(hungry.grant().counters().memory <= 512 << 20);
     }
-    assert!(matches!(hungry.grant().counters().answers, [_, 1.., _, _, 1..]));
+    assert!(matches!(hungry.grant().counters().answers, [_, (1..), _, _, (1..)]));
     neighbour(&server, "beside a thousand clients who want 50 MiB each").await;
 }
 

@@ -23,5 +23,6 @@ mod logs;
 mod node;
 mod outbound;
 mod protocols;
+mod quotas;
 mod server;
 mod turns;

@@ -9,8 +9,8 @@ use wasip2::filesystem::preopens::get_directories;
 use wasip2::filesystem::types::{DescriptorFlags, OpenFlags, PathFlags};
 use wasip2::http::outgoing_handler;
 use wasip2::http::types::{
-    ErrorCode, Fields, IncomingRequest, Method, OutgoingBody, OutgoingRequest, RequestOptions, ResponseOutparam,
-    Scheme, http_error_code,
+    ErrorCode, Fields, IncomingRequest, Method, OutgoingBody, OutgoingRequest, RequestOptions,
+    ResponseOutparam, Scheme,
 };
 use wasip2::io::streams::StreamError;
 use wasip2::sockets::{network::IpAddressFamily, tcp_create_socket::create_tcp_socket};
@@ -34,7 +34,9 @@ impl wasip2::exports::http::incoming_handler::Guest for Outside {
 fn step(words: &[&str]) -> io::Result<String> {
     match *words {
         ["count"] => incr("a"),
-        ["http", url, ref rest @ ..] => return Ok(http(url, rest.first()).unwrap_or_else(|e| format!("{e:?}"))),
+        ["http", url, ref rest @ ..] => {
+            return Ok(http(url, rest.first()).unwrap_or_else(|e| format!("{e:?}")));
+        }
         ["resolve", name] => return Ok(format!("{:?}", (name, 0).to_socket_addrs()?.collect::<Vec<_>>())),
         ["tcp", to] => {
             let mut stream = TcpStream::connect(to)?;
@@ -65,7 +67,11 @@ fn step(words: &[&str]) -> io::Result<String> {
         ["rename", from, to] => fs::rename(from, to)?,
         ["link", from, to] => fs::hard_link(from, to)?,
         ["symlink", to] => {
-            return Ok(get_directories()[0].0.symlink_at(to, "made").map_or_else(|e| e.name(), |()| "ok").into());
+            return Ok(get_directories()[0]
+                .0
+                .symlink_at(to, "made")
+                .map_or_else(|e| e.name(), |()| "ok")
+                .into());
         }
         ["streams", name] => {
             let folder = &get_directories()[0].0;
@@ -86,7 +92,8 @@ fn all<T>(open: impl FnMut() -> Option<T>) -> String {
 fn http(url: &str, impatient: Option<&&str>) -> Result<String, ErrorCode> {
     let (scheme, rest) = url.split_once("://").expect("a URL");
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let request = OutgoingRequest::new(Fields::from_list(&[("content-length".into(), b"4".into())]).expect("fields"));
+    let request =
+        OutgoingRequest::new(Fields::from_list(&[("content-length".into(), b"4".into())]).expect("fields"));
     request.set_method(&Method::Post).expect("method");
     request.set_scheme(Some(if scheme == "https" { &Scheme::Https } else { &Scheme::Http })).expect("scheme");
     request.set_authority(Some(authority)).map_err(|()| ErrorCode::HttpRequestUriInvalid)?;
@@ -106,7 +113,11 @@ fn http(url: &str, impatient: Option<&&str>) -> Result<String, ErrorCode> {
         match stream.blocking_read(64 << 10) {
             Ok(bytes) => text.push_str(&String::from_utf8_lossy(&bytes)),
             Err(StreamError::Closed) => return Ok(text),
-            Err(StreamError::LastOperationFailed(e)) => return Err(http_error_code(&e).expect("a code")),
+            // wasmtime gives no `http-error-code` for the errors of bodies.
+            Err(StreamError::LastOperationFailed(e)) if e.to_debug_string().contains("read time") => {
+                return Err(ErrorCode::ConnectionReadTimeout);
+            }
+            Err(e) => panic!("{e:?}"),
         }
     }
 }

@@ -47,6 +47,24 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             }
             "/events" => events("text/event-stream", out),
             "/stall" => events("text/plain", out),
+            "/leak" => loop {
+                std::mem::forget(wasip2::cli::stdout::get_stdout());
+            },
+            "/timers" => loop {
+                std::mem::forget(monotonic_clock::subscribe_duration(3_600_000_000_000));
+            },
+            "/recurse" => recurse(),
+            "/shout" => {
+                let (stdout, text) = (wasip2::cli::stdout::get_stdout(), vec![b'x'; 64 << 10]);
+                loop {
+                    stdout.write(&text).expect("write");
+                }
+            }
+            "/write" => {
+                let value = vec![0; query.parse().expect("a number")];
+                let error = (0..).find_map(|n| numax::Map("m").set(n.to_string(), value.as_slice()).err());
+                answer(out, 500, &format!("{error:?}"));
+            }
             "/forget" => std::mem::forget(out),
             "/spin" => loop {
                 std::hint::black_box(());
@@ -58,6 +76,14 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             }
             _ => answer(out, 404, "the guest has no such path"),
         }
+    }
+}
+
+fn recurse() {
+    static DEPTH: AtomicU64 = AtomicU64::new(1);
+    if DEPTH.fetch_add(1, Ordering::Relaxed) > 0 {
+        recurse();
+        std::hint::black_box(());
     }
 }
 

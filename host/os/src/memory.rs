@@ -1,0 +1,51 @@
+//! The machine's memory.
+
+use std::path::{Path, PathBuf};
+
+/// Bytes of memory that this process can have: the machine's, or less if a control group around it says so.
+#[must_use]
+pub fn available() -> u64 {
+    let read = |path: PathBuf| std::fs::read_to_string(path).ok();
+    let installed = || {
+        let text = read("/proc/meminfo".into())?;
+        let kib = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?.split_whitespace().next()?;
+        Some(kib.parse::<u64>().ok()?.saturating_mul(1024))
+    };
+    let group = read("/proc/self/cgroup".into()).unwrap_or_default();
+    let group = group.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
+    // Without a limit there is a word, and in the older groups a huge number.
+    let around =
+        Path::new(group).ancestors().map(|group| Path::new("/sys/fs/cgroup").join(group).join("memory.max"));
+    let older = PathBuf::from("/sys/fs/cgroup/memory/memory.limit_in_bytes");
+    let limits = around.chain([older]).filter_map(|path| read(path)?.trim().parse().ok());
+    // Systems that say nothing have at least this.
+    limits.chain(installed()).min().unwrap_or(4 << 30)
+}
+
+/// Whether the kernel can find the dirty pages of a range by itself: PAGEMAP_SCAN, Linux 6.7, with
+/// `/proc/self/pagemap` readable (some containers hide it). wasmtime decides for itself in the same way.
+#[must_use]
+pub fn can_scan_pagemap() -> bool {
+    let Ok(release) = std::fs::read_to_string("/proc/sys/kernel/osrelease") else { return false };
+    kernel_at_least(&release, 6, 7) && std::fs::File::open("/proc/self/pagemap").is_ok()
+}
+
+fn kernel_at_least(release: &str, major: u32, minor: u32) -> bool {
+    let mut parts = release.split(|c: char| !c.is_ascii_digit()).map(|p| p.parse::<u32>().unwrap_or(0));
+    let found = (parts.next().unwrap_or(0), parts.next().unwrap_or(0));
+    found >= (major, minor)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kernel_releases_are_compared_by_number() {
+        assert!(kernel_at_least("6.18.44-fc-v657\n", 6, 7));
+        assert!(kernel_at_least("7.0.0", 6, 7));
+        assert!(!kernel_at_least("6.6.99", 6, 7));
+        assert!(!kernel_at_least("5.15.0-generic", 6, 7));
+        assert!(!kernel_at_least("", 6, 7));
+    }
+}

@@ -1,0 +1,124 @@
+//! Malicious modules: each is stopped, logged and counted, and its neighbours are served meanwhile.
+
+use crate::client::{Client, get};
+use crate::guests::Guest;
+use crate::logs;
+use crate::node::{Node, OPEN, engine_with, load, load_with, new_engine, policy, soon};
+use crate::server::{Server, serve_on, serve_with};
+use numax_runtime::session::{Quota, QuotaUse};
+use numax_runtime::{Artifact, Module, ModuleOptions, RunError, Runtime};
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+fn standing(module: &Module, quota: Quota) -> QuotaUse {
+    module.quotas().into_iter().find(|used| used.quota == quota).unwrap()
+}
+
+/// Asks the nine neighbours in turn until it is enough, and gives the p99 of their answers.
+async fn neighbours(server: &Server, enough: impl Fn() -> bool) -> Duration {
+    let (mut client, mut took) = (Client::connect(server.addr()).await, Vec::new());
+    while took.len() < 100 || !enough() {
+        let start = Instant::now();
+        client.request("GET", &format!("/{}", took.len() % 9)).await;
+        assert_eq!(client.answer().await.unwrap().text(), "the guest has no such path");
+        took.push(start.elapsed());
+    }
+    took.sort();
+    took[took.len() * 99 / 100 - 1]
+}
+
+#[tokio::test]
+async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
+    let node = Node::new();
+    let good = |n| load(Guest::Web, &format!("quotas-good-{n}"), &format!("{OPEN}[http]\nroutes = ['/{n}']"));
+    let good: Vec<_> = (0..9).map(good).collect();
+    let attacks = [
+        ("/spin", "cpu_ms_per_run = 20", Some((Quota::Cpu, 20)), "cpu_ms_per_run"),
+        ("/grow?1000", "memory_max_mb = 8", Some((Quota::Memory, 8)), "memory_max_mb"),
+        ("/leak", "", Some((Quota::Handles, 20_000)), "20000 handles"),
+        ("/timers", "", Some((Quota::Handles, 20_000)), "20000 handles"),
+        ("/shout", "cpu_ms_per_run = 50", Some((Quota::Log, 1000)), "log_lines_per_sec"),
+        ("/write?1", "ops_per_sec = 10", Some((Quota::Ops, 10)), "quota=ops_per_sec"),
+        (
+            "/write?9999",
+            "bytes_written_per_sec = 99",
+            Some((Quota::Bytes, 99)),
+            "quota=bytes_written_per_sec",
+        ),
+        ("/write?20000000", "", None, "a request failed"),
+        ("/recurse", "", None, "call stack exhausted"),
+    ];
+    for (n, (path, quotas, exceeds, logged)) in attacks.into_iter().enumerate() {
+        let bad = load(Guest::Web, &format!("quotas-bad-{n}"), &format!("{OPEN}[quotas]\n{quotas}"));
+        let server =
+            serve_with(&node, good.iter().chain([&bad]).cloned().collect(), |c| c.workers = None).await;
+        let (before, stopped) = (neighbours(&server, || true).await, Cell::new(false));
+        let attack = async {
+            loop {
+                assert_eq!(get(server.addr(), path).await.status(), 500, "{path}");
+                stopped.set(true);
+            }
+        };
+        tokio::select! {
+            () = attack => {}
+            during = soon(path, neighbours(&server, || stopped.get())) => {
+                eprintln!("p99 of nine neighbours: {before:.1?} before {path}, {during:.1?} during it");
+            }
+        }
+        let lines = logs::of(bad.name());
+        assert!(lines.iter().any(|line| line.contains(logged)), "{path}: {:?}", lines.last());
+        assert!(lines.iter().all(|line| line.len() < 20_000), "{path}");
+        if let Some((quota, limit)) = exceeds {
+            let standing = standing(&bad, quota);
+            assert!(standing.exceeded > 0 && standing.limit == Some(limit), "{path}: {standing:?}");
+            assert!(quota != Quota::Cpu || standing.used >= Some(limit), "{standing:?}");
+        }
+    }
+    for module in good {
+        assert!(module.quotas().iter().all(|quota| quota.exceeded == 0));
+        assert!(!module.grant().counters().cpu.is_zero() && standing(&module, Quota::Memory).used == Some(2));
+    }
+}
+
+#[tokio::test]
+async fn an_open_batch_counts_as_memory() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 6 << 20));
+    let module = load_with(&engine, Guest::Web, "quotas-batch", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module.clone()], |_| {}).await;
+    get(server.addr(), "/write?100000").await;
+    server.idle().await;
+    assert!(matches!(standing(&module, Quota::NodeMemory), QuotaUse { used: Some(0), exceeded: 1.., .. }));
+}
+
+/// Runs a command with so many instances of a core module, on a node with ten places.
+async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module) {
+    let text = format!(
+        r#"(component (core module $part {core}) {}
+            (core module $main (func (export "run") (result i32) (loop (br 0)) (i32.const 0)))
+            (core instance $main (instantiate $main))
+            (func $run (result (result)) (canon lift (core func $main "run")))
+            (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#,
+        "(core instance (instantiate $part))".repeat(instances)
+    );
+    let (node, engine, policy) = (Node::new(), new_engine(10), policy("[quotas]\nmemory_max_mb = 1"));
+    let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
+    let module = artifact.unwrap().load(&engine).unwrap();
+    let (runtime, mut runs) = (Runtime::new(engine, node.backend()), tokio::task::JoinSet::new());
+    for (runtime, module) in vec![(runtime, module.clone()); at_once] {
+        runs.spawn(async move { runtime.run_command(&module).await });
+    }
+    (soon("a failure", runs.join_next()).await.unwrap().unwrap().unwrap_err(), module)
+}
+
+#[tokio::test]
+async fn tables_count_as_memory() {
+    let bomb = "(table 1 funcref) (start 0)
+        (func (loop (br_if 0 (i32.ne (table.grow (ref.null func) (i32.const 1000)) (i32.const -1)))))";
+    assert!(matches!(run(bomb, 16, 1).await.0, RunError::Memory { limit: 1 }));
+}
+
+#[tokio::test]
+async fn instances_with_two_memories_do_not_empty_the_pool() {
+    let (error, module) = run("(memory 1)", 2, 5).await;
+    assert!(standing(&module, Quota::Instances).exceeded > 0, "{error}");
+}
