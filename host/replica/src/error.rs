@@ -219,7 +219,7 @@ pub enum StateError {
 
 /// The message when rows are lost, for the operator and for peers.
 pub(crate) const ROWS_LOST: &str = "rows of this datastore are lost, so they are not sent to other nodes; \
-     they come back from other nodes, or, if there are none, by `numax repair`";
+     they come back from other nodes, or, if there are none, from the log when the node is started again";
 
 /// What goes wrong inside the core, before it is decided whom it concerns.
 #[derive(Debug, thiserror::Error)]

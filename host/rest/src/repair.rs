@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
 
 use bytes::Bytes;
-use numax_crdt::{BatchHeader, Dot, NodeId};
+use numax_crdt::{BatchHeader, Dot, NodeId, VersionVector};
 use numax_replica::{
     Core, CoreConfig, Engine, Meta, OpenError,
     at_rest::{LOG, ROWS, Salvaged, StateView, log_start, now_ms, salvage},
@@ -46,7 +46,8 @@ impl Base {
     }
 
     /// The current ones if they match their checksum, else the checkpoint; if `CURRENT` is lost, the latest of all.
-    fn find(dir: &Path, engine: Engine) -> Result<Option<Self>, RestError> {
+    /// `had` becomes the vector of damaged current rows, if it can be read.
+    fn find(dir: &Path, engine: Engine, had: &mut VersionVector) -> Result<Option<Self>, RestError> {
         let rows = match FsGenerations::open(&dir.join(ROWS), engine, None) {
             Err(numax_store::KvError::Corrupt { .. }) => {
                 let saved = FsGenerations::saved_at(&dir.join(ROWS))?;
@@ -58,6 +59,9 @@ impl Base {
             Ok(generations) => {
                 if let Some(base) = Self::of(generations.current(), true) {
                     return Ok(Some(base));
+                }
+                if let Ok(view) = StateView::new(generations.current()) {
+                    had.clone_from(view.vector());
                 }
                 generations.saved().unwrap_or_default()
             }
@@ -91,9 +95,12 @@ pub fn repair(
     }
     let engine = engine_of(dir)?.unwrap_or_default();
     progress("reading the rows");
-    let base = Base::find(dir, engine)?;
-    let is_whole = base.as_ref().is_some_and(|base| base.is_current);
+    let mut had = VersionVector::new();
+    let base = Base::find(dir, engine, &mut had)?;
     let position = base.as_ref().map_or(0, |base| base.view.position());
+    let start = log_start(&disk, LOG)?;
+    let has_gap = start.is_some_and(|start| start > position);
+    let is_whole = base.as_ref().is_some_and(|base| base.is_current) && !has_gap;
     report.found.push(match &base {
         Some(_) if is_whole => format!("rows: whole, up to position {position} of the log"),
         Some(_) => format!("rows: damaged; their copy includes the log up to position {position}"),
@@ -102,7 +109,6 @@ pub fn repair(
     progress("reading the log");
     let mut records = 0_u64;
     let log = salvage(&disk, LOG, |_, _| records += 1)?;
-    let start = log_start(&disk, LOG)?;
     report.found.push(format!("log: {records} records can be read"));
     for damage in &log.damaged {
         report.found.push(format!("{}: damaged at byte {}", damage.file, damage.offset));
@@ -116,10 +122,10 @@ pub fn repair(
     let draft = dir.join(DRAFT);
     remove(&draft)?;
     let made = make(&draft, node, engine, base.as_ref(), &disk);
-    let (locals, left_out) = made.inspect_err(|_| drop(fs::remove_dir_all(&draft)))?;
+    let (locals, left_out, has) = made.inspect_err(|_| drop(fs::remove_dir_all(&draft)))?;
     report.left_out = left_out;
     if let Some(detail) =
-        loss(&log, position, start.is_some_and(|start| start > position), is_missing, left_out)
+        loss(&log, position, has_gap || left_out == 0 && !has.covers_vector(&had), is_missing, left_out)
         && !accept_loss
     {
         remove(&draft)?;
@@ -139,15 +145,15 @@ pub fn repair(
     Ok(report)
 }
 
-/// Builds rows from others and every readable record of the log. Returns the node-local writes of these records, and how
-/// many batches had to be left out.
+/// Builds rows from others and every readable record of the log. Returns the node-local writes of these records, how
+/// many batches had to be left out, and the vector of the new rows.
 fn make(
     draft: &Path,
     node: NodeId,
     engine: Engine,
     base: Option<&Base>,
     log: &FsDisk,
-) -> Result<(WriteBatch, usize), RestError> {
+) -> Result<(WriteBatch, usize, VersionVector), RestError> {
     put_held::<RestError>(
         draft,
         node,
@@ -181,7 +187,7 @@ fn make(
             None => locals.delete(Table::Local, key),
         }
     }
-    Ok((locals, dots.len()))
+    Ok((locals, dots.len(), core.rows_vector().clone()))
 }
 
 /// What would be lost, if anything.

@@ -235,6 +235,9 @@ impl World<'_> {
     pub(crate) fn commit(&mut self, node: usize, number: u64) {
         let Some(unix_ms) = self.nodes.get(node).map(|node| node.wall(self.now)) else { return };
         let Some(life) = self.life(node, number) else { return };
+        if life.store.is_full() {
+            return self.schedule.put(self.now + 20, What::Commit { node, life: number });
+        }
         life.awake = false;
         let (askers, requests): (Vec<_>, Vec<_>) = std::mem::take(&mut life.queue).into_iter().unzip();
         let Some(mut effects) = self.store(node, number, store::Event::Requests { requests, unix_ms }) else {

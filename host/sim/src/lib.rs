@@ -75,6 +75,7 @@ pub fn run_with(plan: &Plan, bug: Option<Bug>) -> Outcome {
         segment_bytes: plan.segment_bytes,
         pending_bytes: plan.pending_bytes,
         op_log_budget: plan.op_log_budget,
+        max_lag_bytes: if plan.seed.is_multiple_of(4) { 16 << 10 } else { 256 << 20 },
         flush_interval: Duration::from_millis(100 + plan.seed % 1_900),
         ..CoreConfig::new(NodeId::default())
     };

@@ -276,7 +276,7 @@ impl Node {
         let draw = move || random.lock().unwrap_or_else(PoisonError::into_inner).next_u64();
         let config = CoreConfig { random: Random::new(draw), ..config };
         let (disk, rows) = (Arc::new(self.storage.disk.clone()), Arc::new(self.storage.rows.clone()));
-        let mut core = Core::open(config, disk, rows, self.wall(now))?;
+        let mut core = Core::recover(&config, &(disk as _), &(rows as _), self.wall(now))?;
         let origin = right.filter(|last| core.go_on_as(*last)).map(|last| last.origin);
         self.lives += 1;
         protocol.protocol.max += self.newer;

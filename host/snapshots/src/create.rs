@@ -1,7 +1,7 @@
 //! Making a snapshot of an open datastore, while it serves.
 
 use numax_replica::{OpenError, Replica, at_rest::now_ms};
-use numax_store::{Engine, Filler, Table, for_each_row};
+use numax_store::{Engine, Filler, Table};
 
 use crate::{
     Progress, SnapshotError,
@@ -30,18 +30,16 @@ pub(crate) fn write(
     let view = replica.view().map_err(OpenError::from)?;
     let (made, mut counts) = (numax_store::open(engine, draft.path(), None)?, Counts::default());
     let mut filler = Filler::new(&*made);
-    for table in Table::ALL {
-        for_each_row(view.rows(), table, |key, value| {
-            let row = (table, key, value);
-            counts.add(&row);
-            filler.put(row.0, row.1, row.2)?;
-            progress(counts.row_bytes, 0);
-            Ok::<_, SnapshotError>(())
-        })?;
+    // A snapshot of rows that are lost would look sound, and push good ones out.
+    view.verify::<SnapshotError>(&Table::ALL, |row| {
         if replica.is_closed() {
             return Err(OpenError::from(numax_replica::CommitError::Closed).into());
         }
-    }
+        counts.add(&row);
+        filler.put(row.0, row.1, row.2)?;
+        progress(counts.row_bytes, 0);
+        Ok(())
+    })?;
     filler.finish()?;
     Ok(Manifest::new(created_ms, options.cluster.clone(), replica.node(), engine, counts))
 }

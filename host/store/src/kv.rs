@@ -94,6 +94,15 @@ fn size((_, key, value): &(Table, Bytes, Option<Bytes>)) -> usize {
     key.len() + value.as_ref().map_or(0, Bytes::len)
 }
 
+/// Bytes of values after which a scan may stop: a thousand rows can be a gibibyte.
+pub(crate) const SCAN_BYTES: usize = 4 << 20;
+
+/// Whether more rows may follow those that a [scan](KvRead::scan) with this limit gave.
+#[must_use]
+pub fn scan_goes_on(rows: &[(Bytes, Bytes)], limit: usize) -> bool {
+    rows.len() >= limit || rows.iter().map(|(_, value)| value.len()).sum::<usize>() >= SCAN_BYTES
+}
+
 /// Ordered tables to be read. All calls block; none may run on an async worker.
 pub trait KvRead: Send + Sync {
     /// The value of a key.
@@ -102,8 +111,8 @@ pub trait KvRead: Send + Sync {
     /// See [`KvError`], as for every function here.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, KvError>;
 
-    /// Up to `limit` rows with keys between two bounds, in key order; with `back` the greatest first. Fewer mean that there
-    /// are no more.
+    /// Up to `limit` rows with keys between two bounds, in key order; with `back` the greatest first. An engine may stop
+    /// earlier when they are large: [`scan_goes_on`] says whether there may be more.
     ///
     /// # Errors
     /// See [`KvError`].

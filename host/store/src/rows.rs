@@ -5,7 +5,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
-use crate::kv::{KvBackend, KvError, KvRead, Table, WriteBatch};
+use crate::kv::{KvBackend, KvError, KvRead, Table, WriteBatch, scan_goes_on};
 
 /// Rows read at once.
 const STEP: usize = 1024;
@@ -42,7 +42,7 @@ pub fn for_each_row<E: From<KvError>>(
     loop {
         let from = last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let rows = engine.scan(table, (from, Bound::Unbounded), false, STEP)?;
-        let is_full = rows.len() == STEP;
+        let is_full = scan_goes_on(&rows, STEP);
         last = rows.last().map(|(key, _)| key.clone());
         rows.into_iter().try_for_each(|(key, value)| visit(key, value))?;
         if !is_full {

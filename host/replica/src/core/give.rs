@@ -9,7 +9,7 @@ use numax_crdt::{
     row,
     row::RemoteWrite,
 };
-use numax_store::KvError;
+use numax_store::{KvError, Table};
 
 use super::{
     Core,
@@ -18,17 +18,20 @@ use super::{
 use crate::{
     error::{ROWS_LOST, StateError},
     planted::Planted,
-    rows::{name, scan::engine_scan, state_view::StateView},
+    rows::{name, scan::engine_step, state_view::StateView},
 };
 
-/// How long a view is kept for the next page. Then all pages have one vector as long as somebody asks for them in a row.
-const KEEP_MS: u64 = 5_000;
+/// How long a view serves pages. The receiver applies to each page all batches that are newer than its view, so an old
+/// view makes a transfer ever slower.
+const VIEW_MS: u64 = 1_000;
+/// How long a verified checksum counts after the last page: over the pauses of a slow line, and not for the next transfer.
+const CHECK_MS: u64 = 300_000;
 /// Rows read at once.
 const STEP: usize = 256;
 /// A page has so many times the bytes of its vector at least.
 const WORTH: usize = 4;
 
-/// Whether the rows match their checksum, which is verified once, before state is sent or received.
+/// Whether the rows match their checksum, which is verified before each state transfer, in either direction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Checked {
     #[default]
@@ -43,6 +46,8 @@ pub(super) enum Checked {
 pub(super) struct Giving {
     view: Option<(u64, Arc<StateView>)>,
     pub(super) checked: Arc<Mutex<Checked>>,
+    /// When [`Checked::Good`] ends.
+    checked_until: u64,
 }
 
 impl Giving {
@@ -51,9 +56,13 @@ impl Giving {
         *self = Self::default();
     }
 
-    /// Closes a view that was not used for a while.
+    /// Closes an old view, and forgets an old verification.
     pub(super) fn tidy(&mut self, now_ms: u64) {
         self.view.take_if(|(until, _)| *until < now_ms);
+        let mut checked = self.checked.lock().unwrap_or_else(PoisonError::into_inner);
+        if *checked == Checked::Good && self.checked_until < now_ms {
+            *checked = Checked::Not;
+        }
     }
 
     pub(super) fn has_lost_rows(&self) -> bool {
@@ -66,7 +75,7 @@ impl Giving {
 }
 
 /// A view from which pages can be read, on any thread.
-pub(crate) struct Given {
+pub(crate) struct Pages {
     view: Arc<StateView>,
     checked: Arc<Mutex<Checked>>,
 }
@@ -81,41 +90,49 @@ impl Core {
         self.given(request, now_ms)?.page(request)
     }
 
-    /// The rows from which a page can be read.
-    pub(crate) fn given(&mut self, request: &PageRequest, now_ms: u64) -> Result<Given, StateError> {
+    /// A page is about to be sent or taken, which keeps a recent verification valid.
+    pub(crate) fn page_moves(&mut self, now_ms: u64) {
         self.giving.tidy(now_ms);
+        self.giving.checked_until = now_ms.saturating_add(CHECK_MS);
+    }
+
+    /// The rows from which a page can be read.
+    pub(crate) fn given(&mut self, request: &PageRequest, now_ms: u64) -> Result<Pages, StateError> {
+        self.page_moves(now_ms);
         let is_first = request.from.is_empty();
         // A first page without news would start a transfer without any.
         let knows = |view: &StateView| {
             let is_news = !is_first || !request.knows.covers_vector(view.vector());
             is_news && view.vector().covers_vector(&request.needs)
         };
-        let view = match self.giving.view.take() {
-            Some((_, view)) if knows(&view) => view,
-            _ => Arc::new(StateView::new(self.now.shared.engine().view()?)?),
+        let (until, view) = match self.giving.view.take() {
+            Some((until, view)) if knows(&view) => (until, view),
+            _ => {
+                (now_ms.saturating_add(VIEW_MS), Arc::new(StateView::new(self.now.shared.engine().view()?)?))
+            }
         };
-        self.giving.view = Some((now_ms.saturating_add(KEEP_MS), view.clone()));
+        self.giving.view = Some((until, view.clone()));
         if !knows(&view) {
             return Err(StateError::Behind);
         }
         if self.config.has_bug(Planted::Unchecked) {
             self.giving.checked = Arc::new(Mutex::new(Checked::Good));
         }
-        Ok(Given { view, checked: self.giving.checked.clone() })
+        Ok(Pages { view, checked: self.giving.checked.clone() })
     }
 
     /// The rows, if their checksum is not verified yet. That comes before they are merged, where a lost row would
     /// look like one that was removed here.
-    pub(crate) fn unchecked(&self) -> Result<Option<Given>, KvError> {
+    pub(crate) fn unchecked(&self) -> Result<Option<Pages>, KvError> {
         if matches!(self.giving.checked(), Checked::Good | Checked::Lost) {
             return Ok(None);
         }
         let view = Arc::new(StateView::new(self.now.shared.engine().view()?)?);
-        Ok(Some(Given { view, checked: self.giving.checked.clone() }))
+        Ok(Some(Pages { view, checked: self.giving.checked.clone() }))
     }
 }
 
-impl Given {
+impl Pages {
     /// Whether the rows may be sent or merged; verifies their checksum once. Blocks, long.
     pub(crate) fn check(&self) -> Result<(), StateError> {
         let checked = || self.checked.lock().unwrap_or_else(PoisonError::into_inner);
@@ -133,7 +150,13 @@ impl Given {
             Checked::Now => return Err(StateError::NotYet),
             Checked::Not => {}
         }
-        let is_intact = self.view.is_intact();
+        let is_intact = match self.view.verify(&[Table::Rows], |_| Ok::<_, KvError>(())) {
+            Err(error) if error.passes() => {
+                *checked() = Checked::Not;
+                return Err(error.into());
+            }
+            verified => verified.is_ok(),
+        };
         *checked() = if is_intact { Checked::Good } else { Checked::Lost };
         if is_intact {
             return Ok(());
@@ -151,7 +174,7 @@ impl Given {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let mut rest = Some(Range { from: from.clone(), to: Some(end_of_rows()), back: false });
         while let Some(range) = rest.take() {
-            let page = engine_scan(self.view.rows(), &range, STEP)?;
+            let page = engine_step(self.view.rows(), &range, STEP)?;
             rest = page.rest;
             for (name, row) in page.rows {
                 if bytes >= enough {

@@ -10,6 +10,7 @@ use crate::{
     applied::{Applied, Changes},
     error::CoreError,
     log::Source,
+    places::Places,
     planted::Planted,
 };
 
@@ -56,16 +57,11 @@ impl Core {
         // A batch may release others, which may release more; each is applied before those that wait for it.
         let mut ready = VecDeque::from([(dot, bytes)]);
         while let Some((dot, bytes)) = ready.pop_front() {
-            let (places, applied) = (group.places.len(), group.applied.len());
-            let frames = group.frames.mark();
-            self.begin_part();
+            let before = self.before(group);
             match self.apply_remote(group, bytes, now_ms) {
                 Ok(()) => out.applied += 1,
                 Err(error) => {
-                    self.undo_part();
-                    group.frames.back_to(frames);
-                    group.places.truncate(places);
-                    group.applied.truncate(applied);
+                    self.undo(group, before);
                     match error {
                         CoreError::Batch(_) => malformed(out, &error),
                         _ => out.rejected += 1,
@@ -130,6 +126,8 @@ impl Core {
     fn met_a_double(&mut self, dot: Dot, is_own: bool) {
         if is_own && !self.config.has_bug(Planted::Stubborn) {
             self.now.shared.set_origin(None);
+            // Both copies would give their next elements of a list the same ids.
+            self.now.shared.with_places(|places| *places = Places::new(self.config.random.draw()));
         }
         if self.doubled.insert(dot.origin) {
             tracing::error!(

@@ -146,14 +146,15 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// A machine around an open datastore.
+    /// A machine around an open datastore. Its first step plans what the last process left undone.
     pub fn new(core: Core) -> Self {
         Self {
             core,
             leaving: VecDeque::new(),
             sync: Due::default(),
             flush: Due::default(),
-            unflushed: false,
+            // The last process may not have synced the engine, and restored rows have no checkpoint yet.
+            unflushed: true,
             urgent: false,
             engine_synced: None,
             flushes: 0,

@@ -8,7 +8,7 @@
 //! - `generation`: rows, and exactly which batches are in them;
 //! - `group`, `local`, `ingest`: what is written here, and what comes from peers;
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
-//! - `flush`, `open`, `replay`: moving rows to the engine, and recovering them from the log;
+//! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
 //! - `read`: for peers; `give`, `receive`, `page`: state transfer; `tidy`: trimming the log;
 //! - `machine`: when all this happens.
 
@@ -31,6 +31,7 @@ mod pending;
 mod read;
 mod receive;
 mod recent;
+mod recover;
 mod replay;
 mod tidy;
 
@@ -49,8 +50,8 @@ pub use group::{GroupOutcome, Request, Response};
 pub(crate) use inspect::state_hash;
 pub(crate) use notes::{Known, Notes};
 pub use read::ReadJob;
+pub(crate) use recover::log_leads_on;
 pub use tidy::SaveJob;
-pub(crate) use tidy::log_leads_on;
 
 use crate::{
     config::CoreConfig,

@@ -111,8 +111,8 @@ impl Core {
         Ok(core)
     }
 
-    /// From here on the log has nothing in it that depends on the disk's speed.
-    pub(crate) fn repeat(&mut self) {
+    /// Stops noting in records how far the log was synced, which depends on the disk's speed.
+    pub(crate) fn make_deterministic(&mut self) {
         self.log.says_synced = false;
     }
 

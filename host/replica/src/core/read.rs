@@ -23,6 +23,11 @@ impl Core {
                     match written.and_then(|()| log.batches_after(&after, &shown, cursor, max_bytes)) {
                         Ok(page) => Ok(Told::Log(Some(page))),
                         Err(LogError::Behind) => Ok(Told::Log(None)),
+                        // The rows have what stood there, so the peer can take those.
+                        Err(error @ LogError::Corrupt { .. }) => {
+                            tracing::error!("{error}");
+                            Ok(Told::Log(None))
+                        }
                         Err(error) => Err(error.to_string()),
                     }
                 })

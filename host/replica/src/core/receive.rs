@@ -237,6 +237,11 @@ impl Core {
         })
     }
 
+    /// Whether rows were found lost, and all are being replaced.
+    pub(super) fn is_distrusted(&self) -> bool {
+        self.incoming.as_ref().is_some_and(|incoming| incoming.distrusted)
+    }
+
     /// Discards a state transfer.
     pub fn abandon_transfer(&mut self) {
         if self.incoming.take().is_some() {
@@ -251,6 +256,9 @@ impl Core {
     /// Takes a page of a peer's state. A first page restarts the transfer.
     pub(super) fn take_page(&mut self, bytes: Bytes) -> Result<(), CoreError> {
         let page = Page::decode(bytes).map_err(|error| refused(&error.to_string()))?;
+        if !self.is_distrusted() && !self.config.has_bug(Planted::Unchecked) {
+            self.check_rows()?;
+        }
         if page.from == first_row() {
             self.begin_transfer(&page)?;
         }
@@ -279,10 +287,7 @@ impl Core {
     }
 
     fn begin_transfer(&mut self, page: &Page) -> Result<(), CoreError> {
-        let distrusted = self.incoming.as_ref().is_some_and(|incoming| incoming.distrusted);
-        if !distrusted && !self.config.has_bug(Planted::Unchecked) {
-            self.check_rows()?;
-        }
+        let distrusted = self.is_distrusted();
         if distrusted && !page.vector.covers_vector(&self.unlogged()) {
             return Err(refused("the sender of a page of state lacks what only damaged rows have here"));
         }

@@ -1,7 +1,8 @@
 //! Trims the log.
 //!
 //! The log is kept up to its budget, whatever peers have. Before segments are removed the node copies its rows, as a
-//! checkpoint: from it and the log after it rows can be rebuilt.
+//! checkpoint: from it and the log after it rows can be rebuilt. Rows that never were in the log, those of a state
+//! transfer or a snapshot, get one at once.
 
 use std::sync::{
     Arc, Mutex, PoisonError,
@@ -10,14 +11,17 @@ use std::sync::{
 
 use bytes::Bytes;
 use numax_crdt::VersionVector;
-use numax_store::{Between, Disk, Generations, KvError, KvRead, Table};
+use numax_store::{Between, Generations, KvError, KvRead, Table};
 
 use super::{
     Core,
     give::Checked,
     notes::{Known, Notes},
 };
-use crate::{error::ROWS_LOST, log, planted::Planted, rows::sum};
+use crate::{error::ROWS_LOST, planted::Planted, rows::sum};
+
+/// Time before a checkpoint that failed is tried again. Each try reads all rows, and may take the disk's last room.
+const RETRY_MS: u64 = 60_000;
 
 /// The checkpoint of the rows.
 #[derive(Debug, Default)]
@@ -26,6 +30,8 @@ pub(super) struct Saved {
     position: Option<u64>,
     looked: bool,
     saving: bool,
+    /// No copy begins before this time.
+    rests: u64,
     /// Ends a copy that is being made.
     stop: Arc<AtomicBool>,
 }
@@ -84,27 +90,19 @@ impl SaveJob {
     /// # Errors
     /// The engines', and when rows are lost: then the last checkpoint and the log still have them.
     pub fn run(self) -> Result<(), KvError> {
+        let notes = Notes::load(&self.rows)?;
+        if notes.node.is_none() {
+            // Restored rows that were not flushed yet: opening a copy of them would restart the log.
+            return Err(KvError::Closed);
+        }
         if let Some(checked) = &self.checked
-            && sum::of_all(&self.rows)? != Notes::load(&self.rows)?.sum
+            && sum::of_all(&self.rows)? != notes.sum
         {
             *checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
             return Err(KvError::Corrupt { detail: ROWS_LOST.to_string() });
         }
         self.generations.save(&self.rows)
     }
-}
-
-/// Whether the log continues from a checkpoint, or from the beginning where there is none: then rows can be rebuilt.
-/// `rows` are the others that there are, as far as they can be read.
-pub(crate) fn log_leads_on(disk: &dyn Disk, copy: Option<&dyn KvRead>, rows: &[Arc<dyn KvRead>]) -> bool {
-    let mut unlogged = VersionVector::new();
-    for known in rows.iter().filter_map(|rows| Known::load(&**rows).ok()) {
-        unlogged.merge(&known.unlogged);
-    }
-    let known = |copy| Ok::<_, KvError>((Notes::load(copy)?.position, Known::load(copy)?.vector));
-    let Ok((position, vector)) = copy.map_or(Ok(Default::default()), known) else { return false };
-    let start = log::start(disk, log::DIR).ok().flatten();
-    start.is_some_and(|start| start <= position) && vector.covers_vector(&unlogged)
 }
 
 /// The log position that the checkpoint includes, if the log continues from there.
@@ -126,7 +124,8 @@ impl Core {
             tracing::warn!(%error, "a state transfer cannot be started");
         }
         let bytes = self.log.bytes();
-        if self.is_broken() || bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes) {
+        let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
+        if self.is_broken() || is_short && self.can_rebuild() {
             return None;
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
@@ -154,15 +153,20 @@ impl Core {
             return None;
         }
         let is_enough = self.log.bytes() <= budget.saturating_add(self.config.segment_bytes);
-        if is_enough || self.saved.saving {
+        if is_enough && self.can_rebuild() || self.saved.saving || now_ms < self.saved.rests {
             return None;
         }
         let rows = self.now.shared.engine().view();
         let rows = rows.inspect_err(|error| tracing::warn!(%error, "the rows cannot be copied")).ok()?;
-        self.saved.saving = true;
+        (self.saved.saving, self.saved.rests) = (true, now_ms.saturating_add(RETRY_MS));
         let rows = UntilClosed { rows, closed: self.saved.stop.clone() };
         let checked = (!self.config.has_bug(Planted::Unchecked)).then(|| self.giving.checked.clone());
         Some(SaveJob { generations: self.generations.clone(), rows, checked })
+    }
+
+    /// Whether a checkpoint is known, or the log has everything.
+    fn can_rebuild(&self) -> bool {
+        self.saved.position.is_some() || self.log.first() == 0 && self.now.unlogged.is_empty()
     }
 
     /// Records the outcome of a copy.
@@ -170,9 +174,11 @@ impl Core {
         self.saved.saving = false;
         match result {
             // The rows may have been replaced meanwhile: check again whether the log continues from the checkpoint.
-            Ok(()) => self.saved.looked = false,
+            Ok(()) => (self.saved.looked, self.saved.rests) = (false, 0),
             Err(KvError::Closed) => {}
-            Err(error) => tracing::warn!(%error, "the rows cannot be copied, so the log cannot be trimmed"),
+            Err(error) => {
+                tracing::warn!(%error, "no checkpoint of the rows can be made, and the log is not trimmed without one")
+            }
         }
     }
 }

@@ -25,7 +25,7 @@ use std::{
 
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, NodeId, Origin, VersionVector};
-use numax_store::{Disk, Engine, Generations, KvError};
+use numax_store::{Disk, Engine, Generations};
 use tokio::sync::{broadcast, watch};
 
 use crate::{
@@ -33,7 +33,7 @@ use crate::{
     config::ReplicaConfig,
     core::{
         self, Ask, Clocks, CommitTicket, Core, Health, Ingested, LogPage, Request, Response, Told,
-        machine::{Machine, Task},
+        machine::{Event, Machine, Task},
     },
     draft::{LocalBatch, WriterId},
     error::{CommitError, LogError, OpenError},
@@ -108,24 +108,9 @@ impl Replica {
         }
         let files::Held { disk, generations, lock } =
             files::hold(&config.dir, config.engine, config.reserve)?;
-        let open = || Core::open(config.core.clone(), disk.clone(), generations.clone(), config.now_ms());
-        let opened = match open() {
-            Err(error @ (OpenError::RowsLost { .. } | OpenError::Store(KvError::Corrupt { .. }))) => {
-                let copy = generations.saved().unwrap_or_default();
-                if !core::log_leads_on(&*disk, copy.as_deref(), &[generations.current()]) {
-                    // The damaged rows may be all that there is, so they stay.
-                    return Err(error.without_log());
-                }
-                drop(copy);
-                tracing::warn!(%error, "the rows are rebuilt from the log");
-                generations.start_over()?;
-                open()
-            }
-            other => other,
-        };
-        let mut core = opened?;
+        let mut core = Core::recover(&config.core, &disk, &generations, config.now_ms())?;
         if config.given.is_some() {
-            core.repeat();
+            core.make_deterministic();
         } else if let Some(last) = handover::take(config.core.node, &config.core.random) {
             core.go_on_as(last);
         }
@@ -142,7 +127,7 @@ impl Replica {
         disk: Arc<dyn Disk>,
         generations: Arc<dyn Generations>,
     ) -> Result<Self, OpenError> {
-        let core = Core::open(config.core.clone(), disk, generations, config.now_ms())?;
+        let core = Core::recover(&config.core, &disk, &generations, config.now_ms())?;
         Self::start(config, core, None)
     }
 
@@ -164,6 +149,8 @@ impl Replica {
             machine: Mutex::new(Machine::new(core)),
             config,
         });
+        // With a long log the machine is full from the start, and no request would bring its first step.
+        inner.step(Event::Begin(Task::Flush));
         committer::start(inner.clone(), [(Task::Sync, sync), (Task::Flush, flush)], lock)?;
         Ok(Self { _closer: Arc::new(Closer(inner.clone())), inner })
     }

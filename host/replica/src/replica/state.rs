@@ -52,7 +52,11 @@ impl Replica {
             _ => 0,
         };
         if matches!(ask, Ask::TakePage(_)) {
-            let unchecked = self.inner.machine().core.unchecked();
+            let unchecked = {
+                let core = &mut self.inner.machine().core;
+                core.page_moves(self.inner.now());
+                core.unchecked()
+            };
             if let Ok(Some(rows)) = unchecked {
                 // Here, because the committer must not block so long. It reads the result.
                 let _ = tokio::task::spawn_blocking(move || rows.check()).await;

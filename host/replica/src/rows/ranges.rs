@@ -16,9 +16,22 @@ pub(crate) const WHOLE_ROWS: usize = 256;
 /// Bytes of a value that is kept whole.
 pub(crate) const WHOLE_BYTES: usize = 64 << 10;
 
-/// All rows the engine holds of some small values, by value prefix. Bounded by the total of rows.
+/// All rows the engine holds of some small values, by value prefix. Bounded by what they [cost](Whole::cost).
 #[derive(Debug, Default)]
-pub(crate) struct RangeCache(Cache<BTreeMap<Bytes, Bytes>>);
+pub(crate) struct RangeCache(Cache<Whole>);
+
+#[derive(Debug)]
+struct Whole {
+    rows: BTreeMap<Bytes, Bytes>,
+    bytes: usize,
+}
+
+impl Whole {
+    /// In rows; each KiB counts as one more, and an empty value takes a place as well.
+    fn cost(&self) -> usize {
+        1 + self.rows.len() + self.bytes / 1024
+    }
+}
 
 impl RangeCache {
     pub(crate) fn new(max_rows: usize) -> Self {
@@ -27,12 +40,12 @@ impl RangeCache {
 
     /// The row, if its whole value is here: `Some(None)` says that the engine does not have it.
     pub(crate) fn get(&self, prefix: &[u8], name: &[u8]) -> Option<Cell> {
-        self.0.get(prefix).map(|rows| rows.get(name).cloned())
+        self.0.get(prefix).map(|whole| whole.rows.get(name).cloned())
     }
 
     /// Up to `limit` rows of a range within the value, if the value is here.
     pub(crate) fn scan(&self, prefix: &[u8], range: &Range, limit: usize) -> Option<Vec<(Bytes, Bytes)>> {
-        let rows = self.0.get(prefix)?.range(bounds(range));
+        let rows = self.0.get(prefix)?.rows.range(bounds(range));
         let rows = rows.map(|(name, value)| (name.clone(), value.clone()));
         Some(if range.back { rows.rev().take(limit).collect() } else { rows.take(limit).collect() })
     }
@@ -41,20 +54,23 @@ impl RangeCache {
     pub(crate) fn put(&mut self, prefix: &Bytes, rows: &[(Bytes, Bytes)]) {
         let bytes: usize = rows.iter().map(|(name, value)| name.len() + value.len()).sum();
         if rows.len() <= WHOLE_ROWS && bytes <= WHOLE_BYTES && self.0.get(prefix).is_none() {
-            // An empty value takes a place as well.
-            self.0.put(prefix, rows.iter().cloned().collect(), rows.len() + 1);
+            let whole = Whole { rows: rows.iter().cloned().collect(), bytes };
+            let cost = whole.cost();
+            self.0.put(prefix, whole, cost);
         }
     }
 
     /// Follows a row that was written to the engine.
     pub(crate) fn follow(&mut self, prefix: &[u8], name: &Bytes, cell: &Cell) {
-        self.0.change(prefix, |rows| {
-            match cell {
-                Some(value) => rows.insert(name.clone(), value.clone()),
-                None => rows.remove(name),
+        self.0.change(prefix, |whole| {
+            let old = match cell {
+                Some(value) => whole.rows.insert(name.clone(), value.clone()),
+                None => whole.rows.remove(name),
             };
-            let is_large = cell.as_ref().is_some_and(|value| value.len() > WHOLE_BYTES);
-            if is_large || rows.len() > 2 * WHOLE_ROWS { usize::MAX } else { rows.len() + 1 }
+            let size = |cell: &Cell| cell.as_ref().map_or(0, |value| name.len() + value.len());
+            whole.bytes = whole.bytes + size(cell) - size(&old);
+            let is_large = whole.bytes > 2 * WHOLE_BYTES || whole.rows.len() > 2 * WHOLE_ROWS;
+            if is_large { usize::MAX } else { whole.cost() }
         });
     }
 }
@@ -93,6 +109,8 @@ mod tests {
         }
         let kept = (0..50).filter(|n| cache.get(format!("{n}").as_bytes(), b"").is_some());
         assert_eq!(kept.count(), 5);
+        cache.put(&Bytes::from_static(b"p/"), &[(Bytes::from_static(b"p/1"), vec![0; 60 << 10].into())]);
+        assert!(cache.get(b"p/", b"").is_none(), "one large row costs as much as many");
         let mut cache = RangeCache::new(100_000);
         cache.put(&Bytes::from_static(b"p/"), &rows(WHOLE_ROWS + 1));
         assert!(cache.get(b"p/", b"").is_none());

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use numax_crdt::Range;
-use numax_store::{KvError, KvRead};
+use numax_store::{KvError, KvRead, scan_goes_on};
 
 use super::{
     name,
@@ -59,7 +59,8 @@ impl Want {
                 let Some(value) = value_begun(range) else { return engine_scan(engine, range, *limit) };
                 // It is read as a whole if it is small, to be kept.
                 let whole = Range { to: Some(name::past_value(&value)), from: value.clone(), back: false };
-                let mut page = engine_scan(engine, &whole, limit.saturating_add(1).max(WHOLE_ROWS + 1))?;
+                let mut page = engine_step(engine, &whole, limit.saturating_add(1).max(WHOLE_ROWS + 1))?;
+                fill(engine, &mut page, limit.saturating_add(1))?;
                 page.whole = page.rest.is_none().then_some(value);
                 page.rest = page.rest.map(|rest| Range { to: range.to.clone(), ..rest });
                 Ok(page)
@@ -86,6 +87,23 @@ impl Want {
 
 /// Up to `limit` rows of the engine in a range of names, which lies within one table, with their whole names.
 pub(crate) fn engine_scan(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, KvError> {
+    let mut page = engine_step(engine, range, limit)?;
+    fill(engine, &mut page, limit)?;
+    Ok(page)
+}
+
+/// Reads on until a page has `limit` rows, or all that there are.
+fn fill(engine: &dyn KvRead, page: &mut Page, limit: usize) -> Result<(), KvError> {
+    while let Some(rest) = page.rest.take_if(|_| page.rows.len() < limit) {
+        let more = engine_step(engine, &rest, limit - page.rows.len())?;
+        page.rows.extend(more.rows);
+        page.rest = more.rest;
+    }
+    Ok(())
+}
+
+/// As [`engine_scan`], with fewer rows where they are large.
+pub(crate) fn engine_step(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, KvError> {
     let Some((table, from)) = table_and_key(&range.from) else { return Ok(Page::default()) };
     let to = range.to.as_ref().and_then(|to| table_and_key(to)).filter(|(end, _)| *end == table);
     let to = to.map_or(Bound::Unbounded, |(_, to)| Bound::Excluded(to));
@@ -97,7 +115,7 @@ pub(crate) fn engine_scan(engine: &dyn KvRead, range: &Range, limit: usize) -> R
         (Bytes::from(row), value)
     });
     let rows: Vec<(Bytes, Bytes)> = named.collect();
-    let rest = rows.last().filter(|_| rows.len() >= limit).map(|(last, _)| range.behind(last));
+    let rest = rows.last().filter(|_| scan_goes_on(&rows, limit)).map(|(last, _)| range.behind(last));
     Ok(Page { rows, rest, whole: None })
 }
 
@@ -108,7 +126,7 @@ fn scan_heads(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, 
     while page.rows.len() < limit
         && let Some(rest) = page.rest.take()
     {
-        let step = engine_scan(engine, &rest, if range.back { 1 } else { STEP })?;
+        let step = engine_step(engine, &rest, if range.back { 1 } else { STEP })?;
         page.rest = step.rest;
         for (row, value) in step.rows {
             let Some(len) = name::value_prefix_len(&row) else { continue };

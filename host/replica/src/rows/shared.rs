@@ -142,9 +142,8 @@ impl Shared {
 
     /// The same, drawn now if there is none. Nobody hears of it before the first batch.
     pub(crate) fn draw_origin(&self) -> Origin {
-        let mut writer = self.writer();
-        let (node, start) = (writer.node, writer.random.draw());
-        *writer.origin.get_or_insert(Origin { node, start })
+        let Writer { node, random, origin, .. } = &mut *self.writer();
+        *origin.get_or_insert_with(|| Origin { node: *node, start: random.draw() })
     }
 
     /// Goes on under another origin, or under one that is drawn at the next write.

@@ -12,7 +12,6 @@ use numax_store::{KvError, Table};
 use super::{
     map::HashMap,
     name::NameBuffer,
-    origins::Origins,
     overlay::Cell,
     shared::{Shared, row_error},
     sum,
@@ -128,13 +127,6 @@ impl Staging {
         Ok(cell)
     }
 
-    fn lookup(&self, known: &Origins, origin: &Origin) -> Option<u32> {
-        known.lookup(origin).or_else(|| {
-            let at = self.new_origins.iter().position(|new| new == origin)?;
-            Some(known.next().saturating_add(u32::try_from(at).ok()?))
-        })
-    }
-
     /// The number of an origin; gives it one when it has none.
     pub(crate) fn intern(&mut self, shared: &Shared, origin: &Origin) -> u32 {
         if let Some(number) = self.numbers.get(origin) {
@@ -142,7 +134,7 @@ impl Staging {
         }
         let (found, next) = {
             let state = shared.state();
-            (self.lookup(&state.origins, origin), state.origins.next())
+            (state.origins.lookup(origin), state.origins.next())
         };
         let number = found.unwrap_or_else(|| {
             self.new_origins.push(*origin);
@@ -272,7 +264,7 @@ impl RowsMut for StagedRows<'_> {
 
     fn lookup(&self, origin: &Origin) -> Option<u32> {
         let number = self.staging.numbers.get(origin).copied();
-        number.or_else(|| self.staging.lookup(&self.shared.state().origins, origin))
+        number.or_else(|| self.shared.state().origins.lookup(origin))
     }
 
     fn intern(&mut self, origin: &Origin) -> u32 {

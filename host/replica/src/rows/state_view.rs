@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Origin, Range, RowError, Rows, RowsInOrder, VersionVector, rows::past};
-use numax_store::{KvError, KvRead};
+use numax_store::{KvError, KvRead, Table, for_each_row};
 
 use super::{
     name::{self, NameBuffer},
@@ -41,15 +41,35 @@ impl StateView {
         &*self.rows
     }
 
-    /// Whether the rows match their checksum. Reads everything.
+    /// Whether all rows can be read, and match their checksum. Reads everything.
     pub fn is_intact(&self) -> bool {
-        match sum::of_all(&*self.rows) {
-            Ok(sum) => sum == self.notes.sum && self.notes.are_whole(),
-            Err(error) => {
-                tracing::error!(%error, "rows cannot be read");
-                false
-            }
+        self.verify(&Table::ALL, |_| Ok::<_, KvError>(())).is_ok()
+    }
+
+    /// Reads every row of some tables, [`Table::Rows`] among them, and compares the checksum. Blocks, long.
+    ///
+    /// # Errors
+    /// The engine's, those of `visit`, and [`KvError::Corrupt`] when rows are lost.
+    pub fn verify<E: From<KvError>>(
+        &self,
+        tables: &[Table],
+        mut visit: impl FnMut((Table, Bytes, Bytes)) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut found = 0_u64;
+        for &table in tables {
+            for_each_row(&*self.rows, table, |key, value| {
+                if table == Table::Rows {
+                    found = found.wrapping_add(sum::of_key(&key, &value));
+                }
+                visit((table, key, value))
+            })?;
         }
+        if found != self.notes.sum || !self.notes.are_whole() {
+            let detail =
+                "the rows do not match their checksum; stop the node and run `numax repair`".to_string();
+            return Err(KvError::Corrupt { detail }.into());
+        }
+        Ok(())
     }
 
     /// Whether they replaced a datastore's rows, and it was not opened since: then its log restarts.

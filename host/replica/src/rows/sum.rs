@@ -8,8 +8,11 @@ use numax_store::{KvError, KvRead, Table, for_each_row};
 
 /// What a row adds to the sum: nothing where there is none. `name` is the row's whole name.
 pub(crate) fn of(name: &[u8], content: Option<&Bytes>) -> u64 {
-    let Some(content) = content else { return 0 };
-    let key = name.get(1..).unwrap_or_default();
+    content.map_or(0, |content| of_key(name.get(1..).unwrap_or_default(), content))
+}
+
+/// The same by the row's key within its table.
+pub(crate) fn of_key(key: &[u8], content: &[u8]) -> u64 {
     // Both sums are of 32 bits. Mixing them (by the finalizer of splitmix64) keeps rows from cancelling each other out.
     let mut mixed = u64::from(crc32c::crc32c(key)) << 32 | u64::from(crc32c::crc32c(content));
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -21,8 +24,7 @@ pub(crate) fn of(name: &[u8], content: Option<&Bytes>) -> u64 {
 pub(crate) fn of_all(rows: &dyn KvRead) -> Result<u64, KvError> {
     let mut sum = 0_u64;
     for_each_row(rows, Table::Rows, |key, value| {
-        let name = [&[Table::Rows as u8], &key[..]].concat();
-        sum = sum.wrapping_add(of(&name, Some(&value)));
+        sum = sum.wrapping_add(of_key(&key, &value));
         Ok::<_, KvError>(())
     })?;
     Ok(sum)

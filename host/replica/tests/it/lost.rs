@@ -239,3 +239,40 @@ fn rows_that_came_by_a_transfer_stay_when_nothing_says_that_they_count() {
     std::fs::write(&file, current).unwrap();
     assert_eq!(read(&Replica::open(config(&two, 2)).unwrap()), Some(bytes("v")));
 }
+
+#[test]
+fn a_row_that_is_lost_long_after_state_was_given_is_noticed_the_next_time() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.register_set(&key("r"), bytes("v")).unwrap());
+    node.core.flush(true).unwrap();
+    node.core.state_page(&first_page(), NOW).unwrap();
+    change(&node, "r", None);
+    assert!(matches!(node.core.state_page(&first_page(), NOW + 3_600_000), Err(StateError::Lost)));
+}
+
+#[test]
+fn a_node_without_peers_gets_lost_rows_from_its_log_at_the_next_start() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.register_set(&key("r"), bytes("v")).unwrap());
+    let mut node = lose(&mut node, "r");
+    node.commit(|draft| draft.register_set(&key("later"), bytes("v")).unwrap());
+    node.core.close().unwrap();
+    let (disk, rows) = (node.disk.crash(Survives::SyncedOnly), node.rows.crash(Survives::SyncedOnly));
+    let config = ReplicaConfig::new("", node.config.node);
+    let replica = Replica::open_on(config, Arc::new(disk), Arc::new(rows)).unwrap();
+    let mut draft = Draft::new(replica.reader(), 1);
+    draft.load_inline(true);
+    for name in ["r", "later"] {
+        assert_eq!(draft.register_get(&key(name)).unwrap(), Some(bytes("v")));
+    }
+    assert_eq!(replica.transfer_state(), None);
+}
+
+#[test]
+fn a_peer_is_sent_to_the_rows_where_the_log_is_damaged() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.register_set(&key("r"), bytes(&"v".repeat(100_000))).unwrap());
+    node.disk.flip_bit("log/", 400_000).unwrap();
+    let read = Read::Log { after: VersionVector::new(), cursor: None, max_bytes: 1 << 20 };
+    assert!(matches!(node.core.begin_read(read, NOW)(), Ok(Told::Log(None))));
+}

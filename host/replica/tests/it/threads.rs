@@ -323,3 +323,18 @@ async fn under_fsync_peers_are_told_of_what_is_synced() {
     }
     replica.shutdown().await.unwrap();
 }
+
+#[tokio::test]
+async fn a_log_that_is_longer_than_rows_may_lag_keeps_nobody_from_writing_after_a_restart() {
+    let dir = TempDir::new().unwrap();
+    let mut config = config(&dir, Durability::default());
+    config.core.max_lag_bytes = 2_000;
+    for _ in 0..2 {
+        let replica = Replica::open(config.clone()).unwrap();
+        for _ in 0..100 {
+            let commit = replica.commit(increment(&replica, "n", 1));
+            tokio::time::timeout(std::time::Duration::from_secs(60), commit).await.unwrap().unwrap();
+        }
+        replica.shutdown().await.unwrap();
+    }
+}

@@ -377,3 +377,21 @@ fn what_keeps_new_rows_from_their_place_keeps_nobody_from_writing() {
         assert_eq!(new.register("own"), Some(bytes("stays")));
     }
 }
+
+#[test]
+fn pages_of_a_long_transfer_keep_up_with_the_sender() {
+    let mut old = Node::new(1);
+    let request = PageRequest {
+        from: Bytes::new(),
+        knows: VersionVector::new(),
+        needs: VersionVector::new(),
+        max_bytes: 1,
+    };
+    let page = |n| {
+        write(&mut old, n, n + 1);
+        old.core.flush(true).unwrap();
+        old.core.state_page(&request, NOW + n * 500).unwrap()
+    };
+    let pages: Vec<_> = (0..20).map(page).collect();
+    assert_ne!(pages[10], pages[19], "the receiver has to apply ever more batches to each page");
+}

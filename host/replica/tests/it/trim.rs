@@ -141,3 +141,27 @@ fn a_copy_of_rows_that_are_lost_does_not_take_the_place_of_a_good_one() {
     let disk = node.disk.crash(Survives::SyncedOnly);
     assert_eq!(Node::open(node.config.clone(), disk, rows).unwrap().hash(), hash);
 }
+
+#[test]
+fn rows_that_came_by_a_transfer_get_a_checkpoint_however_short_the_log_is() {
+    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    write(&mut peer, 10);
+    assert!(peer.rows.saved().unwrap().is_none(), "its log has everything");
+    node.take_state(&mut peer, 1_000);
+    tidy(&mut node);
+    node.rows.start_over().unwrap();
+    assert_eq!(node.crash(Survives::SyncedOnly).unwrap().hash(), peer.hash());
+}
+
+#[test]
+fn a_checkpoint_that_failed_is_not_tried_again_at_once() {
+    let mut node = small(1);
+    while node.core.tidy(NOW).is_none() {
+        node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+        node.core.flush(true).unwrap();
+    }
+    let source = std::io::ErrorKind::StorageFull.into();
+    node.core.finish_save(Err(numax_store::KvError::Io { what: "writing".into(), source }));
+    assert!(node.core.tidy(NOW + 1_000).is_none());
+    assert!(node.core.tidy(NOW + 3_600_000).is_some());
+}

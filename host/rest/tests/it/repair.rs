@@ -134,3 +134,23 @@ fn a_damaged_meta_json_is_written_anew() {
     assert_eq!(report.done, ["wrote meta.json again"]);
     assert_eq!(node.write(0..0), hash);
 }
+
+#[test]
+fn rows_that_are_gone_are_not_whole_where_the_log_does_not_reach_back() {
+    let node = Node::new(1, Engine::Redb);
+    node.write(0..100);
+    fs::remove_dir_all(node.path().join("rows")).unwrap();
+    fs::remove_file(&node.segments()[0]).unwrap();
+    would_lose(&node);
+}
+
+#[test]
+fn a_missing_generation_is_not_taken_for_an_empty_one() {
+    let node = Node::new(1, Engine::Redb);
+    let hash = node.write(0..10);
+    let rows = node.path().join("rows");
+    fs::remove_dir_all(files(&rows).into_iter().find(|path| path.is_dir()).unwrap()).unwrap();
+    let opened = numax_store::FsGenerations::open(&rows, Engine::Redb, None);
+    assert!(matches!(opened, Err(numax_store::KvError::Corrupt { .. })));
+    assert_eq!(node.write(0..0), hash);
+}

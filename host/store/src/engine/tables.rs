@@ -24,7 +24,7 @@ use super::{
     map::{Map, Read, io_failed},
 };
 use crate::{
-    kv::{Between, KvBackend, KvError, KvRead, Table, WriteBatch},
+    kv::{Between, KvBackend, KvError, KvRead, SCAN_BYTES, Table, WriteBatch},
     room::{Room, Use},
 };
 
@@ -93,7 +93,7 @@ fn scan_table(
     back: bool,
     limit: usize,
 ) -> Result<Vec<(Bytes, Bytes)>, KvError> {
-    let mut out = Vec::new();
+    let (mut out, mut bytes) = (Vec::new(), 0);
     if limit == 0 {
         return Ok(out);
     }
@@ -108,8 +108,9 @@ fn scan_table(
         if !RangeBounds::<[u8]>::contains(&keys, key) {
             return Ok(false);
         }
+        bytes += value.len();
         out.push((Bytes::copy_from_slice(key.get(1..).unwrap_or_default()), value));
-        Ok(out.len() < limit)
+        Ok(out.len() < limit && bytes < SCAN_BYTES)
     })?;
     Ok(out)
 }

@@ -15,7 +15,7 @@ use crate::{
     engine::{Engine, Home, open_in, sync_dir},
     kv::{KvBackend, KvError, KvRead},
     mem::MemBackend,
-    room::Room,
+    room::{Room, Use},
     rows::copy_rows,
 };
 
@@ -192,10 +192,9 @@ impl FsGenerations {
             Ok(Some(_)) | Err(KvError::Corrupt { .. }) => {}
             Err(other) => return Err(other.into()),
         }
-        let number = unused(dir)?;
+        let number = create_next(dir)?;
         let path = dir.join(number.to_string());
         let fill = || {
-            fs::create_dir(&path).map_err(failed("creating", &path))?;
             files(&path)?;
             let made = open_at(dir, number, engine, None)?;
             rows(&*made.engine)?;
@@ -203,11 +202,11 @@ impl FsGenerations {
             let home = made.home.clone();
             // It is closed before its files are synced: engines write then, too.
             drop(made);
-            home.sync()?;
-            Named { current: Some((number, engine)), ..Named::default() }.write(dir)?;
-            Ok(())
+            Ok(home.sync()?)
         };
         fill().inspect_err(|_: &E| drop(fs::remove_dir_all(&path)))?;
+        // If this fails `CURRENT` may name either generation, so both stay; the next opening removes the other.
+        Named { current: Some((number, engine)), ..Named::default() }.write(dir)?;
         clear(dir, &[Some(number)]);
         Ok(())
     }
@@ -331,7 +330,7 @@ impl FsGenerations {
         engine: Engine,
         fill: &dyn Fn(&dyn KvBackend) -> Result<(), KvError>,
     ) -> Result<(u64, Open), KvError> {
-        let number = unused(&self.dir)?;
+        let number = create_next(&self.dir)?;
         let made = open_at(&self.dir, number, engine, self.room.clone())?;
         let filled = fill(&*made.engine).and_then(|()| made.engine.sync()).and_then(|()| made.home.sync());
         filled.inspect_err(|_| made.home.abandon())?;
@@ -361,13 +360,29 @@ fn clear(dir: &Path, known: &[Option<u64>]) {
     }
 }
 
-/// A number that no directory has.
-fn unused(dir: &Path) -> Result<u64, KvError> {
-    Ok(names(dir)?.iter().filter_map(|name| number(name)).max().map_or(1, |last| last + 1))
+/// Makes the directory of a new generation, and gives its number: one that `CURRENT` does not name either.
+fn create_next(dir: &Path) -> Result<u64, KvError> {
+    let named = Named::read(dir).ok().flatten().unwrap_or_default().all();
+    let named = named.into_iter().filter_map(|(_, place)| Some(place?.0));
+    let mut next = names(dir)?.iter().filter_map(|name| number(name)).chain(named).max().unwrap_or(0);
+    loop {
+        next = next.wrapping_add(1).max(1);
+        let path = dir.join(next.to_string());
+        match fs::create_dir(&path) {
+            // A checkpoint and a state transfer may begin at the same moment.
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            made => return made.map(|()| next).map_err(failed("creating", &path)),
+        }
+    }
 }
 
 fn open_at(dir: &Path, number: u64, engine: Engine, room: Option<Arc<Room>>) -> Result<Open, KvError> {
-    let home = Arc::new(Home::new(&dir.join(number.to_string())));
+    let path = dir.join(number.to_string());
+    // An engine would make it, and lost rows would pass for none.
+    if !fs::exists(&path).map_err(failed("looking for", &path))? {
+        return Err(KvError::Corrupt { detail: format!("{} is missing", path.display()) });
+    }
+    let home = Arc::new(Home::new(&path));
     Ok(Open { engine: open_in(engine, &home, room)?, home })
 }
 
@@ -417,6 +432,11 @@ impl Generations for FsGenerations {
     }
 
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError> {
+        if let Some(room) = &self.room {
+            // A copy that cannot fit would only take the room of new batches. It has no free pages, so it is smaller.
+            let fits = room.check(Use::Batches, self.current().disk_bytes() / 4);
+            fits.map_err(|low| KvError::Low { low, path: self.dir.display().to_string() })?;
+        }
         let (number, copy) = self.fill(self.engine, &|engine| copy_rows(view, engine))?;
         let mut state = self.lock();
         let last = state.named.saved;
