@@ -78,6 +78,12 @@ impl Node {
         Ok(node)
     }
 
+    /// Another node of the same program and module, with a folder and addresses of its own.
+    pub fn sibling(&self, name: &str) -> Result<Self> {
+        let module = self.command.get(1).context("a node without a module")?;
+        Self::new(&self.numax, &self.home, name, Path::new(module))
+    }
+
     /// Adds a flag with its value.
     pub fn flag(&mut self, flag: &str, value: impl std::fmt::Display) {
         self.command.extend([flag.into(), value.to_string()]);

@@ -9,22 +9,37 @@ use std::process::Command;
 /// What others fill it with. A datastore has no file of this name.
 const FILLER: &str = "filler";
 
-/// A file system of 64 MiB in a folder, as long as this lives.
+/// A file system in a folder, as long as this lives.
 pub struct SmallDisk(PathBuf);
 
 impl SmallDisk {
     /// Makes one, of ext4 if this machine has it; an error says why this machine does not let us.
-    pub fn mount(at: &Path) -> Result<Self> {
+    pub fn mount(at: &Path, mebibytes: u64) -> Result<Self> {
         fs::create_dir_all(at)?;
-        let image = at.with_extension("image");
-        File::create(&image)?.set_len(64 << 20)?;
-        let (image, folder) = (image.display().to_string(), at.display().to_string());
-        let ext4 = call("mkfs.ext4", &["-q", "-F", "-m", "0", &image])
-            .and_then(|()| call("mount", &["-o", "loop", &image, &folder]));
-        if ext4.is_err() {
-            call("mount", &["-t", "tmpfs", "-o", "size=64m", "tmpfs", &folder])?;
+        let disk = Self(at.into());
+        let (image, folder) = (disk.image().display().to_string(), at.display().to_string());
+        File::create(&image)?.set_len(mebibytes << 20)?;
+        if call("mkfs.ext4", &["-q", "-F", "-m", "0", &image]).and_then(|()| disk.attach()).is_err() {
+            fs::remove_file(image)?;
+            call("mount", &["-t", "tmpfs", "-o", &format!("size={mebibytes}m"), "tmpfs", &folder])?;
         }
-        Ok(Self(at.into()))
+        Ok(disk)
+    }
+
+    /// The file that holds its blocks; a file system in memory has none.
+    pub fn image(&self) -> PathBuf {
+        self.0.with_extension("image")
+    }
+
+    /// Does something to its blocks, of which the file system learns nothing.
+    pub fn unmounted(&self, work: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+        call("umount", &[&self.0.display().to_string()])?;
+        work(&self.image())?;
+        self.attach()
+    }
+
+    fn attach(&self) -> Result<()> {
+        call("mount", &["-o", "loop", &self.image().display().to_string(), &self.0.display().to_string()])
     }
 
     /// Takes all that is free, also what was freed since the last time.

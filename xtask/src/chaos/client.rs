@@ -24,11 +24,11 @@ pub struct Target {
     /// Where it answers.
     pub http: SocketAddr,
     /// No requests for now.
-    pub hold: AtomicBool,
+    hold: AtomicBool,
     /// How often an old copy of its datastore was put back.
-    pub restores: AtomicU64,
+    restores: AtomicU64,
     /// The most that somebody read of the counter there since.
-    pub seen: AtomicU64,
+    seen: AtomicU64,
 }
 
 impl Shared {
@@ -54,6 +54,18 @@ impl Target {
     pub fn new(http: SocketAddr) -> Self {
         Self { http, hold: AtomicBool::new(false), restores: AtomicU64::new(0), seen: AtomicU64::new(0) }
     }
+
+    /// Keeps clients away while the node goes back to less than they have seen there.
+    pub fn going_back<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.hold.store(true, Ordering::SeqCst);
+        // Requests that are under way end.
+        std::thread::sleep(PATIENCE + Duration::from_millis(200));
+        let done = work();
+        self.seen.store(0, Ordering::SeqCst);
+        self.restores.fetch_add(1, Ordering::SeqCst);
+        self.hold.store(false, Ordering::SeqCst);
+        done
+    }
 }
 
 /// Sends a request to a node; none if no good answer came.
@@ -69,10 +81,10 @@ pub fn ask(http: SocketAddr, method: &str, path: &str) -> Option<State> {
     answer.ok().and_then(|answer| State::read(answer).ok())
 }
 
-/// A client at work until it is told to stop.
-pub fn work(shared: &Shared, target: &Target, mut random: Random) {
+/// A client at work as long as it `goes_on`.
+pub fn work(shared: &Shared, target: &Target, mut random: Random, goes_on: impl Fn() -> bool) {
     let mut mine: Vec<String> = Vec::new();
-    while !shared.stop.load(Ordering::SeqCst) {
+    while goes_on() {
         std::thread::sleep(Duration::from_millis(random.up_to(20)));
         if target.hold.load(Ordering::SeqCst) {
             continue;

@@ -3,7 +3,8 @@
 //!
 //! Some `numax run` processes with the Rust guest form a cluster over mutual TLS on loopback. Clients increment a counter and add
 //! elements of their own to a set, over HTTP, each at one node. Meanwhile processes are killed and stopped, wall clocks jump,
-//! a disk is full, an old copy of a datastore is put back. Then everything is healed, the nodes must agree, and what
+//! a disk is full, an old copy of a datastore or of its disk is put back, a clone runs, a state transfer is cut.
+//! Then everything is healed, the nodes must agree, and what
 //! they agree on is compared with what clients were told (see [`history`]).
 //!
 //! What a machine does not permit is skipped and said so: clocks need a C compiler (a shim is loaded before the program; nothing in
@@ -77,7 +78,7 @@ pub fn run(options: &Options) -> Result<()> {
         lasts,
         durability: &options.durability,
         engine: &options.engine,
-        small_disk: true,
+        long: true,
     };
     match storm.run(&numax, &guest, home.path()) {
         Ok(line) => {
@@ -103,14 +104,14 @@ pub struct Storm<'a> {
     pub durability: &'a str,
     /// What keeps the rows.
     pub engine: &'a str,
-    /// Whether the first node has a small disk, which is full now and then.
-    pub small_disk: bool,
+    /// With the faults that take long: full and rolled-back disks, clones, state transfers.
+    pub long: bool,
 }
 
 impl Storm<'_> {
     /// Runs nodes, clients and faults for some time, and says what came of it in a line; an error if a promise was broken.
     pub fn run(&self, numax: &Path, guest: &Path, home: &Path) -> Result<String> {
-        let &Storm { nodes: count, seed, lasts, .. } = self;
+        let &Storm { nodes: count, seed, .. } = self;
         let &Storm { durability, engine, .. } = self;
         let mut victims = self.cluster(numax, guest, home)?;
         let targets: Vec<Target> = victims.iter().map(|victim| Target::new(victim.node.http)).collect();
@@ -121,14 +122,17 @@ impl Storm<'_> {
             for target in &targets {
                 for _ in 0..CLIENTS {
                     let (shared, random) = (&shared, Random::new(random.next()));
-                    scope.spawn(move || work(shared, target, random));
+                    scope.spawn(move || work(shared, target, random, || !shared.stop.load(Ordering::SeqCst)));
                 }
             }
-            let suffered = torment(&mut victims, &targets, &mut random, lasts);
+            let suffered = torment(self, &mut victims, (&shared, &targets), &mut random);
             shared.stop.store(true, Ordering::SeqCst);
             suffered
         })?;
         let state = agreed(&victims)?;
+        if self.long {
+            same_rows(numax, &mut victims)?;
+        }
         let history = shared.history();
         // The guest adds its own language with each increment.
         let elements: BTreeSet<String> =
@@ -169,8 +173,8 @@ impl Storm<'_> {
             let mut node = Node::new(numax, home, &format!("n{index}"), guest)?;
             node.flag("--durability", self.durability);
             node.flag("--storage", self.engine);
-            let disk = if self.small_disk && index == 0 {
-                skipped("full disks", SmallDisk::mount(&node.data))
+            let disk = if self.long && index == 0 {
+                skipped("full disks", SmallDisk::mount(&node.data, 256))
             } else {
                 None
             };
@@ -181,7 +185,10 @@ impl Storm<'_> {
             if let Some(clock) = &clock {
                 clock.environment().iter().for_each(|(name, value)| node.variable(name, value));
             }
-            victims.push(Victim::new(node, clock, disk));
+            victims.push(Victim { node, clock, small_disk: disk });
+        }
+        if self.long {
+            self.ballast(numax, home, &victims)?;
         }
         let addresses: Vec<SocketAddr> = victims.iter().map(|victim| victim.node.cluster).collect();
         for victim in &mut victims {
@@ -194,6 +201,20 @@ impl Storm<'_> {
         victims.iter_mut().try_for_each(|victim| victim.node.ready())?;
         Ok(victims)
     }
+
+    /// Gives all nodes many pages of rows by a snapshot. No log has them, so a node that is emptied needs a state transfer.
+    fn ballast(&self, numax: &Path, home: &Path, victims: &[Victim]) -> Result<()> {
+        let command = |words: &str, last: &Path| {
+            let mut command = shell::program(numax);
+            command.current_dir(home).env("NX_STORAGE", self.engine).env("NX_LOG_LEVEL", "warn");
+            shell::output(command.args(words.split(' ')).arg(last)).map(drop)
+        };
+        let writer = setup::component(numax, "bench/guests/increments")?;
+        command("run --data ballast --env BENCH_MODE=distinct --env BENCH_COUNT=60000", &writer)?;
+        command("snapshot create --data", Path::new("ballast"))?;
+        let restore = "snapshot restore ballast/snapshots/latest --data";
+        victims.iter().try_for_each(|victim| command(restore, &victim.node.data))
+    }
 }
 
 /// What this machine can do, or a line that says why not.
@@ -203,10 +224,10 @@ fn skipped<T>(what: &str, done: Result<T>) -> Option<T> {
 
 /// Does one thing after the other to one node after the other.
 fn torment(
+    &Storm { lasts, long, .. }: &Storm,
     victims: &mut [Victim],
-    targets: &[Target],
+    (shared, targets): (&Shared, &[Target]),
     random: &mut Random,
-    lasts: Duration,
 ) -> Result<BTreeMap<Nemesis, u64>> {
     let start = Instant::now();
     let mut suffered = BTreeMap::new();
@@ -219,25 +240,30 @@ fn torment(
                 .iter()
                 .enumerate()
                 .flat_map(|(index, victim)| {
-                    victim.possible().into_iter().map(move |nemesis| (index, nemesis))
+                    victim.possible(long).into_iter().map(move |nemesis| (index, nemesis))
                 })
                 .collect();
         }
         let next = usize::try_from(random.up_to(open.len() as u64 - 1))?;
         let (index, nemesis) = open.swap_remove(next);
-        let others: Vec<SocketAddr> = targets
-            .iter()
-            .enumerate()
-            .filter(|(other, _)| *other != index)
-            .map(|(_, other)| other.http)
-            .collect();
-        let (Some(victim), Some(target)) = (victims.get_mut(index), targets.get(index)) else { continue };
-        victim
-            .suffer(nemesis, target, &others, random)
+        let (before, rest) = victims.split_at_mut(index);
+        let ([victim, after @ ..], Some(target)) = (rest, targets.get(index)) else { continue };
+        let others: Vec<&Node> = before.iter().chain(&*after).map(|other| &other.node).collect();
+        *suffered.entry(nemesis).or_default() += victim
+            .suffer(nemesis, (shared, target), &others, random)
             .with_context(|| format!("{nemesis}, node {}", victim.node.name))?;
-        *suffered.entry(nemesis).or_default() += 1;
     }
     Ok(suffered)
+}
+
+/// Stops the nodes and compares all their rows, also those that no client reads.
+fn same_rows(numax: &Path, victims: &mut [Victim]) -> Result<()> {
+    // Batches that change no answer, such as an element added again, may still be on their way.
+    sleep(Duration::from_secs(3));
+    victims.iter_mut().try_for_each(Victim::stop)?;
+    victims.windows(2).try_for_each(|pair| {
+        shell::run(shell::program(numax).arg("diff").args(pair.iter().map(|victim| &victim.node.data)))
+    })
 }
 
 /// Waits until all nodes answer the same, twice in a row, and gives it.

@@ -1,18 +1,17 @@
 //! What is done to nodes while clients work.
 
-use super::client::{Target, ask};
+use super::client::{Shared, Target, ask, work};
 use super::clock::Clock;
 use super::random::Random;
 use crate::cluster::Node;
 use crate::shell;
 use crate::small_disk::SmallDisk;
 use anyhow::{Result, bail, ensure};
-use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use std::{fmt, fs};
 
 /// How long something may take that a node does in a second when all is well.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -30,6 +29,12 @@ pub enum Nemesis {
     Full,
     /// An old copy of the datastore is put back.
     Restore,
+    /// The disk gets its old blocks back: files keep their inodes and times.
+    Rollback,
+    /// A copy of the datastore runs beside it, and both take writes.
+    Clone,
+    /// All data is gone, and the state transfer that brings it back is cut again and again.
+    Transfer,
 }
 
 impl fmt::Display for Nemesis {
@@ -40,6 +45,9 @@ impl fmt::Display for Nemesis {
             Self::Clock => "clock jumps",
             Self::Full => "full disks",
             Self::Restore => "restores",
+            Self::Rollback => "rolled-back disks",
+            Self::Clone => "clones",
+            Self::Transfer => "cut transfers",
         })
     }
 }
@@ -52,32 +60,30 @@ pub struct Victim {
     pub clock: Option<Clock>,
     /// Where its small disk is, if it has one.
     pub small_disk: Option<SmallDisk>,
-    /// An old copy of its datastore.
-    copy: Option<PathBuf>,
 }
 
 impl Victim {
-    /// A node that nothing was done to.
-    pub fn new(node: Node, clock: Option<Clock>, small_disk: Option<SmallDisk>) -> Self {
-        Self { node, clock, small_disk, copy: None }
-    }
-
-    /// What can be done to it.
-    pub fn possible(&self) -> Vec<Nemesis> {
+    /// What can be done to it; `long` adds what takes many seconds.
+    pub fn possible(&self, long: bool) -> Vec<Nemesis> {
         let mut all = vec![Nemesis::Kill, Nemesis::Pause];
         all.extend(self.clock.is_some().then_some(Nemesis::Clock));
-        all.push(if self.small_disk.is_some() { Nemesis::Full } else { Nemesis::Restore });
+        match &self.small_disk {
+            Some(disk) if disk.image().exists() => all.extend([Nemesis::Full, Nemesis::Rollback]),
+            Some(_) => all.push(Nemesis::Full),
+            None if long => all.extend([Nemesis::Restore, Nemesis::Clone, Nemesis::Transfer]),
+            None => all.push(Nemesis::Restore),
+        }
         all
     }
 
-    /// Does it, and gives the node back when it runs again. `others` answer for what must not be lost.
+    /// Does it, and says how often when the node runs again. `others` answer for what must not be lost.
     pub fn suffer(
         &mut self,
         nemesis: Nemesis,
-        target: &Target,
-        others: &[std::net::SocketAddr],
+        (shared, target): (&Shared, &Target),
+        others: &[&Node],
         random: &mut Random,
-    ) -> Result<()> {
+    ) -> Result<u64> {
         match nemesis {
             Nemesis::Kill => {
                 self.node.kill()?;
@@ -92,8 +98,17 @@ impl Victim {
             }
             Nemesis::Clock => self.jump(random),
             Nemesis::Full => self.fill(target, random),
-            Nemesis::Restore => self.restore(target, others, random),
-        }
+            Nemesis::Restore | Nemesis::Rollback => self.restore(target, others, random),
+            Nemesis::Clone => self.run_clone(shared, others, random),
+            Nemesis::Transfer => return target.going_back(|| self.cut_transfer(others, random)),
+        }?;
+        Ok(1)
+    }
+
+    /// Ends it in order.
+    pub fn stop(&mut self) -> Result<()> {
+        self.node.terminate()?;
+        self.node.wait(PATIENCE).map(drop)
     }
 
     fn start(&mut self) -> Result<()> {
@@ -145,58 +160,90 @@ impl Victim {
         Ok(())
     }
 
-    /// The first time a copy is made of the stopped datastore; the next time it is put back, once others have everything that
-    /// the node acknowledged.
-    fn restore(
-        &mut self,
-        target: &Target,
-        others: &[std::net::SocketAddr],
-        random: &mut Random,
-    ) -> Result<()> {
-        let Some(copy) = self.copy.take() else {
-            self.node.terminate()?;
-            self.node.wait(PATIENCE)?;
-            let copy = self.node.data.with_extension("copy");
-            copy_folder(&self.node.data, &copy)?;
-            self.copy = Some(copy);
-            return self.start();
-        };
-        target.hold.store(true, Ordering::SeqCst);
-        // Requests that are under way end.
-        sleep(Duration::from_millis(3_200));
-        let done = self.put_back(&copy, target, others, random);
-        target.seen.store(0, Ordering::SeqCst);
-        target.restores.fetch_add(1, Ordering::SeqCst);
-        target.hold.store(false, Ordering::SeqCst);
-        done
+    /// Copies the stopped datastore or its disk, lets the node take writes for a while, and puts the copy back.
+    fn restore(&mut self, target: &Target, others: &[&Node], random: &mut Random) -> Result<()> {
+        let old = self.node.data.with_extension("copy");
+        self.stop()?;
+        match &self.small_disk {
+            Some(disk) => disk.unmounted(|image| copy(image, &old))?,
+            None => copy(&self.node.data, &old)?,
+        }
+        self.start()?;
+        sleep(Duration::from_millis(500 + random.up_to(2_000)));
+        target.going_back(|| {
+            hand_over(&self.node, others, random)?;
+            // A node that ends in order leaves the next process the right to go on under its origin.
+            if random.up_to(1) == 0 { self.stop() } else { self.node.kill() }?;
+            match &self.small_disk {
+                Some(disk) => disk.unmounted(|image| Ok(fs::rename(&old, image)?))?,
+                None => {
+                    fs::remove_dir_all(&self.node.data).and_then(|()| fs::rename(&old, &self.node.data))?
+                }
+            }
+            self.start()
+        })
     }
 
-    fn put_back(
-        &mut self,
-        copy: &Path,
-        target: &Target,
-        others: &[std::net::SocketAddr],
-        random: &mut Random,
-    ) -> Result<()> {
-        // Batches of a node arrive in order: who has the last has all.
-        let marker = format!("marker{}", random.next());
-        let path = format!("/languages/{marker}");
-        ensure!(until(|| ask(target.http, "PUT", &path).is_some()), "{} takes no writes", self.node.name);
-        let there = |other: &std::net::SocketAddr| {
-            ask(*other, "GET", "/").is_some_and(|state| state.languages.contains(&marker))
-        };
-        ensure!(until(|| others.iter().any(there)), "nobody gets what {} wrote", self.node.name);
-        ensure!(until(|| ask(target.http, "DELETE", &path).is_some()), "{} takes no writes", self.node.name);
-        let gone = |other: &std::net::SocketAddr| {
-            ask(*other, "GET", "/").is_some_and(|state| !state.languages.contains(&marker))
-        };
-        ensure!(until(|| others.iter().any(gone)), "nobody gets what {} removed", self.node.name);
-        self.node.kill()?;
-        std::fs::remove_dir_all(&self.node.data)?;
-        copy_folder(copy, &self.node.data)?;
-        std::fs::remove_dir_all(copy)?;
-        self.start()
+    fn run_clone(&mut self, shared: &Shared, others: &[&Node], random: &mut Random) -> Result<()> {
+        let mut clone = self.node.sibling(&format!("{}-clone", self.node.name))?;
+        clone.join(&others.iter().map(|other| other.cluster).collect::<Vec<_>>());
+        self.stop()?;
+        copy(&self.node.data, &clone.data)?;
+        clone.start()?;
+        self.start()?;
+        clone.ready()?;
+        let end = Instant::now() + Duration::from_millis(1_000 + random.up_to(4_000));
+        work(shared, &Target::new(clone.http), Random::new(random.next()), || Instant::now() < end);
+        hand_over(&clone, others, random)?;
+        clone.kill()?;
+        Ok(fs::remove_dir_all(&clone.data)?)
     }
+
+    /// Leaves the node only its identity. While state arrives its senders stand still, and it is killed. Says how often
+    /// that hit a transfer.
+    fn cut_transfer(&mut self, others: &[&Node], random: &mut Random) -> Result<u64> {
+        hand_over(&self.node, others, random)?;
+        self.node.kill()?;
+        for folder in ["log", "rows"] {
+            fs::remove_dir_all(self.node.data.join(folder))?;
+        }
+        let from = self.node.log().len();
+        let said = |node: &Node, words: &str| node.log().get(from..).is_some_and(|log| log.contains(words));
+        let mut cuts = 0;
+        self.node.start()?;
+        let began = until(|| said(&self.node, "their state is transferred"));
+        ensure!(began, "no transfer begins:\n{}", self.node.tail());
+        while cuts < 5 {
+            sleep(Duration::from_millis(random.up_to(100 + 200 * cuts)));
+            others.iter().try_for_each(|other| other.signal("-STOP"))?;
+            // Pages reach the engine within a second: sometimes they have, sometimes not.
+            sleep(Duration::from_millis(random.up_to(2_000)));
+            self.node.kill()?;
+            others.iter().try_for_each(|other| other.signal("-CONT"))?;
+            let ended = said(&self.node, "state was transferred");
+            self.node.start()?;
+            if ended {
+                break;
+            }
+            cuts += 1;
+        }
+        self.node.ready()?;
+        Ok(cuts)
+    }
+}
+
+/// Waits until all others have what a node acknowledged. Its batches arrive in order: who has the last has all.
+fn hand_over(node: &Node, others: &[&Node], random: &mut Random) -> Result<()> {
+    let marker = format!("marker{}", random.next());
+    for (method, there) in [("PUT", true), ("DELETE", false)] {
+        let wrote = until(|| ask(node.http, method, &format!("/languages/{marker}")).is_some());
+        ensure!(wrote, "{} takes no writes:\n{}", node.name, node.tail());
+        for other in others {
+            let shows = || ask(other.http, "GET", "/").map(|state| state.languages.contains(&marker));
+            ensure!(until(|| shows() == Some(there)), "{} does not get what {} wrote", other.name, node.name);
+        }
+    }
+    Ok(())
 }
 
 /// Waits until something is so; `false` if it takes too long.
@@ -211,6 +258,6 @@ fn until(mut so: impl FnMut() -> bool) -> bool {
     true
 }
 
-fn copy_folder(from: &Path, to: &Path) -> Result<()> {
+fn copy(from: &Path, to: &Path) -> Result<()> {
     shell::run(Command::new("cp").arg("-r").arg(from).arg(to))
 }

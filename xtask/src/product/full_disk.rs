@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const NOTICES: Duration = Duration::from_secs(20);
 
 pub fn refuses_writes_and_goes_on(bench: &Bench) -> Result<()> {
-    let disk = match SmallDisk::mount(&bench.home.join("full").join("data")) {
+    let disk = match SmallDisk::mount(&bench.home.join("full").join("data"), 64) {
         Ok(disk) => disk,
         Err(error) => {
             eprintln!("   skipped: a small file system cannot be mounted here ({error:#})");

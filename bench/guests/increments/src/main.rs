@@ -38,6 +38,14 @@ fn main() -> Result<(), Box<dyn Error>> {
                 }
             }
         }
+        "distinct" => {
+            for key in 0..count {
+                Counter(&format!("bench:{key}")).increment(1)?;
+                if key % 10_000 == 0 {
+                    commit();
+                }
+            }
+        }
         "nothing" => return Ok(()),
         other => return Err(format!("no mode {other}").into()),
     }
