@@ -11,8 +11,8 @@ use numax_introspect::{
     NodeFacts, NodeState, Problem, RuntimeControl, RuntimeIntrospection, prometheus, text,
 };
 use percent_encoding::percent_decode_str;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::commands::Running;
@@ -91,7 +91,12 @@ async fn answer(
             Ok(Response::new(Running::start(node, command).boxed_unsync()))
         }
         (&Method::GET, ["node"]) => answer.with(&node.node(), ToString::to_string),
-        (&Method::GET, ["peers"]) => answer.with(&node.members(), |members| text::members(members)),
+        (&Method::GET, ["peers"]) => {
+            let PeerQuery { state } = read(query)?;
+            let mut members = node.members();
+            members.retain(|member| state.as_deref().is_none_or(|state| state == member.state));
+            answer.with(&members, |members| text::members(members))
+        }
         (&Method::GET, ["peers", peer]) => {
             let found = node.members().into_iter().find(|member| member.id == *peer || member.name == *peer);
             let found = found.ok_or_else(|| Problem::absent(format!("no peer is called {peer}")))?;
@@ -118,9 +123,20 @@ async fn answer(
                 response(StatusCode::OK, "application/json", found.json)
             })
         }
+        (
+            method,
+            ["commands" | "node" | "peers" | "modules" | "keys"]
+            | ["peers" | "modules" | "keys", _]
+            | ["modules", _, "reload"],
+        ) => Err(Problem { status: 405, detail: format!("{path} takes no {method}") }),
         (&Method::GET, [name]) => health(&*node, name, &answer).unwrap_or_else(|| Err(absent(path))),
         _ => Err(absent(path)),
     }
+}
+
+#[derive(Deserialize)]
+struct PeerQuery {
+    state: Option<String>,
 }
 
 fn read<T: DeserializeOwned>(query: &str) -> Result<T, Problem> {
@@ -157,7 +173,9 @@ fn plain(text: String) -> Response<Body> {
 
 fn refusal(problem: &Problem) -> Response<Body> {
     let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    response(status, "application/problem+json", serde_json::to_string(problem).unwrap_or_default())
+    let body =
+        json!({ "title": status.canonical_reason(), "status": problem.status, "detail": problem.detail });
+    response(status, "application/problem+json", body.to_string())
 }
 
 fn response(status: StatusCode, kind: &'static str, text: String) -> Response<Body> {

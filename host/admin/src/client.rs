@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use http::header::{ACCEPT, AUTHORIZATION, HOST};
@@ -11,12 +12,15 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use numax_introspect::{Command, KeyPage, KeyQuery, Problem, ValueQuery};
+use numax_os::local_socket::Stream;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
-use tokio::net::UnixStream;
 
 use crate::commands::{self, Ended};
 use crate::key::Key;
+
+/// How long a node may take to say what it has in memory.
+const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A connection to a running node.
 #[derive(Debug)]
@@ -42,6 +46,11 @@ pub enum ClientError {
     /// It ended before a command did.
     #[error("the node ended before the command did; what that had not committed is gone")]
     Lost,
+    /// It says nothing.
+    #[error(
+        "the node did not answer within {PATIENCE:?}; its process may be suspended, or its machine overloaded"
+    )]
+    Silent,
     /// It says no.
     #[error(transparent)]
     Problem(#[from] Problem),
@@ -55,7 +64,7 @@ impl Client {
     pub async fn of(datastore: &Path) -> Result<Option<Self>, ClientError> {
         let connected = async {
             let Some(key) = Key::of(datastore)? else { return Ok(None) };
-            Ok(Some((UnixStream::connect(&key.socket).await?, key.token)))
+            Ok(Some((Stream::connect(&key.socket).await?, key.token)))
         };
         let (stream, token) = match connected.await {
             Ok(Some(connected)) => connected,
@@ -77,7 +86,9 @@ impl Client {
     /// # Errors
     /// The node's answer if it is none, and if the node ends.
     pub async fn get(&mut self, path: &str, json: bool) -> Result<String, ClientError> {
-        self.ask(Method::GET, path, json).await
+        tokio::time::timeout(PATIENCE, self.ask(Method::GET, path, json))
+            .await
+            .map_err(|_| ClientError::Silent)?
     }
 
     /// Puts what is in a module's files now in the place of what runs, and gives the facts about it as JSON.
@@ -100,7 +111,7 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn keys(&mut self, query: &KeyQuery) -> Result<KeyPage, ClientError> {
-        let page = self.get(&format!("keys?{}", written(query)?), true).await?;
+        let page = self.ask(Method::GET, &format!("keys?{}", written(query)?), true).await?;
         serde_json::from_str(&page).map_err(|error| Problem::unavailable(error.to_string()).into())
     }
 
@@ -110,7 +121,7 @@ impl Client {
     /// As [`Client::get`].
     pub async fn values(&mut self, key: &str, query: &ValueQuery, json: bool) -> Result<String, ClientError> {
         let key = utf8_percent_encode(key, NON_ALPHANUMERIC);
-        self.get(&format!("keys/{key}?{}", written(query)?), json).await
+        self.ask(Method::GET, &format!("keys/{key}?{}", written(query)?), json).await
     }
 
     /// Runs a command on the node, tells `print` of what it writes, with 1 for standard output and 2 for error, and answers

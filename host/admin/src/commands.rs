@@ -61,7 +61,10 @@ impl Body for Running {
             self.ended = Some(ended.map_or_else(Ended::Problem, Ended::Code));
         }
         for (number, output) in (1..).zip(&mut self.output) {
-            if let Poll::Ready(Some(bytes)) = output.poll_recv(cx) {
+            // `poll_recv` is also pending when the task has had its share of time, and the end would overtake output.
+            let next =
+                output.try_recv().map_or_else(|_| output.poll_recv(cx), |bytes| Poll::Ready(Some(bytes)));
+            if let Poll::Ready(Some(bytes)) = next {
                 return Poll::Ready(Some(Ok(piece(number, &bytes))));
             }
         }

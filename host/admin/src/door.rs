@@ -7,17 +7,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use numax_introspect::{RuntimeControl, RuntimeIntrospection};
+use numax_os::local_socket::Listener;
 use numax_os::ports::{OwnPort, Protocol};
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::TcpListener;
 use tokio::task::AbortHandle;
 
 use crate::key::Key;
 use crate::{api, serve};
 
+/// Connections to the address for health and metrics. Anybody may open them, and they must not take the files that storage
+/// needs; probes and scrapers have a few.
+const STRANGERS: usize = 32;
+
 /// The open control socket of a node. It is gone when this is dropped.
 #[derive(Debug)]
 pub struct Door {
-    datastore: PathBuf,
     key: Key,
     task: AbortHandle,
 }
@@ -31,23 +35,23 @@ impl Door {
     pub fn open(datastore: &Path, node: Arc<dyn RuntimeControl>) -> io::Result<Self> {
         let datastore = datastore.canonicalize()?;
         if let Ok(Some(old)) = Key::of(&datastore) {
-            old.remove(&datastore);
+            old.remove();
         }
         let (listener, socket) = listen(&datastore)?;
         numax_os::owner::set_mode(&socket, 0o600)?;
-        let key = Key::new(socket)?;
-        key.leave(&datastore)?;
+        let key = Key::new(datastore, socket)?;
+        key.leave()?;
         let token = format!("Bearer {}", key.token);
         let answer = move |request| api::with_token(node.clone(), token.clone(), request);
-        let task = tokio::spawn(serve::all(listener, answer)).abort_handle();
-        Ok(Self { datastore, key, task })
+        let task = tokio::spawn(serve::all(listener, usize::MAX, answer)).abort_handle();
+        Ok(Self { key, task })
     }
 }
 
 impl Drop for Door {
     fn drop(&mut self) {
         self.task.abort();
-        self.key.remove(&self.datastore);
+        self.key.remove();
     }
 }
 
@@ -69,7 +73,11 @@ impl Observed {
         let address = listener.local_addr()?;
         let answer = move |request| api::observed(node.clone(), request);
         let _port = OwnPort::new(Protocol::Tcp, address);
-        Ok(Self { address, _port, task: tokio::spawn(serve::all(listener, answer)).abort_handle() })
+        Ok(Self {
+            address,
+            _port,
+            task: tokio::spawn(serve::all(listener, STRANGERS, answer)).abort_handle(),
+        })
     }
 
     /// Where it listens.
@@ -86,15 +94,15 @@ impl Drop for Observed {
 }
 
 /// In the datastore, or where users have their sockets if that path is too long for one.
-fn listen(datastore: &Path) -> io::Result<(UnixListener, PathBuf)> {
+fn listen(datastore: &Path) -> io::Result<(Listener, PathBuf)> {
     let socket = datastore.join("control.sock");
     let _ = fs::remove_file(&socket);
-    match UnixListener::bind(&socket) {
+    match Listener::bind(&socket) {
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
             let folder = std::env::var_os("XDG_RUNTIME_DIR").map_or_else(std::env::temp_dir, PathBuf::from);
             let socket = folder.join(format!("numax-{}.sock", std::process::id()));
             let _ = fs::remove_file(&socket);
-            Ok((UnixListener::bind(&socket)?, socket))
+            Ok((Listener::bind(&socket)?, socket))
         }
         listener => Ok((listener?, socket)),
     }

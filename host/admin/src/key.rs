@@ -13,6 +13,8 @@ const FILE: &str = "control.json";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Key {
+    /// Where the node has its datastore. A copy of that has this file too, and must not lead to the node.
+    datastore: PathBuf,
     /// Beside this file, unless its path is too long for a socket.
     pub socket: PathBuf,
     /// What a request shows, so that it does not hang on the system's treatment of sockets' modes alone.
@@ -20,16 +22,19 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    pub(crate) fn new(socket: PathBuf) -> io::Result<Self> {
+    pub(crate) fn new(datastore: PathBuf, socket: PathBuf) -> io::Result<Self> {
         let mut token = [0; 32];
         SysRng.try_fill_bytes(&mut token).map_err(io::Error::other)?;
-        Ok(Self { socket, token: token.iter().map(|byte| format!("{byte:02x}")).collect() })
+        Ok(Self { datastore, socket, token: token.iter().map(|byte| format!("{byte:02x}")).collect() })
     }
 
     /// What a node has left there; none if there is nothing, or nothing that makes sense.
     pub(crate) fn of(datastore: &Path) -> io::Result<Option<Self>> {
         match fs::read(datastore.join(FILE)) {
-            Ok(bytes) => Ok(serde_json::from_slice(&bytes).ok()),
+            Ok(bytes) => {
+                let here = datastore.canonicalize()?;
+                Ok(serde_json::from_slice::<Self>(&bytes).ok().filter(|key| key.datastore == here))
+            }
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
                 Ok(None)
             }
@@ -38,19 +43,19 @@ impl Key {
     }
 
     /// Puts it there, whole.
-    pub(crate) fn leave(&self, datastore: &Path) -> io::Result<()> {
-        let new = datastore.join("control.new");
+    pub(crate) fn leave(&self) -> io::Result<()> {
+        let new = self.datastore.join("control.new");
         // One that is there may have another mode.
         let _ = fs::remove_file(&new);
         let mut file = numax_os::owner::private_file().create_new(true).open(&new)?;
         file.write_all(&serde_json::to_vec(self)?)?;
-        fs::rename(new, datastore.join(FILE))
+        fs::rename(new, self.datastore.join(FILE))
     }
 
     /// Takes it away with the socket.
-    pub(crate) fn remove(&self, datastore: &Path) {
+    pub(crate) fn remove(&self) {
         // Whoever finds one of them learns that nobody is there.
-        let _ = fs::remove_file(datastore.join(FILE));
+        let _ = fs::remove_file(self.datastore.join(FILE));
         let _ = fs::remove_file(&self.socket);
     }
 }

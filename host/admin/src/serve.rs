@@ -1,5 +1,6 @@
 //! HTTP on a listener of whatever kind.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
@@ -11,8 +12,10 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use numax_os::local_socket;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::TcpListener;
+use tokio::task::AbortHandle;
 
 pub(crate) type Body = UnsyncBoxBody<Bytes, Infallible>;
 
@@ -23,8 +26,8 @@ pub(crate) trait Listener: Send {
     fn next(&self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
 }
 
-impl Listener for UnixListener {
-    type Stream = tokio::net::UnixStream;
+impl Listener for local_socket::Listener {
+    type Stream = local_socket::Stream;
 
     async fn next(&self) -> io::Result<Self::Stream> {
         Ok(self.accept().await?.0)
@@ -39,12 +42,13 @@ impl Listener for TcpListener {
     }
 }
 
-/// Answers everything that comes, for ever.
-pub(crate) async fn all<A, F>(listener: impl Listener, answer: A)
+/// Answers everything that comes, for ever. Beyond `most` connections the oldest is closed.
+pub(crate) async fn all<A, F>(listener: impl Listener, most: usize, answer: A)
 where
     A: Fn(Request<Incoming>) -> F + Clone + Send + 'static,
     F: Future<Output = Response<Body>> + Send + 'static,
 {
+    let mut open = VecDeque::<AbortHandle>::new();
     loop {
         let stream = match listener.next().await {
             Ok(stream) => stream,
@@ -62,10 +66,19 @@ where
         });
         let mut builder = http1::Builder::new();
         builder.timer(TokioTimer::new()).header_read_timeout(Duration::from_secs(30));
-        tokio::spawn(async move {
+        let connection = tokio::spawn(async move {
             if let Err(error) = builder.serve_connection(TokioIo::new(stream), service).await {
                 tracing::debug!(%error, "a connection ended");
             }
         });
+        open.retain(|connection| !connection.is_finished());
+        open.push_back(connection.abort_handle());
+        if open.len() > most
+            && let Some(oldest) = open.pop_front()
+        {
+            oldest.abort();
+            // Its file is closed before the next one is opened.
+            tokio::task::yield_now().await;
+        }
     }
 }

@@ -29,10 +29,12 @@ impl RuntimeIntrospection for Modules {
             Health::ReadOnly(reason) => Some(reason),
             Health::Ok => None,
         });
+        let starts = self.started().elapsed().is_ok_and(|up| up < config.wait_before_run.value)
+            || modules.iter().any(|(_, status)| matches!(status.state, State::Loading | State::Starting));
         let state = match &read_only {
             Some(_) => NodeState::ReadOnly,
             None if !node.is_caught_up() => NodeState::CatchingUp,
-            None if modules.iter().any(|(_, status)| status.state == State::Loading) => NodeState::Starting,
+            None if starts => NodeState::Starting,
             None => NodeState::Ready,
         };
         let mut troubles = Vec::new();
@@ -52,7 +54,7 @@ impl RuntimeIntrospection for Modules {
         }
         for (name, status) in &modules {
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
-                let next = format!("it is tried again by itself; `numax modules {name}` says how it is");
+                let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
                 troubles.push(Trouble { what: format!("{name} does not run: {trouble}"), next });
             }
         }
@@ -131,7 +133,11 @@ impl RuntimeControl for Modules {
     }
 
     async fn reload(&self, module: String) -> Result<ModuleFacts, Problem> {
-        Modules::reload(self, &module).await.map_err(problem)?;
+        Modules::reload(self, &module).await.map_err(|error| match problem(error) {
+            // Its `init` failed, and the old version goes on.
+            Problem { status: 422, detail } => Problem { status: 409, detail },
+            other => other,
+        })?;
         let status = self.status(&module);
         let status = status.ok_or_else(|| problem(ModuleError::Stopped { name: module.clone() }))?;
         Ok(facts(module, &status))

@@ -15,4 +15,12 @@ pub mod memory;
 pub mod owner;
 pub mod ports;
 pub mod process;
+#[cfg(feature = "async")]
+pub mod signals;
 pub mod terminal;
+
+/// Sockets that are named by a path, between processes of one machine. Nothing stands in for them on Windows yet.
+#[cfg(feature = "async")]
+pub mod local_socket {
+    pub use tokio::net::{UnixListener as Listener, UnixStream as Stream};
+}

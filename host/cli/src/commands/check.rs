@@ -29,8 +29,7 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         imports.iter().for_each(|import| print(&format!("imports {import}")));
     }
     match imports.iter().filter(|import| !import.links()).count() {
-        0 if handlers.is_empty() => Err(Failure::failed("it exports nothing that numax can run")),
-        0 => Ok(()),
+        0 => module.check().map_err(Failure::failed),
         missing => Err(Failure::failed(format!("{missing} of its imports are not offered by this node"))),
     }
 }

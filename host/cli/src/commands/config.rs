@@ -61,7 +61,11 @@ fn init(file: &Path) -> Result<(), Failure> {
 }
 
 fn validate(settings: &SettingsArgs) -> Result<(), Failure> {
-    let config = load(&settings.inputs()).map_err(settings::failure)?;
+    let inputs = settings.inputs();
+    let config = load(&inputs).map_err(settings::failure)?;
+    crate::logging::start(config.log_level.value, config.log_format.value);
+    super::run::warn_of_unknown(&inputs);
+    super::run::modules::distinct(&config.modules)?;
     let mut wrong = false;
     for module in &config.modules {
         let beside = path_for(&module.path);

@@ -147,7 +147,7 @@ fn code(error: &ClientError) -> u8 {
         ClientError::Problem(problem) => match problem.status {
             400 => USAGE,
             403 => DENIED,
-            422 => GUEST,
+            409 | 422 => GUEST,
             _ => FAILED,
         },
         _ => FAILED,

@@ -19,6 +19,11 @@ fn a_configuration_is_written_checked_and_shown() {
     assert_eq!(shown.expect(0, &[]).out, lines);
     let all = run(at, &["config", "show", "--effective"]).expect(0, &[]).out;
     assert!(all.contains("shutdown_timeout = \"10s\"  # default\n"), "{all}");
+    assert!(all.contains("max_body = \"16MiB\"  # default\n"), "{all}");
+    run(at, &["config", "validate", "--max-instances", "0"]).expect(2, &["from 1 to"]);
+    run_with(at, &["config", "validate"], &[("NX_LISTN", "x")]).expect(0, &["did you mean NX_LISTEN"]);
+    fs::write(at.join("twice.toml"), "[[module]]\npath = \"app.wasm\"\n".repeat(2)).unwrap();
+    run(at, &["config", "validate", "--config", "twice.toml"]).expect(2, &["two modules are called app"]);
 
     fs::write(at.join("app.policy.toml"), "version = 1\n[capabilities]\nradnom = true\n").unwrap();
     run(at, &["config", "validate"])

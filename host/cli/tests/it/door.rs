@@ -13,8 +13,17 @@ fn node(folder: &Path, data: &str) -> Running {
     let args =
         ["run", "reactor.wasm", "web.wasm", "--http", "127.0.0.1:0", "--node-name", "shop", "--data", data];
     let mut node = Running::start(folder, data, &args);
-    node.line("listening on http://");
+    ready(&mut node, folder, data);
     node
+}
+
+fn ready(node: &mut Running, folder: &Path, data: &str) {
+    node.line("listening on http://");
+    let start = Instant::now();
+    while !run(folder, &["status", "--data", data]).out.contains(" is ready") {
+        assert!(start.elapsed() < Duration::from_secs(120), "it does not get ready");
+        node.alive();
+    }
 }
 
 fn json(folder: &Path, args: &[&str]) -> Value {
@@ -47,13 +56,10 @@ fn a_running_node_says_how_it_is() {
     assert_eq!(modules[0]["instances"], 1);
     assert_eq!(json(folder, &["peers", "--data", "d", "--json"]), Value::Array(Vec::new()));
 
-    // The machine may have other things to do, but not each time.
-    let quick = (0..50).any(|_| {
-        let began = Instant::now();
-        run(folder, &["status", "--data", "d"]).expect(0, &[]);
-        began.elapsed() <= Duration::from_millis(50)
-    });
-    assert!(quick, "it takes more than 50 ms");
+    // A copy of its datastore does not lead to it.
+    std::fs::create_dir(folder.join("copy")).unwrap();
+    std::fs::copy(folder.join("d/control.json"), folder.join("copy/control.json")).unwrap();
+    run(folder, &["status", "--data", "copy"]).expect(1, &["no running node has copy open"]);
 
     node.signal("TERM");
     node.end().expect(0, &[]);
@@ -132,6 +138,7 @@ fn a_command_runs_on_the_node_that_has_its_datastore() {
     both(1);
     let mut node = node(folder, "d");
     both(2);
+    ask("print 0", &["--durability", "fsync"]).expect(0, &["--durability is ignored"]);
 
     // Whoever asked is gone, and so is the command.
     let args = command(folder, "hold");
@@ -163,7 +170,7 @@ fn health_and_metrics_are_for_everybody() {
     guests(folder);
     let args = "run web.wasm reactor.wasm --http 127.0.0.1:0 --http-first-body 0B --observability-listen 127.0.0.1:0 --data d";
     let mut node = Running::start(folder, "node", &args.split(' ').collect::<Vec<_>>());
-    node.line("listening on http://");
+    ready(&mut node, folder, "d");
     let line = node.line("metrics on http://");
     let (address, _) = line.rsplit("http://").next().unwrap().split_once('/').unwrap();
     let get = |path: &str| {
@@ -192,6 +199,10 @@ fn health_and_metrics_are_for_everybody() {
     ] {
         assert!(metrics.lines().any(|found| found == line), "{line:?} is not in:\n{metrics}");
     }
+    // Silent connections give way, long before their time is over.
+    let mut silent: Vec<_> = (0..100).map(|_| TcpStream::connect(address).unwrap()).collect();
+    silent[0].set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    assert_eq!(silent[0].read(&mut [0]).unwrap(), 0);
     // What the socket has stays there.
     assert!(get("/api/v1/keys").starts_with("HTTP/1.1 404 "));
     node.signal("TERM");

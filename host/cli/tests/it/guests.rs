@@ -89,3 +89,13 @@ fn a_module_that_does_not_start_ends_the_node_only_if_it_is_alone() {
     node.signal("TERM");
     node.end().expect(0, &[]);
 }
+
+#[test]
+fn a_missing_component_keeps_no_other_from_running() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    let mut node =
+        Running::start(folder.path(), "node", &["run", "gone.wasm", "web.wasm", "--http", "127.0.0.1:0"]);
+    node.line("gone.wasm does not exist");
+    node.line("listening on http://");
+}

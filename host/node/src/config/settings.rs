@@ -2,6 +2,7 @@
 //! `numax config` are made from it: a new setting is one row.
 
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -134,33 +135,33 @@ settings! {
     /// Connections for HTTP at the same time; without it 4096, or half of the files that may be open
     http_max_connections: Option<usize>,
         ["http", "max_connections", "NX_HTTP_MAX_CONNECTIONS", "--http-max-connections", "N"];
-    /// Longest body of a request; without it 16MiB
-    http_max_body: Option<ByteSize>, ["http", "max_body", "NX_HTTP_MAX_BODY", "--http-max-body", "SIZE"];
+    /// Longest body of a request
+    http_max_body: ByteSize = "16MiB", ["http", "max_body", "NX_HTTP_MAX_BODY", "--http-max-body", "SIZE"];
     /// Part of a request's body that is awaited before a module is asked: 0B for modules that answer while they are still
-    /// being asked; without it 64KiB
-    http_first_body: Option<ByteSize>, ["http", "first_body", "NX_HTTP_FIRST_BODY", "--http-first-body", "SIZE"];
-    /// Longest head of a request, its line and headers; without it 64KiB
-    http_max_head: Option<HeadSize>, ["http", "max_head", "NX_HTTP_MAX_HEAD", "--http-max-head", "SIZE"];
-    /// Headers of a request; without it 100
-    http_max_headers: Option<HeaderCount>,
+    /// being asked
+    http_first_body: ByteSize = "64KiB", ["http", "first_body", "NX_HTTP_FIRST_BODY", "--http-first-body", "SIZE"];
+    /// Longest head of a request, its line and headers
+    http_max_head: HeadSize = "64KiB", ["http", "max_head", "NX_HTTP_MAX_HEAD", "--http-max-head", "SIZE"];
+    /// Headers of a request
+    http_max_headers: HeaderCount = "100",
         ["http", "max_headers", "NX_HTTP_MAX_HEADERS", "--http-max-headers", "N"];
     /// Time that a client may keep the node waiting, for a request or for taking the answer; each 4KiB that move give it
-    /// another second; without it 30s
-    http_slow_timeout: Option<Timeout>,
+    /// another second
+    http_slow_timeout: Timeout = "30s",
         ["http", "slow_timeout", "NX_HTTP_SLOW_TIMEOUT", "--http-slow-timeout", "DURATION"];
-    /// Time for a module to begin its answer; without it 2m
-    http_timeout: Option<Timeout>, ["http", "timeout", "NX_HTTP_TIMEOUT", "--http-timeout", "DURATION"];
+    /// Time for a module to begin its answer
+    http_timeout: Timeout = "2m", ["http", "timeout", "NX_HTTP_TIMEOUT", "--http-timeout", "DURATION"];
 
-    /// Instances of all modules at the same time, of which one module gets at most four fifths; without it 1000
-    max_instances: Option<usize>, ["guests", "max_instances", "NX_MAX_INSTANCES", "--max-instances", "N"];
+    /// Instances of all modules at the same time, of which one module gets at most four fifths
+    max_instances: NonZeroU32 = "1000", ["guests", "max_instances", "NX_MAX_INSTANCES", "--max-instances", "N"];
     /// Memory of all instances together; without it half of the machine's
     max_memory: Option<ByteSize>, ["guests", "max_memory", "NX_MAX_MEMORY", "--max-memory", "SIZE"];
-    /// Processor time that a request or an event may burn at once where the policy sets no quota; without it 5s
-    call_cpu: Option<Duration>, ["guests", "call_cpu", "NX_CALL_CPU", "--call-cpu", "DURATION"];
+    /// Processor time that a request or an event may burn at once where the policy sets no quota
+    call_cpu: Timeout = "5s", ["guests", "call_cpu", "NX_CALL_CPU", "--call-cpu", "DURATION"];
     /// Sockets and files that all modules have open; without it 4096, or a quarter of the files that may be open
     max_open: Option<usize>, ["guests", "max_open", "NX_MAX_OPEN", "--max-open", "N"];
-    /// Time for a module's name look-up, and for making its connection; without it 10s
-    connect_timeout: Option<Timeout>,
+    /// Time for a module's name look-up, and for making its connection
+    connect_timeout: Timeout = "10s",
         ["guests", "connect_timeout", "NX_CONNECT_TIMEOUT", "--connect-timeout", "DURATION"];
 
     /// Waits before modules start, for the cluster to connect

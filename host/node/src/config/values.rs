@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -91,6 +92,13 @@ impl FromText for Duration {
 impl FromText for usize {
     fn from_text(text: &str) -> Result<Self, String> {
         text.replace('_', "").parse().map_err(|_| format!("`{text}` is not a whole number"))
+    }
+}
+
+impl FromText for NonZeroU32 {
+    fn from_text(text: &str) -> Result<Self, String> {
+        let number = u32::try_from(usize::from_text(text)?).ok().and_then(Self::new);
+        number.ok_or_else(|| format!("`{text}`: write a number from 1 to {}", u32::MAX))
     }
 }
 

@@ -16,22 +16,23 @@ const HEALTHY: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(super) struct Backoff {
     next: Duration,
-    started: Instant,
+    /// Since when it runs; none while it does not.
+    started: Option<Instant>,
 }
 
 impl Backoff {
-    pub(super) fn new(now: Instant) -> Self {
-        Self { next: FIRST, started: now }
+    pub(super) fn new() -> Self {
+        Self { next: FIRST, started: None }
     }
 
     /// It runs.
     pub(super) fn started(&mut self, now: Instant) {
-        self.started = now;
+        self.started = Some(now);
     }
 
     /// It has failed: how long to wait before the next attempt.
     pub(super) fn failed(&mut self, now: Instant) -> Duration {
-        if now.saturating_duration_since(self.started) >= HEALTHY {
+        if self.started.take().is_some_and(|started| now.saturating_duration_since(started) >= HEALTHY) {
             self.next = FIRST;
         }
         let pause = self.next;
@@ -47,7 +48,7 @@ mod tests {
     #[test]
     fn pauses_double_up_to_the_longest_and_start_again_after_health() {
         let now = Instant::now();
-        let mut backoff = Backoff::new(now);
+        let mut backoff = Backoff::new();
         let mut within = |now, bound: Duration| {
             let pause = backoff.failed(now);
             assert!((bound / 2..=bound).contains(&pause), "{pause:?} for {bound:?}");
@@ -56,6 +57,9 @@ mod tests {
             within(now, FIRST * (1 << doubled));
         }
         within(now, LONGEST);
-        within(now + HEALTHY, FIRST);
+        // Failing for a long time is not health.
+        within(now + HEALTHY, LONGEST);
+        backoff.started(now);
+        assert!(backoff.failed(now + HEALTHY) <= FIRST);
     }
 }

@@ -73,12 +73,12 @@ fn settings(config: &NodeConfig) -> HttpConfig {
         tls: cert.or(key).cloned().zip(key.or(cert).cloned()).map(|(cert, key)| TlsFiles { cert, key }),
         show_errors: config.show_errors,
         max_connections: config.http_max_connections.value.unwrap_or(default.max_connections),
-        max_body: config.http_max_body.value.map_or(default.max_body, bytes),
-        first_body: config.http_first_body.value.map_or(default.first_body, bytes),
-        max_head: config.http_max_head.value.map_or(default.max_head, |size| size.0),
-        max_headers: config.http_max_headers.value.map_or(default.max_headers, |count| count.0),
-        slow_timeout: config.http_slow_timeout.value.map_or(default.slow_timeout, |time| time.0),
-        timeout: config.http_timeout.value.map_or(default.timeout, |time| time.0),
+        max_body: bytes(config.http_max_body.value),
+        first_body: bytes(config.http_first_body.value),
+        max_head: config.http_max_head.value.0,
+        max_headers: config.http_max_headers.value.0,
+        slow_timeout: config.http_slow_timeout.value.0,
+        timeout: config.http_timeout.value.0,
         // Cut off early enough for all else to end in order.
         drain: config.shutdown_timeout.value / 2,
         ..default

@@ -157,7 +157,7 @@ impl Keeper {
         let (stop, (status, seen)) = (modules.stop.child_token(), watch::channel(status));
         let (send, next) = mpsc::channel(1);
         let kept = Kept { stop: stop.clone(), next: send, status: seen };
-        let (first, backoff) = (Some(first), Backoff::new(Instant::now()));
+        let (first, backoff) = (Some(first), Backoff::new());
         let (reactive, running, failed) = (None, None, false);
         (Self { modules, config, first, stop, next, status, reactive, running, failed, backoff }, kept)
     }

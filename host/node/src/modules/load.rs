@@ -16,14 +16,13 @@ const SOON: Duration = Duration::from_millis(200);
 /// The engine of a node.
 pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engine, ModuleError> {
     let default = EngineConfig::default();
-    let instances = config.max_instances.value.map(|n| u32::try_from(n).unwrap_or(u32::MAX));
     let settings = EngineConfig {
         cache_dir,
-        max_instances: instances.unwrap_or(default.max_instances),
+        max_instances: config.max_instances.value.get(),
         max_memory: config.max_memory.value.map_or(default.max_memory, |size| size.0),
-        call_cpu: config.call_cpu.value.unwrap_or(default.call_cpu),
+        call_cpu: config.call_cpu.value.0,
         max_open: config.max_open.value.unwrap_or(default.max_open),
-        connect_timeout: config.connect_timeout.value.map_or(default.connect_timeout, |time| time.0),
+        connect_timeout: config.connect_timeout.value.0,
         ..default
     };
     Ok(blocking(|| Engine::new(settings)).await??)

@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use numax_store::{ALL_KEYS, Engine, KvBackend, KvError, Reserve, Room, Table, WriteBatch, open};
+use numax_store::{Engine, KvBackend, KvError, Reserve, Room, Table, WriteBatch, for_each_row, open};
 
 use crate::small_disk::SmallDisk;
 
@@ -61,9 +61,12 @@ impl Store {
                 self.engine.get(Table::Rows, key).unwrap_or_else(|error| panic!("{kind}, {when}: {error}"));
             assert!(found.as_ref() == Some(value), "{kind}, {when}: {key:?}");
         }
-        let found = self.engine.scan(Table::Rows, ALL_KEYS, false, usize::MAX);
-        let found = found.unwrap_or_else(|error| panic!("{kind}, {when}: {error}"));
-        let found: BTreeMap<_, _> = found.into_iter().map(|(key, value)| (key.to_vec(), value)).collect();
+        let mut found = BTreeMap::new();
+        let read = for_each_row::<KvError>(&*self.engine, Table::Rows, |key, value| {
+            found.insert(key.to_vec(), value);
+            Ok(())
+        });
+        read.unwrap_or_else(|error| panic!("{kind}, {when}: {error}"));
         assert!(found == self.want, "{kind}, {when}: {} rows of {}", found.len(), self.want.len());
     }
 

@@ -5,7 +5,7 @@ use std::thread::sleep;
 
 use numax_guest::component::surface;
 use numax_introspect::Command;
-use numax_node::config::{ModuleConfig, NodeConfig};
+use numax_node::config::{Inputs, KEYS, ModuleConfig, NodeConfig};
 use numax_policy::Handler;
 
 use super::print;
@@ -13,9 +13,13 @@ use crate::args::PrintArgs;
 use crate::commands::node::Running;
 use crate::exit::Failure;
 
+/// The settings that this process heeds when it hands commands over.
+const OWN_FLAGS: [&str; 4] = ["--datastore-path", "--settle-for", "--log-level", "--log-format"];
+
 /// Runs modules on the node that has the datastore open, if one has and all of them are commands. False: they are to run
 /// here.
 pub(super) fn over(
+    inputs: &Inputs,
     config: &NodeConfig,
     modules: &[ModuleConfig],
     values: &PrintArgs,
@@ -30,6 +34,14 @@ pub(super) fn over(
     else {
         return Ok(false);
     };
+    for key in KEYS.iter().filter(|key| inputs.flags.contains_key(key.flag) && !OWN_FLAGS.contains(&key.flag))
+    {
+        tracing::warn!(
+            "{} is ignored: the node that has {} open runs this with its own settings",
+            key.flag,
+            datastore.display()
+        );
+    }
     let whole = |path: &Path| absolute(path).map_err(Failure::failed);
     let command = |module: &ModuleConfig| {
         Ok(Command {

@@ -27,7 +27,7 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
              `numax build DIR` makes one, `numax run --help` shows examples",
         ));
     }
-    if args.seed.is_none() && handed::over(&config, &modules, &args.print)? {
+    if args.seed.is_none() && handed::over(&inputs, &config, &modules, &args.print)? {
         return Ok(());
     }
     let threads = tokio::runtime::Builder::new_multi_thread().enable_all().build();
@@ -44,7 +44,7 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
 }
 
 /// Other programs have such variables, too, so one that numax does not know is no error.
-fn warn_of_unknown(inputs: &Inputs) {
+pub(crate) fn warn_of_unknown(inputs: &Inputs) {
     for (name, meant) in unknown_variables(inputs) {
         match meant {
             Some(meant) => {

@@ -21,11 +21,22 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
         )));
     }
     let common = variables(&args.env)?;
+    let mut missing: Vec<Failure> = list.iter().filter_map(|module| present(module).err()).collect();
+    // Beside others that can run, a missing one is tried again like any that fails to load.
+    let fatal = if missing.len() == list.len() { missing.pop() } else { None };
+    for failure in missing {
+        let _ = failure.report();
+    }
+    fatal.map_or(Ok(()), Err)?;
     for module in &mut list {
-        present(module)?;
         module.policy = args.policy.clone().or(module.policy.take());
         module.env.splice(0..0, common.iter().cloned());
     }
+    distinct(&list).map(|()| list)
+}
+
+/// No two have one name.
+pub(crate) fn distinct(list: &[ModuleConfig]) -> Result<(), Failure> {
     let mut names: Vec<String> = list.iter().map(ModuleConfig::name).collect();
     names.sort_unstable();
     if let Some(twice) =
@@ -35,7 +46,7 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
             "two modules are called {twice}; give them names of their own under [[module]] in numax.toml"
         )));
     }
-    Ok(list)
+    Ok(())
 }
 
 /// The component is there, or is built now.

@@ -7,10 +7,10 @@ use numax_admin::{Door, Observed};
 use numax_node::config::{LogFormat, ModuleConfig, NodeConfig};
 use numax_node::{ModuleError, Modules, Node, NodeError};
 use numax_os::process::raise_open_files;
+use numax_os::signals::{Listener, Signal};
 use numax_rest::store::Store;
 use numax_rest::{RestError, look};
 use numax_runtime::Module;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::print;
@@ -82,10 +82,11 @@ async fn observed(config: &NodeConfig, modules: &Modules) -> Result<Option<Obser
 
 /// SIGUSR1 makes a snapshot, for scripts that have no other way to the running node.
 fn snapshots_on_demand(node: Node, format: LogFormat) -> Result<(), Failure> {
-    let asked = signal(SignalKind::user_defined1());
+    let asked = Listener::new(&[Signal::USER]);
     let mut asked = asked.map_err(|error| Failure::failed(format!("cannot listen for signals: {error}")))?;
     tokio::spawn(async move {
-        while asked.recv().await.is_some() {
+        loop {
+            asked.recv().await;
             match node.snapshot().await {
                 Ok(made) => announce(format, &format!("snapshot {}", made.id)),
                 Err(error) => tracing::error!("no snapshot was made: {error}"),
