@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use numax_node::ModuleError;
 use numax_policy::PolicyError;
 use numax_policy::toml_report::TomlError;
-use numax_runtime::RunError;
+use numax_runtime::{LoadError, RunError};
 
 /// Something failed.
 pub(crate) const FAILED: u8 = 1;
@@ -84,7 +84,9 @@ impl Failure {
         match error {
             ModuleError::Policy(error) => Self::policy(error),
             ModuleError::Run { source: RunError::Denied(_), .. } => Self::new(DENIED, error),
-            ModuleError::Run { .. } => Self::new(GUEST, error),
+            ModuleError::Run { .. } | ModuleError::Load(LoadError::CoreModule { .. }) => {
+                Self::new(GUEST, error)
+            }
             other => Self::failed(other),
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::BuildError;
 use crate::wit::{Wit, internal};
-use numax_policy::{Handler, NoComponent, Surface};
+use numax_policy::{Handler, NotWasm, Surface};
 use std::fs;
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
@@ -12,11 +12,10 @@ use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 /// What the component in `wasm` imports and exports.
 ///
 /// # Errors
-/// When the file cannot be read or is not a component.
+/// When the file cannot be read or is no WebAssembly.
 pub fn surface(wasm: &Path) -> Result<Surface, BuildError> {
     let bytes = fs::read(wasm).map_err(BuildError::io("read", wasm))?;
-    let unfit =
-        |why: NoComponent| BuildError::Component { file: wasm.to_path_buf(), detail: why.to_string() };
+    let unfit = |why: NotWasm| BuildError::Component { file: wasm.to_path_buf(), detail: why.to_string() };
     Surface::of(&bytes).map_err(unfit)
 }
 
@@ -26,6 +25,10 @@ pub fn surface(wasm: &Path) -> Result<Surface, BuildError> {
 /// When it is not.
 pub fn check(wasm: &Path) -> Result<Surface, BuildError> {
     let surface = surface(wasm)?;
+    if surface.core {
+        let detail = "it is a core module, not a component".to_owned();
+        return Err(BuildError::Component { file: wasm.to_path_buf(), detail });
+    }
     if surface.handlers().is_empty() {
         let detail = format!(
             "it exports none of {}. Register a handler (for example on_http) or write a main function",

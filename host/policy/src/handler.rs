@@ -1,6 +1,7 @@
 //! What the host can call of a component.
 
 use crate::Surface;
+use crate::legacy::ENTRY_POINTS;
 
 /// An interface that a guest may export, each with a world of its own in `wit/`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -65,6 +66,10 @@ impl Surface {
     /// What the host can call, whatever its version.
     #[must_use]
     pub fn handlers(&self) -> Vec<Handler> {
+        if self.core {
+            let starts = self.exports.iter().any(|export| ENTRY_POINTS.contains(&export.as_str()));
+            return Vec::from_iter(starts.then_some(Handler::Run));
+        }
         Handler::ALL.into_iter().filter(|handler| handler.among(&self.exports).is_some()).collect()
     }
 }

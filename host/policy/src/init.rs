@@ -90,6 +90,8 @@ pub fn least_policy(imports: &[String], exports: &[String], options: &Options) -
     grant(&mut out, wants.imports("wasi:clocks/") || ticks, "time   = true", "clocks and timers");
     let env = if all {
         "env    = [\"*\"]".to_owned()
+    } else if wants.imports("nx.env_get") {
+        "env    = [\"NX_*\", \"NUMAX_*\"]".to_owned()
     } else {
         format!("env    = [{}]", quote(&format!("{}_*", env_name(&options.module))))
     };

@@ -1,27 +1,28 @@
-//! What a component imports and exports, read from its bytes: nothing is compiled, so it takes milliseconds.
+//! What a component or core module imports and exports, read from its bytes: nothing is compiled, so it takes milliseconds.
 
 use wasmparser::{
     BinaryReaderError, Chunk, ComponentAlias, ComponentExternalKind, ComponentOuterAliasKind, ComponentType,
-    ComponentTypeRef, Encoding, InstanceTypeDeclaration, Parser, Payload,
+    ComponentTypeRef, InstanceTypeDeclaration, Parser, Payload,
 };
+
+use crate::legacy;
 
 /// The names that a component imports and exports, with their versions: `wasi:io/poll@0.2.6`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Surface {
+    /// Whether it is a core module. Its imports are functions then: `nx.db_get`.
+    pub core: bool,
     /// What the host must provide.
     pub imports: Vec<String>,
-    /// The functions in it: `wasi:io/poll@0.2.6#poll`.
+    /// The functions in it: `wasi:io/poll@0.2.6#poll`. Of a core module, its imports and their [replacements](legacy::replacement).
     pub functions: Vec<String>,
     /// What the host can call.
     pub exports: Vec<String>,
 }
 
-/// Why bytes are no component.
+/// Why bytes are neither a component nor a core module.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoComponent {
-    /// They are a core module, as compilers make it for WASI preview 1.
-    #[error("it is a core module, not a component")]
-    Core,
+pub enum NotWasm {
     /// They are machine code that was compiled before.
     #[error("it is precompiled code, not WebAssembly")]
     Precompiled,
@@ -34,16 +35,24 @@ impl Surface {
     /// Reads what stands outermost in `bytes`; the modules inside may still be invalid.
     ///
     /// # Errors
-    /// When they are no component.
-    pub fn of(bytes: &[u8]) -> Result<Self, NoComponent> {
+    /// When they are no WebAssembly.
+    pub fn of(bytes: &[u8]) -> Result<Self, NotWasm> {
         match bytes.get(..4) {
             Some(b"\0asm") => {}
             // wasmtime keeps what it compiles in this form.
-            Some(b"\x7fELF") => return Err(NoComponent::Precompiled),
-            _ => return Err(NoComponent::Corrupt("it does not begin like WebAssembly".into())),
+            Some(b"\x7fELF") => return Err(NotWasm::Precompiled),
+            Some([b'(', ..] | [b';', b';', ..]) => {
+                return Err(NotWasm::Corrupt(
+                    "it is in the text format; `wasm-tools parse` makes a binary".into(),
+                ));
+            }
+            _ => return Err(NotWasm::Corrupt("it does not begin like WebAssembly".into())),
         }
-        let corrupt = |error: BinaryReaderError| NoComponent::Corrupt(error.to_string());
-        let cut = || NoComponent::Corrupt("it ends too early".into());
+        let corrupt = |error: BinaryReaderError| NotWasm::Corrupt(error.to_string());
+        if bytes.starts_with(&legacy::HEADER) {
+            return Self::of_core(bytes).map_err(corrupt);
+        }
+        let cut = || NotWasm::Corrupt("it ends too early".into());
         let (mut surface, mut parser, mut rest) = (Self::default(), Parser::new(0), bytes);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
@@ -53,7 +62,6 @@ impl Surface {
             };
             rest = rest.get(consumed..).ok_or_else(cut)?;
             match payload {
-                Payload::Version { encoding: Encoding::Module, .. } => return Err(NoComponent::Core),
                 // What is inside has a surface of its own.
                 Payload::ModuleSection { unchecked_range: inside, .. }
                 | Payload::ComponentSection { unchecked_range: inside, .. } => {
@@ -102,6 +110,29 @@ impl Surface {
                 _ => {}
             }
         }
+    }
+
+    fn of_core(bytes: &[u8]) -> Result<Self, BinaryReaderError> {
+        let mut surface = Self { core: true, ..Self::default() };
+        for payload in Parser::new(0).parse_all(bytes) {
+            match payload? {
+                Payload::ImportSection(section) => {
+                    for import in section.into_imports() {
+                        let name = import.map(|import| format!("{}.{}", import.module, import.name))?;
+                        surface.functions.extend(legacy::replacement(&name).map(str::to_owned));
+                        surface.functions.push(name.clone());
+                        surface.imports.push(name);
+                    }
+                }
+                Payload::ExportSection(section) => {
+                    for export in section {
+                        surface.exports.push(export?.name.to_owned());
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(surface)
     }
 }
 

@@ -77,13 +77,17 @@ pub enum LoadError {
         /// Where and what is wrong.
         detail: String,
     },
-    /// The bytes are a core module of the first generation.
+    /// The bytes are a core module that does not fit the legacy ABI.
     #[error(
-        "{module} is a core WebAssembly module, which this version does not run yet; build it as a component, e.g. for the target wasm32-wasip2"
+        "{module} is a core WebAssembly module that cannot be linked: {detail}
+docs/guides/legacy.md says what core modules \
+         can use; for anything else build a component, e.g. for the target wasm32-wasip2"
     )]
     CoreModule {
         /// The module's name.
         module: String,
+        /// What does not fit.
+        detail: String,
     },
     /// The bytes are machine code that somebody compiled before; only the node's own cache may hold such.
     #[error(

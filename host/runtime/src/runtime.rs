@@ -100,8 +100,7 @@ impl Runtime {
         let store = &mut slot.store;
         let (meter, gate) = (store.data().cpu.clone(), store.data().session.gate().clone());
         let run = Box::pin(async {
-            let instance = command.instantiate_async(&mut *store).await?;
-            match instance.wasi_cli_run().call_run(&mut *store).await? {
+            match command.run(store).await? {
                 Ok(()) => store.data_mut().session.commit().await.map(|()| 0).map_err(Into::into),
                 Err(()) => {
                     store.data_mut().session.rollback();

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use numax_policy::{Policy, PolicyError};
+use numax_policy::{Handler, Policy, PolicyError};
 use numax_runtime::{Artifact, ModuleOptions};
 use serde_json::json;
 
@@ -19,12 +19,19 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
     };
     let module = Artifact::read(module, policy, ModuleOptions::default()).map_err(Failure::failed)?;
     let imports = module.imports();
-    let handlers: Vec<&str> = module.handlers().into_iter().map(|handler| handler.interface()).collect();
+    let legacy = module.is_legacy();
+    let name = |handler: Handler| if legacy { "run or _start" } else { handler.interface() };
+    let handlers: Vec<&str> = module.handlers().into_iter().map(name).collect();
     if as_json {
         let imports =
             imports.iter().map(|i| json!({ "name": i.name, "links": i.links(), "text": i.to_string() }));
-        print_json(&json!({ "handlers": handlers, "imports": imports.collect::<Vec<_>>() }));
+        print_json(
+            &json!({ "legacy": legacy, "handlers": handlers, "imports": imports.collect::<Vec<_>>() }),
+        );
     } else {
+        if legacy {
+            print("is a legacy core module: see docs/guides/legacy.md");
+        }
         handlers.iter().for_each(|handler| print(&format!("exports {handler}")));
         imports.iter().for_each(|import| print(&format!("imports {import}")));
     }

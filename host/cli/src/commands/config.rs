@@ -64,7 +64,7 @@ fn validate(settings: &SettingsArgs) -> Result<(), Failure> {
     let inputs = settings.inputs();
     let config = load(&inputs).map_err(settings::failure)?;
     crate::logging::start(config.log_level.value, config.log_format.value);
-    super::run::warn_of_unknown(&inputs);
+    super::run::warn_of_unknown(&inputs, &[]);
     super::run::modules::distinct(&config.modules)?;
     let mut wrong = false;
     for module in &config.modules {

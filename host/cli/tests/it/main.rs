@@ -8,6 +8,7 @@ mod datastore;
 mod dev;
 mod door;
 mod guests;
+mod legacy;
 mod new;
 mod policy;
 mod program;

@@ -15,7 +15,6 @@ fn bad_components_are_told_apart() {
     let folder = tempfile::tempdir().unwrap();
     let table: &[(&[u8], &str)] = &[
         (EMPTY, "exports nothing that numax can run"),
-        (b"\0asm\x01\0\0\0", "core WebAssembly module"),
         (b"not wasm at all", "not a valid WebAssembly component"),
         (b"\0asm\x0d\0\x01\0\x01\xff\xff", "not a valid WebAssembly component"),
         (b"", "not a valid WebAssembly component"),

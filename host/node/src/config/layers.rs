@@ -69,10 +69,15 @@ pub fn explain(inputs: &Inputs) -> Result<(NodeConfig, Layers), ConfigError> {
     Ok((config, KEYS.iter().map(|key| (key, resolver.said(key))).collect()))
 }
 
+/// The environment variables that numax itself reads. Guests never inherit them.
+pub fn own_variables() -> impl Iterator<Item = &'static str> {
+    KEYS.iter().map(|key| key.variable).chain([CONFIG_VARIABLE])
+}
+
 /// Variables that begin like ours and set nothing, each with the one that may have been meant.
 #[must_use]
 pub fn unknown_variables(inputs: &Inputs) -> Vec<(String, Option<&'static str>)> {
-    let known: Vec<_> = KEYS.iter().map(|key| key.variable).chain([CONFIG_VARIABLE]).collect();
+    let known: Vec<_> = own_variables().collect();
     let unknown = inputs.variables.keys().filter(|name| !known.contains(&name.as_str()));
     unknown.map(|name| (name.clone(), suggest(name, &known))).collect()
 }

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 
 use numax_policy::toml_report::TomlError;
 
-pub use layers::{Inputs, Layers, Said, explain, load, unknown_variables};
+pub use layers::{Inputs, Layers, Said, explain, load, own_variables, unknown_variables};
 pub use settings::{KEYS, Key, NodeConfig};
 pub use values::{
     Address, ByteSize, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel, Timeout,

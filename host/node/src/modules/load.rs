@@ -8,7 +8,7 @@ use numax_runtime::{Engine, EngineConfig, Module, ModuleOptions};
 
 use super::ModuleError;
 use crate::NodeError;
-use crate::config::{ModuleConfig, NodeConfig};
+use crate::config::{LogFormat, ModuleConfig, NodeConfig};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
@@ -34,10 +34,12 @@ pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> R
 /// What is wrong with either.
 pub async fn load(
     engine: &Engine,
+    node: &NodeConfig,
     config: &ModuleConfig,
     before: Option<Module>,
 ) -> Result<Module, ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
+    let structured_log = node.log_format.value == LogFormat::Json;
     let loading = blocking(move || {
         let name = config.name();
         let policy = match &config.policy {
@@ -53,7 +55,8 @@ pub async fn load(
                 source.display()
             );
         }
-        let options = ModuleOptions { name, env: config.env, before, ..ModuleOptions::default() };
+        let options =
+            ModuleOptions { name, env: config.env, structured_log, before, ..ModuleOptions::default() };
         Ok(Module::load(&engine, config.path, policy?, options)?)
     });
     let mut loading = std::pin::pin!(loading);

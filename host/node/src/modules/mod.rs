@@ -130,7 +130,7 @@ impl Modules {
     /// What is wrong with its files.
     pub async fn load(&self, config: &ModuleConfig, before: Option<Module>) -> Result<Module, ModuleError> {
         let _loading = self.0.loading.lock().await;
-        load(self.0.runtime().await?.engine(), config, before).await
+        load(self.0.runtime().await?.engine(), &self.0.config, config, before).await
     }
 
     /// Ends a module: its running calls end, then it is told.

@@ -5,7 +5,7 @@ use numax_crdt::{
     family::counters::{self, g_value, pn_value},
 };
 
-use super::{Cost, Draft, allowed, both, named};
+use super::{Cost, Draft, both, named};
 use crate::error::DraftError;
 
 fn overflow(key: &Key) -> DraftError {
@@ -58,7 +58,7 @@ impl Draft {
 
     /// What is committed, and what the turn adds.
     fn counted<const N: usize>(&self, kind: Kind, key: &Key) -> Result<([u128; N], (u64, u64)), DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         let committed = self.committed(kind, key, |rows| counters::sums(rows, kind))?;
         Ok((committed, self.counters.get(&(kind, key.clone())).copied().unwrap_or_default()))
     }
@@ -69,7 +69,7 @@ impl Draft {
         key: &Key,
         (up, down): (u64, u64),
     ) -> Result<(), DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         // A process that has not written yet has no row.
         let origin = self.reader.origin().unwrap_or_default();
         // The head is only touched: the commit reads it.

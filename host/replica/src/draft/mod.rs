@@ -47,6 +47,8 @@ pub struct Draft {
     reader: Reader,
     writer: WriterId,
     inline: bool,
+    /// Whether reserved keys may be named.
+    system: bool,
     /// What counters go up and down by.
     counters: BTreeMap<(Kind, Key), (u64, u64)>,
     /// What was written to all other values but texts.
@@ -71,6 +73,7 @@ impl Draft {
             reader,
             writer,
             inline: false,
+            system: false,
             counters: BTreeMap::new(),
             values: BTreeMap::new(),
             moved: BTreeMap::new(),
@@ -84,6 +87,18 @@ impl Draft {
     /// Whether reads block instead of ending with [`DraftError::Miss`]: for tools and tests, never on an async worker.
     pub fn load_inline(&mut self, inline: bool) {
         self.inline = inline;
+    }
+
+    /// Runs a step of the host's own, which may name counters, registers, maps and sets under reserved keys.
+    pub fn as_system<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.system, true);
+        let result = step(self);
+        self.system = before;
+        result
+    }
+
+    fn may_name(&self, key: &Key) -> Result<(), DraftError> {
+        if self.system { Ok(()) } else { allowed(key.as_bytes()) }
     }
 
     /// Gives the draft the rows of a [`Miss`]. They are used until the batch is taken or rolled back.
@@ -109,6 +124,11 @@ impl Draft {
     /// Whether nothing was written.
     pub fn is_empty(&self) -> bool {
         self.usage.is_empty()
+    }
+
+    /// Whether a write of the largest value, with a small write beside it, might no longer fit the batch.
+    pub fn is_nearly_full(&self) -> bool {
+        self.usage.is_nearly_full()
     }
 
     /// An upper bound of the bytes that the batch takes in the log, so far.

@@ -7,7 +7,7 @@ use numax_crdt::{
     limits::MAX_BATCH_OPS,
 };
 
-use super::{Cost, Draft, Page, RowWrite, Takes, Writes, allowed, both, each, page};
+use super::{Cost, Draft, Page, RowWrite, Takes, Writes, both, each, page};
 use crate::error::DraftError;
 
 /// How many entries a value has: in the row that the commit will write with each entry.
@@ -29,7 +29,7 @@ impl Draft {
 
     /// What the turn sees under a name.
     pub(super) fn row_get(&self, kind: Kind, key: &Key, name: &[u8]) -> Result<Option<Bytes>, DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         match self.writes(kind, key).get(name) {
             Some(own) => Ok(own.put.clone()),
             None => self.committed(kind, key, |rows| entries::get(rows, kind, name)),
@@ -44,7 +44,7 @@ impl Draft {
         name: &[u8],
         value: Bytes,
     ) -> Result<(), DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         self.committed(kind, key, |rows| both(entries::contains(rows, kind, name), size(rows, kind)))?;
         self.row_write(kind, key, name, RowWrite { takes: Takes::All, put: Some(value) })
     }
@@ -78,7 +78,7 @@ impl Draft {
 
     /// The committed writes that the turn has seen under a name until now, sorted.
     pub(super) fn row_seen(&self, kind: Kind, key: &Key, name: &[u8]) -> Result<Vec<Dot>, DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         let (mut dots, _) =
             self.committed(kind, key, |rows| both(entries::dots(rows, kind, name), size(rows, kind)))?;
         if let Some(RowWrite { takes: Takes::Seen(before), .. }) = self.writes(kind, key).get(name) {
@@ -97,7 +97,7 @@ impl Draft {
         range: &Range,
         limit: usize,
     ) -> Result<Page<(Bytes, Bytes)>, DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         page::merged(
             range,
             limit,
@@ -110,7 +110,7 @@ impl Draft {
 
     /// How many entries the turn sees.
     pub(super) fn row_count(&self, kind: Kind, key: &Key) -> Result<u64, DraftError> {
-        allowed(key.as_bytes())?;
+        self.may_name(key)?;
         // Where a list's element stands is none.
         let is_entry = |name: &Bytes| kind != Kind::List || lists::element_of(name).len() == name.len();
         let writes = || self.writes(kind, key).iter().filter(|(name, _)| is_entry(name));

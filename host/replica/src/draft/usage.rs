@@ -2,7 +2,7 @@
 
 use numax_crdt::{
     Op,
-    limits::{MAX_BATCH_BYTES, MAX_BATCH_DOTS, MAX_BATCH_OPS},
+    limits::{MAX_BATCH_BYTES, MAX_BATCH_DOTS, MAX_BATCH_OPS, MAX_FIELD, MAX_KEY, MAX_VALUE},
 };
 
 use super::{DraftError, RowWrite, Takes};
@@ -104,6 +104,13 @@ impl Usage {
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.ops == 0
+    }
+
+    pub(super) fn is_nearly_full(&self) -> bool {
+        let two_writes = MAX_VALUE + 2 * Op::bound(MAX_KEY, MAX_FIELD, 1, 0);
+        self.0.ops + 2 > MAX_BATCH_OPS
+            || self.0.bytes + two_writes > MAX_BATCH_BYTES
+            || self.0.dots > MAX_BATCH_DOTS / 2
     }
 
     pub(super) fn ops(&self) -> usize {

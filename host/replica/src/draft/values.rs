@@ -188,7 +188,7 @@ impl Draft {
         within("key", &range.from, MAX_KEY)?;
         let mut own: BTreeMap<Bytes, bool> = BTreeMap::new();
         for key in self.own_keys(kind) {
-            if range.contains(key.as_bytes()) {
+            if range.contains(key.as_bytes()) && !key.is_reserved() {
                 own.insert(key.bytes().clone(), self.own_is_live(kind, &key)?);
             }
         }

@@ -6,7 +6,7 @@ use crate::session::{Session, SessionError};
 use bytes::Bytes;
 use numax_crdt::rows::{next, past};
 use numax_crdt::{Key, Kind, Range as Names};
-use numax_policy::{Capability, KeyPattern, KeyPatterns, Values};
+use numax_policy::{KeyPattern, KeyPatterns, Values};
 use numax_replica::{Draft, DraftError, Page};
 
 /// Entries of one page; whoever asks for more gets this many and the place to go on.
@@ -105,10 +105,8 @@ pub(super) async fn within<T: Size>(
 ) -> Answer<Part<(String, T)>> {
     let grant = session.grant().clone();
     let access = values.map(|values| grant.policy().access(values));
-    if let (Some(values), Some(access)) = (values, access)
-        && !access.can_read_some(&KeyPattern::below(&range.prefix))
-    {
-        return Err(session.denied(Capability::Read(values), &format!("{}*", range.prefix)));
+    if let Some(values) = values {
+        session.listable(values, &range.prefix)?;
     }
     let (limit, mut rest) = (limit(range), names_of(range));
     let (mut found, mut bytes) = (Vec::<(String, T)>::new(), 0);

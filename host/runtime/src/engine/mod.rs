@@ -187,6 +187,14 @@ impl Engine {
         Ok(Compiled { component, engines: Vec::new(), cached })
     }
 
+    /// The core module in these bytes, and whether the cache had it. Blocking.
+    pub(crate) fn compile_core(&self, wasm: &[u8]) -> wasmtime::Result<(wasmtime::Module, bool)> {
+        match &self.inner.cache {
+            Some(cache) => cache.get(&self.inner.engine, wasm),
+            None => Ok((wasmtime::Module::new(&self.inner.engine, wasm)?, false)),
+        }
+    }
+
     fn parts(
         cache: &CodeCache,
         engine: &wasmtime::Engine,

@@ -18,6 +18,8 @@ use wasmtime_wasi_http::{WasiHttpCtx, WasiHttpCtxView, WasiHttpView};
 pub(crate) struct Data {
     pub(crate) table: ResourceTable,
     pub(crate) wasi: WasiCtx,
+    /// Only a core module has it.
+    pub(crate) legacy: Option<Box<crate::legacy::State>>,
     pub(crate) http: WasiHttpCtx,
     pub(crate) hooks: Hooks,
     pub(crate) sockets: Sockets,

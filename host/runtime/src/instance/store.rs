@@ -66,6 +66,7 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         hooks: Hooks { gate: session.gate().clone(), network },
         sockets,
         session,
+        legacy: None,
         outputs: Outputs::default(),
         memory: MemoryLimit::new(runtime.shares().clone(), grant.clone()),
         cpu: cpu.clone(),

@@ -4,8 +4,9 @@ use super::inspect;
 use super::{Exports, Inner, Module, ModuleOptions};
 use crate::engine::Engine;
 use crate::error::{ImportReport, LoadError};
+use crate::legacy::{Program, Settings};
 use crate::session::ModuleGrant;
-use numax_policy::{Handler, NoComponent, Policy, Surface, WasiVersion};
+use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,6 +15,8 @@ use std::time::Instant;
 #[derive(Clone, Debug)]
 pub struct Artifact {
     component: Vec<u8>,
+    /// Where it was read from.
+    path: Option<PathBuf>,
     surface: Surface,
     policy: Policy,
     /// Folder of files that are served before the module is asked.
@@ -34,7 +37,7 @@ impl Artifact {
         let component =
             std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
         let files = policy.files(path);
-        Ok(Artifact { files, ..Artifact::new(component, policy, options)? })
+        Ok(Artifact { files, path: Some(path.to_owned()), ..Artifact::new(component, policy, options)? })
     }
 
     /// Looks at a component.
@@ -44,11 +47,15 @@ impl Artifact {
     pub fn new(component: Vec<u8>, policy: Policy, options: ModuleOptions) -> Result<Artifact, LoadError> {
         let module = options.name.clone();
         let surface = Surface::of(&component).map_err(|why| match why {
-            NoComponent::Core => LoadError::CoreModule { module },
-            NoComponent::Precompiled => LoadError::Precompiled { module },
-            NoComponent::Corrupt(detail) => LoadError::Corrupt { module, detail },
+            NotWasm::Precompiled => LoadError::Precompiled { module },
+            NotWasm::Corrupt(detail) => LoadError::Corrupt { module, detail },
         })?;
-        Ok(Artifact { component, surface, policy, files: None, options })
+        Ok(Artifact { component, path: None, surface, policy, files: None, options })
+    }
+
+    /// Whether it is a core module, which runs on the legacy ABI.
+    pub fn is_legacy(&self) -> bool {
+        self.surface.core
     }
 
     /// What the host can call of it.
@@ -67,6 +74,9 @@ impl Artifact {
     /// Why it cannot.
     pub fn check(&self) -> Result<(), LoadError> {
         let (module, imports) = (self.options.name.clone(), self.imports());
+        if self.is_legacy() {
+            return self.check_legacy(&imports).map_err(|detail| LoadError::CoreModule { module, detail });
+        }
         if imports.iter().any(|import| !import.links()) {
             return Err(LoadError::Imports { module, imports });
         }
@@ -86,6 +96,46 @@ impl Artifact {
         }
     }
 
+    fn check_legacy(&self, imports: &[ImportReport]) -> Result<(), String> {
+        if let Some(import) = imports.iter().find(|import| !import.links()) {
+            return Err(format!("it imports {import}"));
+        }
+        if self.handlers().is_empty() {
+            return Err("it exports neither `run` nor `_start`".to_owned());
+        }
+        if !self.policy.fs().is_empty() {
+            return Err("its policy grants `fs`, and only components can have folders".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Compiles and links a core module, and says whether the cache had it.
+    fn link_legacy(&self, engine: &Engine) -> Result<(Exports, bool), LoadError> {
+        let name = &self.options.name;
+        let (module, cached) =
+            engine.compile_core(&self.component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        let id = self.path.as_ref().map_or_else(|| name.clone(), |path| path.to_string_lossy().into_owned());
+        let program = Program::link(&module, Settings { id, structured_log: self.options.structured_log })
+            .map_err(|e| LoadError::CoreModule { module: name.clone(), detail: format!("{e:#}") })?;
+        tracing::warn!(
+            module = %name,
+            "core modules are maintained through numax 0.2.x and deprecated in 0.3.0; docs/guides/legacy.md shows what \
+             replaces their functions"
+        );
+        Ok((Exports::legacy(program), cached))
+    }
+
+    /// The same for a component.
+    fn link(&self, engine: &Engine) -> Result<(Exports, bool), LoadError> {
+        let name = &self.options.name;
+        let compiled =
+            engine.compile(&self.component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
+        let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
+        let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;
+        Ok((Exports::find(&self.surface.exports, &pre).map_err(mismatch)?, compiled.cached))
+    }
+
     /// Compiles it, unless the cache has it. Blocking, and seconds long for a large component that is new.
     ///
     /// # Errors
@@ -93,14 +143,13 @@ impl Artifact {
     pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
         let began = Instant::now();
         self.check()?;
-        let Artifact { component, surface, policy, files, options } = self;
-        let ModuleOptions { name, env, args, before } = options;
-        let folders = crate::wasi::folders::open(&name, &policy)?;
-        let compiled = engine.compile(&component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
-        let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
-        let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
-        let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;
-        let exports = Exports::find(&surface.exports, &pre).map_err(mismatch)?;
+        let folders = crate::wasi::folders::open(&self.options.name, &self.policy)?;
+        let (exports, cached) = if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine) }?;
+        let Artifact { surface, policy, files, options, .. } = self;
+        let ModuleOptions { name, env, mut args, before, .. } = options;
+        if surface.core && args.is_empty() {
+            args.push(name.clone());
+        }
         let mut kind = exports.kind();
         kind.http |= files.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
@@ -117,7 +166,7 @@ impl Artifact {
             folders,
             kind,
             load_time: began.elapsed(),
-            cached: compiled.cached,
+            cached,
             engine: engine.clone(),
             exports,
         };

@@ -3,20 +3,52 @@
 use super::ModuleKind;
 use crate::bindings::{CommandPre, ProxyPre, change, lifecycle, tick};
 use crate::instance::Data;
+use crate::legacy::Program;
 use numax_policy::Handler;
+use wasmtime::Store;
 use wasmtime::component::InstancePre;
 
 /// What was found.
+#[derive(Default)]
 pub(crate) struct Exports {
-    pub(crate) pre: InstancePre<Data>,
-    pub(crate) command: Option<CommandPre<Data>>,
+    /// None for a core module.
+    pre: Option<InstancePre<Data>>,
+    pub(crate) command: Option<Command>,
     pub(crate) http: Option<ProxyPre<Data>>,
     pub(crate) lifecycle: Option<lifecycle::WithLifecycleIndices>,
     pub(crate) tick: Option<tick::WithTickIndices>,
     pub(crate) change: Option<change::WithChangeIndices>,
 }
 
+/// What is run to its end.
+pub(crate) enum Command {
+    Component(CommandPre<Data>),
+    Legacy(Program),
+}
+
+impl Command {
+    /// Makes an instance and runs it. The inner result is the guest's own; the last turn is left open.
+    pub(crate) async fn run(&self, store: &mut Store<Data>) -> wasmtime::Result<Result<(), ()>> {
+        match self {
+            Command::Component(pre) => {
+                pre.instantiate_async(&mut *store).await?.wasi_cli_run().call_run(store).await
+            }
+            Command::Legacy(program) => program.run(store).await.map(Ok),
+        }
+    }
+}
+
 impl Exports {
+    /// The exports of a core module.
+    pub(crate) fn legacy(program: Program) -> Exports {
+        Exports { command: Some(Command::Legacy(program)), ..Exports::default() }
+    }
+
+    /// The linked component.
+    pub(crate) fn component(&self) -> wasmtime::Result<&InstancePre<Data>> {
+        self.pre.as_ref().ok_or_else(|| wasmtime::Error::msg("a core module has no handlers"))
+    }
+
     /// Looks for each of them. An export that is there under the right name with the wrong type is an error and not an
     /// absence.
     pub(crate) fn find(names: &[String], pre: &InstancePre<Data>) -> Result<Exports, String> {
@@ -37,12 +69,12 @@ impl Exports {
             }
         }
         Ok(Exports {
-            command: optional(has(Handler::Run), || CommandPre::new(pre.clone()))?,
+            command: optional(has(Handler::Run), || CommandPre::new(pre.clone()).map(Command::Component))?,
             http: optional(has(Handler::Http), || ProxyPre::new(pre.clone()))?,
             lifecycle: optional(has(Handler::Lifecycle), || lifecycle::WithLifecycleIndices::new(pre))?,
             tick: optional(has(Handler::Tick), || tick::WithTickIndices::new(pre))?,
             change: optional(has(Handler::Change), || change::WithChangeIndices::new(pre))?,
-            pre: pre.clone(),
+            pre: Some(pre.clone()),
         })
     }
 

@@ -44,8 +44,11 @@ pub(super) fn imports(surface: &Surface, policy: &Policy) -> Vec<ImportReport> {
         let functions = surface.functions.iter().filter_map(|function| function.split_once('#'));
         functions.filter(|(of, _)| *of == name).map(|(_, function)| function).collect::<Vec<_>>()
     };
-    let report =
-        |name: &String| ImportReport { name: name.clone(), status: status(name, &wanted(name), policy) };
+    let status = |name: &str| match surface.core {
+        true => crate::legacy::import_status(name, policy),
+        false => status(name, &wanted(name), policy),
+    };
+    let report = |name: &String| ImportReport { name: name.clone(), status: status(name) };
     surface.imports.iter().map(report).collect()
 }
 

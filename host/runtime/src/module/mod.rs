@@ -25,6 +25,8 @@ pub struct ModuleOptions {
     pub env: Vec<(String, String)>,
     /// Command-line arguments, the program's name first.
     pub args: Vec<String>,
+    /// Whether the log is read by a program: what a core module logs is then a record, not a plain line.
+    pub structured_log: bool,
     /// The version in whose place it comes. What that has counted and used of its quotas goes on.
     pub before: Option<Module>,
 }

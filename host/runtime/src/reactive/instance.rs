@@ -49,7 +49,7 @@ impl Instance {
         let meter = slot.store.data().cpu.clone();
         let store = &mut slot.store;
         let make = Box::pin(async {
-            let instance = exports.pre.instantiate_async(&mut *store).await?;
+            let instance = exports.component()?.instantiate_async(&mut *store).await?;
             let lifecycle = exports.lifecycle.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let tick = exports.tick.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let change = exports.change.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;

@@ -26,7 +26,7 @@ use crate::turn::Gate;
 use locks::Lock;
 use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
-use numax_policy::{Capability, Values};
+use numax_policy::{Capability, KeyPattern, Values};
 use numax_replica::{Draft, DraftError, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -229,6 +229,25 @@ impl Session {
             return Err(SessionError::Invalid(what));
         }
         Key::new(name.to_owned()).map_err(|e| SessionError::Invalid(e.to_string()))
+    }
+
+    /// The key of a value that the host keeps for guests. No policy's pattern reaches it; see [`Draft::as_system`].
+    pub(crate) fn system_key(name: impl std::fmt::Display) -> Result<Key, SessionError> {
+        Key::new(format!("{RESERVED_PREFIX}{name}")).map_err(|e| SessionError::Invalid(e.to_string()))
+    }
+
+    /// See [`Draft::is_nearly_full`].
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.open.as_ref().is_some_and(|open| open.draft.is_nearly_full())
+    }
+
+    /// Authorises a listing: the module may read some of the keys with this prefix. The caller leaves out the others.
+    pub(crate) fn listable(&self, values: Values, prefix: &str) -> Result<(), SessionError> {
+        let keys = KeyPattern::below(prefix);
+        match self.grant.policy().access(values).can_read_some(&keys) {
+            true => Ok(()),
+            false => Err(self.denied(Capability::Read(values), &keys.to_string())),
+        }
     }
 
     /// The key of a value that the module may read.

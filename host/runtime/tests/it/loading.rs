@@ -143,7 +143,7 @@ fn bytes_of_something_else_are_refused() {
 }
 
 #[test]
-fn a_core_module_is_refused_with_what_to_do() {
+fn a_core_module_without_an_entry_point_is_refused_with_what_to_do() {
     let e = refused(b"\0asm\x01\0\0\0".as_slice());
     assert!(matches!(e, LoadError::CoreModule { .. }), "{e}");
     assert!(e.to_string().contains("wasm32-wasip2"), "{e}");

@@ -17,6 +17,7 @@ mod handlers;
 mod held;
 mod http;
 mod internet;
+mod legacy;
 mod limits;
 mod loading;
 mod logs;

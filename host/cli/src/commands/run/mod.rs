@@ -8,7 +8,7 @@ mod print;
 pub(crate) mod session;
 pub(crate) mod signals;
 
-use numax_node::config::{Inputs, LogLevel, NodeConfig, load, unknown_variables};
+use numax_node::config::{Inputs, LogLevel, ModuleConfig, NodeConfig, load, unknown_variables};
 
 use crate::args::RunArgs;
 use crate::exit::Failure;
@@ -18,8 +18,8 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     let inputs = args.settings.inputs();
     let config = load(&inputs).map_err(settings::failure)?;
     logging::start(level(&args, &config), config.log_format.value);
-    warn_of_unknown(&inputs);
     let modules = modules::wanted(&args, &config)?;
+    warn_of_unknown(&inputs, &modules);
     let alone = config.listen.value.is_none() && config.peers.value.is_empty();
     if modules.is_empty() && alone && args.print.is_empty() {
         return Err(Failure::usage(
@@ -44,12 +44,15 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
 }
 
 /// Other programs have such variables, too, so one that numax does not know is no error.
-pub(crate) fn warn_of_unknown(inputs: &Inputs) {
+pub(crate) fn warn_of_unknown(inputs: &Inputs, modules: &[ModuleConfig]) {
+    let for_guests =
+        |name: &str| modules.iter().flat_map(|module| &module.env).any(|(given, _)| given == name);
     for (name, meant) in unknown_variables(inputs) {
         match meant {
             Some(meant) => {
                 tracing::warn!("{name} is no setting of numax and is ignored; did you mean {meant}?")
             }
+            None if for_guests(&name) => {}
             None => tracing::warn!("{name} is no setting of numax and is ignored"),
         }
     }

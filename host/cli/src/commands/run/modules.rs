@@ -1,8 +1,11 @@
 //! Which modules are to run: those of the command line, or of `numax.toml`.
 
+use std::fs::File;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use numax_node::config::{ModuleConfig, NodeConfig};
+use numax_node::config::{ModuleConfig, NodeConfig, own_variables};
+use numax_policy::legacy;
 
 use crate::args::RunArgs;
 use crate::commands::build::build_with_progress;
@@ -31,6 +34,9 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
     for module in &mut list {
         module.policy = args.policy.clone().or(module.policy.take());
         module.env.splice(0..0, common.iter().cloned());
+        if args.seed.is_none() && is_legacy(&module.path) {
+            module.env.splice(0..0, inherited());
+        }
     }
     distinct(&list).map(|()| list)
 }
@@ -47,6 +53,19 @@ pub(crate) fn distinct(list: &[ModuleConfig]) -> Result<(), Failure> {
         )));
     }
     Ok(())
+}
+
+/// Whether a file is a core module. What is wrong with the file is reported when it is loaded.
+fn is_legacy(path: &Path) -> bool {
+    let mut header = [0; legacy::HEADER.len()];
+    File::open(path).and_then(|mut file| file.read_exact(&mut header)).is_ok() && header == legacy::HEADER
+}
+
+/// The variables of this process that a core module sees, as far as its policy lists them.
+fn inherited() -> impl Iterator<Item = (String, String)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .filter(|(name, _)| legacy::is_variable(name) && own_variables().all(|own| own != name))
 }
 
 /// The component is there, or is built now.
