@@ -298,6 +298,26 @@ pub(crate) enum PolicyCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Shows the grants that are won (+) and lost (-) from one policy to another, and changed quotas (~)
+    #[command(after_help = "Example:\n  numax policy diff old.toml app.policy.toml")]
+    Diff {
+        /// The policy before
+        old: PathBuf,
+        /// The policy after
+        new: PathBuf,
+        /// Prints it as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Signs a policy together with its module
+    #[command(after_help = "Example:\n  numax policy sign app.wasm      writes app.policy.toml.sig")]
+    Sign(crate::commands::policy::SignArgs),
+    /// Says whether a node would accept a module's signature
+    #[command(after_help = "Example:\n  numax policy verify app.wasm")]
+    Verify(crate::commands::policy::SubjectArgs),
+    /// Prints the JSON Schema of policies, for editors
+    #[command(after_help = "Example:\n  numax policy schema > policy.schema.json")]
+    Schema,
 }
 
 #[derive(Debug, Args)]

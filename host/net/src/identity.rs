@@ -9,12 +9,14 @@ use std::{
 };
 
 use numax_crdt::NodeId;
-use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData, SigningKey};
 use ring::hkdf::{HKDF_SHA256, Salt};
 use ring::hmac::HMAC_SHA256;
+use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::server::ParsedCertificate;
 use sha2::{Digest, Sha256};
+use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};
 
 use crate::files;
 
@@ -219,6 +221,19 @@ impl NodeKey {
         self.id
     }
 
+    /// The public key: SubjectPublicKeyInfo, DER.
+    pub fn public_key(&self) -> Vec<u8> {
+        self.pair.subject_public_key_info()
+    }
+
+    /// Signs a message for [`signer_of`]. The key also signs handshakes, so the message must begin with a label of its own.
+    ///
+    /// # Errors
+    /// The cryptographic library failed.
+    pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, IdentityError> {
+        self.pair.sign(message).map_err(IdentityError::crypto)
+    }
+
     /// Bytes for a purpose other than signing, which tell nothing of the key: HKDF-SHA-256 (RFC 5869) over it.
     pub(crate) fn derived(&self, purpose: &[u8]) -> Result<ring::hmac::Key, IdentityError> {
         let secret = Salt::new(HKDF_SHA256, b"numax node key").extract(self.pair.serialized_der());
@@ -258,6 +273,15 @@ impl fmt::Debug for NodeKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NodeKey").field("id", &self.id).field("path", &self.path).finish_non_exhaustive()
     }
+}
+
+/// The id of a public key, if that key made this signature of this message.
+pub fn signer_of(public_key: &[u8], message: &[u8], signature: &[u8]) -> Option<NodeId> {
+    let (_, info) = SubjectPublicKeyInfo::from_der(public_key).ok()?;
+    UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, &info.subject_public_key.data)
+        .verify(message, signature)
+        .ok()?;
+    Some(id_of_spki(public_key))
 }
 
 /// SHA-256 of a public key (SubjectPublicKeyInfo, DER): a node's id, and for an authority's key the cluster's id.

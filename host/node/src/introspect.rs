@@ -147,9 +147,9 @@ impl RuntimeControl for Modules {
 /// For whoever asked: a policy that forbids it, and a guest that failed, differ from the rest by their status.
 fn problem(error: ModuleError) -> Problem {
     let status = match &error {
-        ModuleError::Policy(PolicyError::Missing { .. }) => 403,
+        ModuleError::Policy(PolicyError::Missing { .. }) | ModuleError::Signature(_) => 403,
         ModuleError::Run { source: RunError::Denied(_), .. } => 403,
-        ModuleError::Run { .. } => 422,
+        ModuleError::Run { .. } | ModuleError::Load(numax_runtime::LoadError::CoreModule { .. }) => 422,
         ModuleError::Unknown { .. } => 404,
         _ => 503,
     };

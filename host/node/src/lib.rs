@@ -13,9 +13,10 @@ mod identity;
 mod introspect;
 mod modules;
 mod node;
+pub mod signing;
 mod snapshots;
 
 pub use error::NodeError;
-pub use modules::{ModuleError, Modules, State, Status, load};
+pub use modules::{ModuleError, Modules, State, Status, audit_log, load};
 pub use node::{ClusterAddress, Node};
 pub use snapshots::cluster_of;

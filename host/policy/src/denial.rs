@@ -1,29 +1,43 @@
 //! What lifts a denial: the very line to add.
 
 use crate::capability::Capability;
+use crate::pattern::KeyPattern;
 use crate::text::quote;
 
-/// The line for `[capabilities]` that would have granted this, and nothing more.
+/// What a denial says instead of a line, if every line would grant more than was denied.
+pub const NO_LINE: &str = "# none: in a policy, a character of this name would be a wildcard";
+
+/// The line for `[capabilities]` that grants this, and nothing more.
 ///
-/// `subject` is what [`Capability`] says of each: a key, a topic, a name; it is ignored where
-/// there is none.
+/// `subject` stands there as it is, so it may be a pattern. It is ignored where [`Capability`] has none.
 #[must_use]
 pub fn line(capability: Capability, subject: &str) -> String {
     let subject = quote(subject);
     match capability {
         Capability::Read(values) => format!("{} = {{ read = [{subject}] }}", values.name()),
-        Capability::Write(values) => format!("{} = [{subject}]", values.name()),
-        Capability::Cluster => "cluster = true".to_owned(),
-        Capability::Publish => format!("messaging.publish = [{subject}]"),
-        Capability::Subscribe => format!("messaging.subscribe = [{subject}]"),
-        Capability::Serve => "network.serve = true".to_owned(),
-        Capability::Outbound => format!("network.outbound = [{subject}]"),
-        Capability::Tcp => format!("network.tcp = [{subject}]"),
-        Capability::Udp => format!("network.udp = [{subject}]"),
-        Capability::Resolve => format!("network.resolve = [{subject}]"),
-        Capability::Random => "random = true".to_owned(),
-        Capability::Time => "time = true".to_owned(),
-        Capability::Env => format!("env = [{subject}]"),
+        Capability::Write(values) => format!("{} = {{ write = [{subject}] }}", values.name()),
+        Capability::Cluster | Capability::Serve | Capability::Random | Capability::Time => {
+            format!("{capability} = true")
+        }
         Capability::Fs => format!("fs = [{{ host = \".\", guest = {subject}, write = false }}]"),
+        _ => format!("{capability} = [{subject}]"),
     }
+}
+
+/// The [`line()`] for a name that a guest used, and that its client may have chosen. None if it would be read as a pattern.
+#[must_use]
+pub fn for_name(capability: Capability, name: &str) -> Option<String> {
+    let is_pattern = match capability {
+        // A subscription is meant as a pattern.
+        Capability::Subscribe => false,
+        Capability::Publish => name.contains(['*', '>']),
+        _ => name.contains('*'),
+    };
+    (!is_pattern).then(|| line(capability, name))
+}
+
+/// The same for the keys that a guest lists, watches or clears.
+#[must_use]
+pub fn for_keys(capability: Capability, keys: &KeyPattern) -> Option<String> {
+    (!keys.start().contains('*')).then(|| line(capability, &keys.to_string()))
 }

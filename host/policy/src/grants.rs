@@ -1,14 +1,14 @@
 //! A policy's grants, one a line, as the policy writes them.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 
-use crate::capability::{Access, Values};
+use crate::capability::{Access, Capability, FsGrant, Values};
 use crate::policy::Policy;
 use crate::text::quote;
 
 impl Policy {
     /// What is granted: one line each, in a fixed order, in the words of the policy file. What a
-    /// module is told about itself, and what two policies are compared by.
+    /// module is told about itself.
     #[must_use]
     pub fn grants(&self) -> Vec<String> {
         let mut lines = Vec::new();
@@ -26,15 +26,38 @@ impl Policy {
         flag(&mut lines, "random", self.random);
         flag(&mut lines, "time", self.time);
         list(&mut lines, "env", self.env.iter());
-        for grant in &self.fs {
-            lines.push(format!(
-                "fs = [{{ host = {}, guest = {}, write = {} }}]",
-                quote(&grant.host.to_string_lossy()),
-                quote(&grant.guest),
-                grant.write
-            ));
-        }
+        lines.extend(self.fs.iter().map(|folder| format!("fs = [{folder}]")));
         lines
+    }
+}
+
+/// As a policy writes it.
+impl Display for FsGrant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (host, guest) = (quote(&self.host.to_string_lossy()), quote(&self.guest));
+        write!(f, "{{ host = {host}, guest = {guest}, write = {} }}", self.write)
+    }
+}
+
+/// Its key under `[capabilities]`: `maps.read`.
+impl Display for Capability {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Read(values) => return write!(f, "{}.read", values.name()),
+            Self::Write(values) => return write!(f, "{}.write", values.name()),
+            Self::Cluster => "cluster",
+            Self::Publish => "messaging.publish",
+            Self::Subscribe => "messaging.subscribe",
+            Self::Serve => "network.serve",
+            Self::Outbound => "network.outbound",
+            Self::Tcp => "network.tcp",
+            Self::Udp => "network.udp",
+            Self::Resolve => "network.resolve",
+            Self::Random => "random",
+            Self::Time => "time",
+            Self::Env => "env",
+            Self::Fs => "fs",
+        })
     }
 }
 

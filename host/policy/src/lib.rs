@@ -13,6 +13,7 @@
 
 mod capability;
 pub mod denial;
+mod diff;
 mod grants;
 mod handler;
 pub mod init;
@@ -21,13 +22,17 @@ pub mod network;
 mod parse;
 mod pattern;
 mod policy;
+mod schema;
+pub mod signature;
 mod surface;
 pub mod text;
 pub mod toml_reader;
 pub mod toml_report;
 
 pub use capability::{Access, Capability, FsGrant, Values};
+pub use diff::Diff;
 pub use handler::Handler;
 pub use pattern::{KeyPattern, KeyPatterns, PatternError, TopicPattern};
 pub use policy::{BUILT, Http, Policy, PolicyError, Quotas, Reuse, WasiVersion, in_project, path_for};
+pub use schema::schema;
 pub use surface::{NotWasm, Surface};

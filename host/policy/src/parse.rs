@@ -22,7 +22,7 @@ const OLD: &[&str] = &["db", "crdt", "net"];
 /// Reads a whole policy.
 pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
     read(file, text, ROOT, |root| {
-        let mut policy = Policy::default_denied();
+        let mut policy = Policy { text: text.to_owned(), ..Policy::default_denied() };
         version(root);
         if let Some(value) = root.get("wasi") {
             let choices = [("0.2", WasiVersion::P2), ("0.3", WasiVersion::P3)];

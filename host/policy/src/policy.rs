@@ -58,6 +58,7 @@ pub enum WasiVersion {
 /// What a module may do. Made by [`Policy::parse`]; what is not listed is denied.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
+    pub(crate) text: String,
     pub(crate) wasi: WasiVersion,
     /// In the order of [`Values::ALL`].
     pub(crate) access: [Access; Values::ALL.len()],
@@ -183,6 +184,12 @@ impl Policy {
             in_project(&module.parent()?.join(".."), &name).into_iter().find(|path| path.is_file())?;
         let differs = std::fs::read_to_string(&source).is_ok_and(|own| own != copy);
         (first.starts_with(BUILT) && differs).then_some(source)
+    }
+
+    /// The text that it was read from, which is what a signature covers.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
     }
 
     /// Which WASI the module may use.

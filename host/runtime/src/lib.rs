@@ -9,6 +9,7 @@
 //! - [`turn`] makes a guest's writes one batch, and delays its output until that is durable.
 
 mod api;
+mod audit;
 mod backend;
 mod bindings;
 mod deterministic;
@@ -27,6 +28,7 @@ mod shares;
 pub mod turn;
 mod wasi;
 
+pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};
 pub use deterministic::Deterministic;
 pub use engine::{Allocation, Engine, EngineConfig};

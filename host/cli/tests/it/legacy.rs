@@ -39,11 +39,11 @@ fn a_core_module_runs_beside_every_kind_of_component() {
     fs::write(folder.join("job.policy.toml"), "[capabilities]\ncounters = ['a']\nenv = ['*']\n").unwrap();
     let line = "run job.wasm reactor.wasm web.wasm old.wasm --http 127.0.0.1:0 --http-first-body 0B --env ARGUMENTS=return";
     let mut node = Running::start(folder, "node", &Vec::from_iter(line.split(' ')));
-    assert!(ask(&mut node, "POST /hold").0.starts_with("HTTP/1.1 200"));
+    assert!(ask(&mut node, "GET /instance").0.starts_with("HTTP/1.1 200"));
     node.line("[guest] counted");
     // Three runs of the core module, and one of the component.
     let began = Instant::now();
-    while !run(folder, &["inspect", "a"]).out.contains("31") {
+    while run(folder, &["get", "a"]).out != "counters a = 31\n" {
         assert!(began.elapsed() < Duration::from_secs(120), "the counter did not reach 31");
         node.alive();
     }

@@ -13,6 +13,7 @@ mod new;
 mod policy;
 mod program;
 mod run;
+mod signing;
 mod snapshot;
 #[cfg(feature = "object-store")]
 mod snapshot_bucket;

@@ -53,3 +53,13 @@ fn a_policy_with_a_typo_does_not_start() {
         .unwrap();
     run(folder.path(), &["run", "app.wasm"]).expect(1, &["app.policy.toml:3:1", "^^^^^^^", "counters"]);
 }
+
+#[test]
+fn diff_tells_what_is_won_lost_and_changed() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("old"), "capabilities.time = true\nquotas.ops_per_sec = 9").unwrap();
+    fs::write(folder.path().join("new"), "capabilities.random = true").unwrap();
+    let shown = run(folder.path(), &["policy", "diff", "old", "new"]).expect(0, &[]);
+    assert_eq!(shown.out, "+ random = true\n- time = true\n~ quotas.ops_per_sec: 9 -> unset\n");
+    run(folder.path(), &["policy", "diff", "old", "none"]).expect(1, &["none"]);
+}

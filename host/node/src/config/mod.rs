@@ -13,6 +13,7 @@ mod written;
 use std::path::PathBuf;
 
 use numax_policy::toml_report::TomlError;
+use numax_policy::{Policy, PolicyError, path_for};
 
 pub use layers::{Inputs, Layers, Said, explain, load, own_variables, unknown_variables};
 pub use settings::{KEYS, Key, NodeConfig};
@@ -86,6 +87,20 @@ impl ModuleConfig {
     #[must_use]
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into(), policy: None, name: None, build: None, env: Vec::new() }
+    }
+
+    /// Where its policy is.
+    #[must_use]
+    pub fn policy_path(&self) -> PathBuf {
+        self.policy.clone().unwrap_or_else(|| path_for(&self.path))
+    }
+
+    /// Reads its policy. Blocking.
+    ///
+    /// # Errors
+    /// If that is missing or wrong.
+    pub fn read_policy(&self) -> Result<Policy, PolicyError> {
+        self.policy.as_deref().map_or_else(|| Policy::load_beside(&self.path), Policy::load)
     }
 
     /// What the module is called.

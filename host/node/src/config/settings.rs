@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use numax_crdt::NodeId;
 use numax_snapshots::{AwsVariables, Location};
 
 use super::layers::Resolver;
@@ -172,6 +173,16 @@ settings! {
     /// How long an orderly shutdown may take
     shutdown_timeout: Duration = "10s",
         ["run", "shutdown_timeout", "NX_SHUTDOWN_TIMEOUT", "--shutdown-timeout", "DURATION"];
+
+    /// Refuses modules whose policy is not signed: true, false
+    require_signature: bool = "false",
+        ["policy", "require_signature", "NX_REQUIRE_SIGNATURE", "--require-signature", "BOOL"];
+    /// Ids of the keys that may sign policies beside the node's own, separated by commas
+    trusted_keys: Vec<NodeId>, ["policy", "trusted_keys", "NX_TRUSTED_KEYS", "--trusted-keys", "IDS"];
+    /// File that records allowed and denied host calls as JSON lines; without it none
+    audit_log: Option<PathBuf>, ["policy", "audit_log", "NX_AUDIT_LOG", "--audit-log", "FILE"];
+    /// Size at which the audit log begins a new file; one old file is kept
+    audit_log_size: ByteSize = "64MiB", ["policy", "audit_log_size", "NX_AUDIT_LOG_SIZE", "--audit-log-size", "SIZE"];
 
     /// Address for /health, /ready and /metrics; without it none
     observability_listen: Option<Address>,

@@ -89,6 +89,18 @@ impl FromText for Duration {
     }
 }
 
+impl FromText for bool {
+    fn from_text(text: &str) -> Result<Self, String> {
+        text.parse().map_err(|_| format!("`{text}` is neither true nor false"))
+    }
+}
+
+impl FromText for numax_crdt::NodeId {
+    fn from_text(text: &str) -> Result<Self, String> {
+        text.parse().map_err(|_| format!("`{text}` is not the id of a key, which has 64 hexadecimal digits"))
+    }
+}
+
 impl FromText for usize {
     fn from_text(text: &str) -> Result<Self, String> {
         text.replace('_', "").parse().map_err(|_| format!("`{text}` is not a whole number"))

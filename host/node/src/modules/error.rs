@@ -12,6 +12,9 @@ pub enum ModuleError {
     /// Its policy.
     #[error(transparent)]
     Policy(#[from] PolicyError),
+    /// The signature of its policy.
+    #[error(transparent)]
+    Signature(#[from] crate::signing::SignatureError),
     /// Its component.
     #[error(transparent)]
     Load(#[from] LoadError),

@@ -1,14 +1,16 @@
 //! From a module's files to a loaded module.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use numax_policy::Policy;
-use numax_runtime::{Engine, EngineConfig, Module, ModuleOptions};
+use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions};
 
 use super::ModuleError;
 use crate::NodeError;
 use crate::config::{LogFormat, ModuleConfig, NodeConfig};
+use crate::signing::{Subject, Verifier};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
@@ -18,6 +20,7 @@ pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> R
     let default = EngineConfig::default();
     let settings = EngineConfig {
         cache_dir,
+        audit: audit_log(config).await?,
         max_instances: config.max_instances.value.get(),
         max_memory: config.max_memory.value.map_or(default.max_memory, |size| size.0),
         call_cpu: config.call_cpu.value.0,
@@ -28,7 +31,20 @@ pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> R
     Ok(blocking(|| Engine::new(settings)).await??)
 }
 
-/// Reads a module and its policy, and compiles it unless the cache has it. It may come in the place of another version.
+/// Opens the audit log, if the configuration names one.
+///
+/// # Errors
+/// If its file cannot be opened.
+pub async fn audit_log(config: &NodeConfig) -> Result<Option<Arc<AuditLog>>, NodeError> {
+    let Some(path) = &config.audit_log.value else { return Ok(None) };
+    let (file, size, source) = (path.clone(), config.audit_log_size.value.0, &config.audit_log.source);
+    let opened = blocking(move || AuditLog::open(file, size)).await?;
+    opened
+        .map(Some)
+        .map_err(|error| NodeError::Setting(format!("{source}: cannot open {}: {error}", path.display())))
+}
+
+/// Reads a module and its policy, verifies their signature, and compiles it unless the cache has it. It may come in the place of another version.
 ///
 /// # Errors
 /// What is wrong with either.
@@ -40,12 +56,10 @@ pub async fn load(
 ) -> Result<Module, ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
+    let verifier = Verifier::new(node);
     let loading = blocking(move || {
         let name = config.name();
-        let policy = match &config.policy {
-            Some(file) => Policy::load(file),
-            None => Policy::load_beside(&config.path),
-        };
+        let (policy, policy_path) = (config.read_policy(), config.policy_path());
         if config.policy.is_none()
             && let Some(source) = Policy::newer_source(&config.path)
         {
@@ -55,9 +69,22 @@ pub async fn load(
                 source.display()
             );
         }
-        let options =
-            ModuleOptions { name, env: config.env, structured_log, before, ..ModuleOptions::default() };
-        Ok(Module::load(&engine, config.path, policy?, options)?)
+        let options = ModuleOptions {
+            name: name.clone(),
+            env: config.env,
+            structured_log,
+            before,
+            ..ModuleOptions::default()
+        };
+        let artifact = Artifact::read(&config.path, policy?, options)?;
+        let (module, policy) = (artifact.bytes(), artifact.policy().text());
+        let verified = verifier.verify(Subject { name: &name, module, policy, policy_path: &policy_path })?;
+        let module = artifact.load(&engine)?;
+        // Only now, so that a version that does not compile does not supersede the one that runs.
+        if let Some(verified) = verified {
+            verifier.accept(verified)?;
+        }
+        Ok(module)
     });
     let mut loading = std::pin::pin!(loading);
     match tokio::time::timeout(SOON, &mut loading).await {

@@ -30,7 +30,7 @@ use keeper::{First, Keeper, Kept};
 
 pub use error::ModuleError;
 pub use keeper::{State, Status};
-pub use load::load;
+pub use load::{audit_log, load};
 
 /// Everything that runs on a node. Clones are the same.
 #[derive(Clone)]
@@ -225,6 +225,10 @@ impl Modules {
             tracing::warn!(
                 "modules did not end within {limit:?} and were cut off; their open turns are rolled back"
             );
+        }
+        if let Some(audit) = self.0.runtime.get().and_then(|runtime| runtime.engine().audit().cloned()) {
+            // It reports its own failures.
+            let _ = tokio::time::timeout(limit, tokio::task::spawn_blocking(move || audit.flush())).await;
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use numax_os::files::Stamp;
-use numax_policy::path_for;
+use numax_policy::signature;
 
 use super::Modules;
 use crate::config::ModuleConfig;
@@ -40,9 +40,9 @@ impl Modules {
     }
 }
 
-/// The component's and the policy's; none for a file that is not there.
-fn stamps(module: &ModuleConfig) -> [Option<Stamp>; 2] {
-    let policy = module.policy.clone().unwrap_or_else(|| path_for(&module.path));
+/// The component's, the policy's and the signature's; none for a file that is not there.
+fn stamps(module: &ModuleConfig) -> [Option<Stamp>; 3] {
+    let policy = module.policy_path();
     let stamp = |file: &Path| fs::metadata(file).ok().map(|about| Stamp::of(&about));
-    [stamp(&module.path), stamp(&policy)]
+    [stamp(&module.path), stamp(&policy), stamp(&signature::path_for(&policy))]
 }

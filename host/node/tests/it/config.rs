@@ -50,6 +50,11 @@ connect_timeout = "1s"
 wait_before_run  = "1s"
 settle_for       = "2s"
 shutdown_timeout = "3s"
+[policy]
+require_signature = true
+trusted_keys = []
+audit_log = "audit.jsonl"
+audit_log_size = "1MiB"
 [observability]
 listen     = "127.0.0.1:9100"
 log_level  = "debug"
@@ -111,6 +116,8 @@ fn samples(key: &Key) -> [&'static str; 3] {
         "DURATION" => ["1s", "2s", "3s"],
         "SIZE" => ["1MiB", "2MiB", "3MiB"],
         "N" => ["1", "2", "3"],
+        "BOOL" => ["true", "false", "true"],
+        "IDS" => ["1", "2", "3"].map(|digit| &*digit.repeat(64).leak()),
         "ENGINE" => ["sled", "redb", "fjall"],
         "HOW" => ["fsync", "none", "interval"],
         "LEVEL" => ["error", "warn", "debug"],
@@ -209,7 +216,7 @@ fn no_name_is_used_twice() {
             assert_ne!((key.section, key.name), (other.section, other.name));
         }
         assert!(key.variable.starts_with("NX_") && key.flag.starts_with("--"));
-        assert_eq!(key.many, ["peers", "allowed_peers"].contains(&key.name));
+        assert_eq!(key.many, ["peers", "allowed_peers", "trusted_keys"].contains(&key.name));
     }
 }
 

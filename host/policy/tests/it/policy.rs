@@ -49,11 +49,7 @@ fn the_line_of_a_denial_lifts_it_and_nothing_else() {
     for (capability, subject) in doors() {
         let policy = with(&denial::line(capability, subject));
         for (other, other_subject) in doors() {
-            let same = match (capability, other) {
-                // A list grants both; the line for a write is one.
-                (Capability::Write(a), Capability::Read(b)) => a == b,
-                (a, b) => a == b,
-            };
+            let same = capability == other;
             assert_eq!(policy.allows(other, other_subject), same, "{capability:?} → {other:?}");
         }
     }
@@ -62,7 +58,7 @@ fn the_line_of_a_denial_lifts_it_and_nothing_else() {
 #[test]
 fn denial_lines_quote_what_a_guest_sends() {
     let line = denial::line(Capability::Write(Kind::Counter.into()), "a\"b\\\n");
-    assert_eq!(line, r#"counters = ["a\"b\\\n"]"#);
+    assert_eq!(line, r#"counters = { write = ["a\"b\\\n"] }"#);
     assert!(with(&line).access(Kind::Counter).can_write(b"a\"b\\\n"));
 }
 

@@ -3,7 +3,7 @@
 use super::{Answer, page};
 use crate::bindings::host::common::Range;
 use crate::bindings::host::local::{Host, Page};
-use crate::session::Session;
+use crate::session::{Session, SessionError};
 use bytes::Bytes;
 use numax_crdt::Key;
 use numax_policy::{Capability, KeyPattern, Values::Local};
@@ -42,9 +42,8 @@ impl Host for Session {
     }
 
     async fn clear(&mut self, within: Range) -> Answer<bool> {
-        if !self.grant().policy().access(Local).can_write_all(&KeyPattern::below(&within.prefix)) {
-            return Err(self.denied(Capability::Write(Local), &format!("{}*", within.prefix)));
-        }
+        let keys = KeyPattern::below(&within.prefix);
+        self.grant().authorise_keys(Capability::Write(Local), &keys).map_err(SessionError::Denied)?;
         let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| {
             d.kv_scan(range, limit).map(|page| page::names(page, |(key, _)| key))
         };

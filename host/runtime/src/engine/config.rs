@@ -1,5 +1,6 @@
 //! Settings of the engine.
 
+use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,6 +21,8 @@ pub enum Allocation {
 pub struct EngineConfig {
     /// Folder of the cache of compiled code; it is created for this user alone. `None` compiles at every load.
     pub cache_dir: Option<PathBuf>,
+    /// Where the calls of all modules are recorded.
+    pub audit: Option<Arc<AuditLog>>,
     /// How instances get their memory.
     pub allocation: Allocation,
     /// Instances that can live at the same time, over all modules. With pooled allocation each one reserves 4 GiB of
@@ -46,6 +49,7 @@ impl Default for EngineConfig {
     fn default() -> Self {
         EngineConfig {
             cache_dir: None,
+            audit: None,
             allocation: Allocation::Auto,
             max_instances: 1000,
             max_memory: numax_os::memory::available() / 2,

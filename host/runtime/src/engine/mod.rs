@@ -14,6 +14,7 @@ mod ticker;
 pub use config::{Allocation, EngineConfig};
 pub(crate) use pool::TABLES;
 
+use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::error::StartError;
 use crate::instance::Data;
@@ -32,6 +33,7 @@ pub struct Engine {
 struct Inner {
     engine: wasmtime::Engine,
     report: String,
+    audit: Option<Arc<AuditLog>>,
     max_instances: u32,
     max_memory: u64,
     call_cpu: Duration,
@@ -92,6 +94,7 @@ impl Engine {
             inner: Arc::new(Inner {
                 engine,
                 report,
+                audit: config.audit,
                 max_instances: config.max_instances,
                 max_memory,
                 call_cpu: config.call_cpu,
@@ -116,6 +119,11 @@ impl Engine {
     /// One line for the start-up log: how instances get their memory here, and why.
     pub fn allocation_report(&self) -> String {
         self.inner.report.clone()
+    }
+
+    /// Where the calls of its modules are recorded.
+    pub fn audit(&self) -> Option<&Arc<AuditLog>> {
+        self.inner.audit.as_ref()
     }
 
     /// How many instances may live at the same time.

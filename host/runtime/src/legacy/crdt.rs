@@ -31,7 +31,7 @@ async fn list<T>(
     kind: Kind,
     key: Span,
     out: Span,
-    read: fn(&mut Draft, &Key, &Range, usize) -> Result<Page<T>, DraftError>,
+    read: impl Fn(&mut Draft, &Key, &Range, usize) -> Result<Page<T>, DraftError>,
     encode: fn(&mut Listing, T) -> Answer<()>,
 ) -> Answer {
     let (mut listing, mut rest) = (Listing::new(out)?, Range::default());

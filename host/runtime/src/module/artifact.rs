@@ -53,6 +53,16 @@ impl Artifact {
         Ok(Artifact { component, path: None, surface, policy, files: None, options })
     }
 
+    /// The bytes that will run.
+    pub fn bytes(&self) -> &[u8] {
+        &self.component
+    }
+
+    /// The policy that they will run under.
+    pub fn policy(&self) -> &Policy {
+        &self.policy
+    }
+
     /// Whether it is a core module, which runs on the legacy ABI.
     pub fn is_legacy(&self) -> bool {
         self.surface.core
@@ -153,7 +163,8 @@ impl Artifact {
         let mut kind = exports.kind();
         kind.http |= files.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
-        let grant = ModuleGrant::new(name, policy, engine.deterministic().cloned());
+        let grant =
+            ModuleGrant::new(name, policy, engine.deterministic().cloned()).audited(engine.audit().cloned());
         let grant = match before {
             Some(before) => grant.after(before.grant()),
             None => grant,

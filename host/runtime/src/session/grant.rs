@@ -4,10 +4,11 @@ use super::bucket::Bucket;
 use super::error::SessionError;
 use super::locks::Locks;
 use super::quota::Quota;
+use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::{instance::Processors, shares::Held};
 use numax_crdt::limits::MAX_KEY;
-use numax_policy::{Capability, Policy, denial};
+use numax_policy::{Capability, KeyPattern, Policy, denial};
 use numax_replica::Seldom;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,6 +39,7 @@ pub struct ModuleGrant {
     ops: Option<Bucket>,
     bytes: Option<Bucket>,
     denied: Mutex<BTreeSet<String>>,
+    audit: Option<Arc<AuditLog>>,
     module: Arc<Lasting>,
     /// Whose clock rates are measured on; none is the machine's.
     deterministic: Option<Arc<Deterministic>>,
@@ -108,9 +110,16 @@ impl ModuleGrant {
             ops,
             bytes,
             denied: Mutex::default(),
+            audit: None,
             module: Arc::new(module),
             deterministic,
         }
+    }
+
+    /// The same, with its decisions recorded in this log.
+    #[must_use]
+    pub(crate) fn audited(self, audit: Option<Arc<AuditLog>>) -> ModuleGrant {
+        ModuleGrant { audit, ..self }
     }
 
     /// The same for the next version of a module: what this one has counted and used of its quotas goes on.
@@ -185,15 +194,44 @@ impl ModuleGrant {
     /// # Errors
     /// The policy line that would; the denial is noted.
     pub(crate) fn authorise(&self, capability: Capability, subject: &str) -> Result<(), String> {
-        match self.policy.allows(capability, subject) {
-            true => Ok(()),
-            false => Err(self.deny(capability, subject)),
+        if !self.policy.allows(capability, subject) {
+            return Err(self.deny(capability, subject));
+        }
+        self.audit(capability, subject, true);
+        Ok(())
+    }
+
+    /// The same for many keys: reading needs some of them, because the others are left out, and writing needs all.
+    pub(crate) fn authorise_keys(&self, capability: Capability, keys: &KeyPattern) -> Result<(), String> {
+        let allowed = match capability {
+            Capability::Read(values) => self.policy.access(values).can_read_some(keys),
+            Capability::Write(values) => self.policy.access(values).can_write_all(keys),
+            _ => false,
+        };
+        if !allowed {
+            return Err(self.note_denial(capability, &keys.to_string(), denial::for_keys(capability, keys)));
+        }
+        self.audit(capability, &keys.to_string(), true);
+        Ok(())
+    }
+
+    fn audit(&self, capability: Capability, subject: &str, allowed: bool) {
+        if let Some(log) = &self.audit {
+            log.record(&self.name, capability, subject, allowed);
         }
     }
 
     /// Notes a denial, logs it if it is new, and returns the policy line that would lift it.
     pub(crate) fn deny(&self, capability: Capability, subject: &str) -> String {
-        let line = denial::line(capability, subject);
+        self.note_denial(capability, subject, denial::for_name(capability, subject))
+    }
+
+    fn note_denial(&self, capability: Capability, subject: &str, line: Option<String>) -> String {
+        self.audit(capability, subject, false);
+        let Some(line) = line else {
+            self.refuse("uses a name that is not granted, and that a policy would read as a pattern");
+            return denial::NO_LINE.to_owned();
+        };
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
         let mut seen = self.denied.lock().unwrap_or_else(PoisonError::into_inner);
         // Nothing that can be granted has a longer name, and this one would fill memory and log.

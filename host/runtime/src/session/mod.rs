@@ -243,11 +243,9 @@ impl Session {
 
     /// Authorises a listing: the module may read some of the keys with this prefix. The caller leaves out the others.
     pub(crate) fn listable(&self, values: Values, prefix: &str) -> Result<(), SessionError> {
-        let keys = KeyPattern::below(prefix);
-        match self.grant.policy().access(values).can_read_some(&keys) {
-            true => Ok(()),
-            false => Err(self.denied(Capability::Read(values), &keys.to_string())),
-        }
+        self.grant
+            .authorise_keys(Capability::Read(values), &KeyPattern::below(prefix))
+            .map_err(SessionError::Denied)
     }
 
     /// The key of a value that the module may read.

@@ -88,9 +88,6 @@ impl Session {
     /// # Errors
     /// If it may not.
     pub fn listens(&self, kind: Kind, keys: &KeyPattern) -> Result<(), SessionError> {
-        match self.grant.policy().access(kind).can_read_some(keys) {
-            true => Ok(()),
-            false => Err(self.denied(Capability::Read(kind.into()), &keys.to_string())),
-        }
+        self.grant.authorise_keys(Capability::Read(kind.into()), keys).map_err(SessionError::Denied)
     }
 }

@@ -132,7 +132,7 @@ fn values() -> Vec<(String, Value, String, String)> {
             let read = format!("{name} = {{ read = [\"{keys}\"] }}");
             let (lacks, other) = match reads {
                 true => (read, format!("{name} = {{ write = [\"{keys}\"] }}")),
-                false => (format!("{name} = [\"{keys}\"]"), read),
+                false => (format!("{name} = {{ write = [\"{keys}\"] }}"), read),
             };
             cases.push((call, args, lacks, other));
         }
@@ -181,8 +181,9 @@ async fn values_are_read_and_written_with_their_grants_alone() {
     let node = Node::new();
     let (mut wrong, mut tried) = (Vec::new(), 0);
     for (n, (call, args, lacks, other)) in values().into_iter().enumerate() {
-        for (granted, lacks) in [(String::new(), Some(&lacks)), (other, Some(&lacks)), (lacks.clone(), None)]
-        {
+        // `docs.set` edits what differs, so it reads too.
+        let enough = if call == "docs.set" { "docs = ['x']".to_owned() } else { lacks.clone() };
+        for (granted, lacks) in [(String::new(), Some(&lacks)), (other, Some(&lacks)), (enough, None)] {
             let module = format!("denials-values-{n:03}");
             let server = serve(&node, load(Guest::Families, &module, &bare(&granted))).await;
             let mut turn = vec![json!(call)];
@@ -346,7 +347,7 @@ async fn a_listing_has_what_the_module_may_read() {
         {"entries": [["d", "x"], ["b:2", "x"]]},
         {"keys": ["b:2", "d:1"]},
         {"fails": "denied", "why": "sets = { read = [\"c*\"] }"},
-        {"fails": "denied", "why": "local = [\"b*\"]"},
+        {"fails": "denied", "why": "local = { write = [\"b*\"] }"},
         true,
     ]);
     assert_eq!(answers, wanted);

@@ -317,7 +317,7 @@ async fn a_module_without_the_grant_has_no_texts() {
     node.write(|draft| draft.text_insert(&key("public"), 0, "notice").unwrap()).await;
     told!(&server,
         ["docs.get", "public", "text"] => "notice",
-        ["docs.insert", "public", "text", 0, "x"] => {"fails": "denied", "why": "docs = [\"public\"]"},
+        ["docs.insert", "public", "text", 0, "x"] => {"fails": "denied", "why": "docs = { write = [\"public\"] }"},
         ["docs.get", "other", "text"] => {"fails": "denied", "why": "docs = { read = [\"other\"] }"},
         ["docs.keys", {}] => {"keys": ["public"]},
         ["docs.keys", {"prefix": "other"}] => {"fails": "denied", "why": "docs = { read = [\"other*\"] }"},

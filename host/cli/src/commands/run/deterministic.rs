@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use numax_node::config::{ModuleConfig, NodeConfig};
-use numax_node::{ModuleError, Node, load};
-use numax_runtime::{Deterministic, Engine, EngineConfig, HttpScript, Runtime};
+use numax_node::{ModuleError, Node, audit_log, load};
+use numax_runtime::{AuditLog, Deterministic, Engine, EngineConfig, HttpScript, Runtime};
 
 use super::input;
 use super::session::{blocking, ended, print_values};
@@ -30,7 +30,11 @@ pub(crate) async fn run(
     let signals = Signals::take(config.log_format.value)?;
     let world = Deterministic::new(seed);
     let node = Node::deterministic(config, world.clone()).map_err(Failure::failed)?;
-    let result = modules(&node, wanted, world, inputs, &signals).await;
+    let audit = audit_log(config).await.map_err(Failure::failed)?;
+    let result = modules(config, audit.clone(), &node, wanted, world, inputs, &signals).await;
+    if let Some(audit) = audit {
+        blocking(move || audit.flush()).await?;
+    }
     let printed = print_values(&node, &Arc::new(values)).await;
     node.shutdown().await;
     result.and(printed)
@@ -56,6 +60,8 @@ fn refuse_listeners(config: &NodeConfig) -> Result<(), Failure> {
 }
 
 async fn modules(
+    config: &NodeConfig,
+    audit: Option<Arc<AuditLog>>,
     node: &Node,
     wanted: Vec<ModuleConfig>,
     world: Arc<Deterministic>,
@@ -63,8 +69,12 @@ async fn modules(
     signals: &Signals,
 ) -> Result<(), Failure> {
     let deterministic = Some(world.clone());
-    let settings =
-        EngineConfig { cache_dir: numax_guest::cache::code(), deterministic, ..EngineConfig::default() };
+    let settings = EngineConfig {
+        cache_dir: numax_guest::cache::code(),
+        deterministic,
+        audit,
+        ..EngineConfig::default()
+    };
     let engine = blocking(|| Engine::new(settings)).await?.map_err(Failure::failed)?;
     let mut modules = Vec::new();
     for module in wanted {

@@ -40,7 +40,7 @@ async fn local_values() {
 
 #[tokio::test]
 async fn scans() {
-    let node = Node::with(|config| config.cache_rows = 0);
+    let node = Node::with(|config| config.core.cache_rows = 0);
     node.write(|d| {
         let many = (0..3000).map(|n| format!("n{n:04}"));
         for name in ["a1", "a3", "b1"].map(String::from).into_iter().chain(many) {

@@ -73,9 +73,13 @@ async fn every_function_is_denied_without_its_grant() {
     }
     node.batches(1).await;
     let log = logs::of("old-denied").join("\n");
-    for line in
-        ["deprecated in 0.3.0", "local = [\"k\"]", "lists = [\"k\"]", "time = true", "env = [\"NX_SHOP\"]"]
-    {
+    for line in [
+        "deprecated in 0.3.0",
+        "local = { write = [\"k\"] }",
+        "lists = { write = [\"k\"] }",
+        "time = true",
+        "env = [\"NX_SHOP\"]",
+    ] {
         assert!(log.contains(line), "{line} is not in {log}");
     }
 }
@@ -134,4 +138,16 @@ async fn local_and_replicated_writes_share_the_quota() {
         ],
     )
     .await;
+}
+
+#[tokio::test]
+async fn a_key_with_a_star_is_never_suggested_as_a_pattern() {
+    let calls: &[Call<'_>] = &[
+        ("db_delete", &[In(b"*")]),
+        ("db_keys", &[In(b"a*b"), U64(0), U32(1), OUT]),
+        ("db_keys", &[In(b"a"), U64(0), U32(1), OUT]),
+    ];
+    answers(&Node::new(), "old-starred", "", calls).await;
+    let lines = Vec::from_iter(logs::of("old-starred").into_iter().filter(|line| line.contains("local =")));
+    assert!(matches!(&lines[..], [line] if line.contains("read = [\"a*\"]")), "{lines:?}");
 }

@@ -1,11 +1,15 @@
-//! `numax policy init` and `validate`.
+//! `numax policy`.
+
+mod signing;
+
+pub(crate) use signing::{SignArgs, SubjectArgs};
 
 use std::fs;
 use std::path::Path;
 
 use numax_guest::component;
 use numax_policy::init::{Options, least_policy};
-use numax_policy::{Policy, path_for};
+use numax_policy::{Diff, Policy, path_for};
 use serde_json::json;
 
 use super::{print, print_json};
@@ -16,7 +20,27 @@ pub(crate) fn run(args: &PolicyArgs) -> Result<(), Failure> {
     match &args.command {
         PolicyCommand::Init { module, grant_all, force, stdout } => init(module, *grant_all, *force, *stdout),
         PolicyCommand::Validate { files, json } => validate(files, *json),
+        PolicyCommand::Diff { old, new, json } => diff(old, new, *json),
+        PolicyCommand::Sign(args) => signing::sign(args),
+        PolicyCommand::Verify(args) => signing::verify(args),
+        PolicyCommand::Schema => {
+            print_json(&numax_policy::schema());
+            Ok(())
+        }
     }
+}
+
+fn diff(old: &Path, new: &Path, as_json: bool) -> Result<(), Failure> {
+    let [old, new] = [old, new].map(|file| Policy::load(file).map_err(Failure::policy));
+    let Diff { won, lost, changed } = Diff::between(&old?, &new?);
+    if as_json {
+        print_json(&json!({ "won": won, "lost": lost, "changed": changed }));
+    } else {
+        for (sign, lines) in [('+', won), ('-', lost), ('~', changed)] {
+            lines.iter().for_each(|line| print(&format!("{sign} {line}")));
+        }
+    }
+    Ok(())
 }
 
 fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(), Failure> {

@@ -1,0 +1,102 @@
+//! `numax policy sign` and `verify`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use clap::{Args, value_parser};
+use numax_net::NodeKey;
+use numax_node::config::{ModuleConfig, NodeConfig, load};
+use numax_node::signing::{Subject, Verifier};
+use numax_policy::signature::{MAX_SERIAL, path_for};
+
+use crate::commands::print;
+use crate::exit::{DENIED, Failure};
+use crate::settings;
+
+/// A module, and the node that is to run it.
+#[derive(Debug, Args)]
+pub(crate) struct SubjectArgs {
+    /// The module
+    #[arg(value_name = "APP.wasm")]
+    module: PathBuf,
+    /// Its policy [default: the one beside it]
+    #[arg(long, value_name = "FILE")]
+    policy: Option<PathBuf>,
+    /// The name under which it runs [default: its file's]
+    #[arg(long)]
+    name: Option<String>,
+    /// The node's configuration [NX_CONFIG; default: numax.toml here, if it is there]
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The node's datastore [NX_DATASTORE_PATH; default: that of the configuration]
+    #[arg(long, visible_alias = "data", value_name = "DIR")]
+    datastore_path: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SignArgs {
+    #[command(flatten)]
+    subject: SubjectArgs,
+    /// An operator's key, ECDSA P-256 in PKCS#8 PEM [default: the node's key]
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// Must exceed that of the module's earlier signatures [default: the Unix time in milliseconds]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(..=MAX_SERIAL))]
+    serial: Option<u64>,
+}
+
+impl SubjectArgs {
+    /// Reads the files as a node does, and hands them to `then`.
+    fn read(
+        &self,
+        then: impl FnOnce(&NodeConfig, Subject<'_>) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let flags =
+            BTreeMap::from_iter(self.datastore_path.clone().map(|dir| ("--datastore-path", vec![dir])));
+        let node = load(&settings::inputs(self.config.clone(), flags)).map_err(settings::failure)?;
+        let config = ModuleConfig {
+            policy: self.policy.clone(),
+            name: self.name.clone(),
+            ..ModuleConfig::file(&self.module)
+        };
+        let module = fs::read(&self.module)
+            .map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.module.display())))?;
+        let policy = config.read_policy().map_err(Failure::policy)?;
+        let (name, policy_path) = (&config.name(), &config.policy_path());
+        then(&node, Subject { name, module: &module, policy: policy.text(), policy_path })
+    }
+}
+
+pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
+    args.subject.read(|node, subject| {
+        let key = match args.key.as_ref().or(node.tls_key.value.as_ref()) {
+            Some(file) => NodeKey::from_file(file),
+            None => NodeKey::load_or_create(&node.datastore.value),
+        };
+        let key = key.map_err(Failure::failed)?;
+        // Not the old file's serial plus one: whoever can write that file could make the signer use up all serials.
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+        let serial = args.serial.map_or_else(|| u64::try_from(now), Ok).map_err(Failure::failed)?;
+        let signed = subject.sign(&key, serial).map_err(Failure::failed)?;
+        let path = path_for(subject.policy_path);
+        fs::write(&path, signed.to_string())
+            .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
+        eprintln!("signed {} with serial {serial} and key {}", subject.name, key.id());
+        print(&path.display().to_string());
+        Ok(())
+    })
+}
+
+pub(super) fn verify(args: &SubjectArgs) -> Result<(), Failure> {
+    args.read(|node, subject| {
+        let mut verifier = Verifier::new(node);
+        verifier.required = true;
+        if let Some(verified) = verifier.verify(subject).map_err(|error| Failure::new(DENIED, error))? {
+            let serial = verified.signed.statement.serial;
+            print(&format!("{}: valid, with serial {serial} and key {}", subject.name, verified.signer));
+        }
+        Ok(())
+    })
+}

@@ -1,0 +1,141 @@
+//! Signed policies and the audit log, with a module that runs.
+
+use super::guests::guests;
+use super::program::{Ended, Running, run, run_with};
+use std::fs;
+
+/// Increments the counters `a` and `b`.
+const GUEST: &str = r#"(module
+    (import "nx" "crdt_gcounter_inc" (func $inc (param i32 i32 i64) (result i32)))
+    (memory (export "memory") 1)
+    (data (i32.const 0) "ab")
+    (func (export "run")
+        (drop (call $inc (i32.const 0) (i32.const 1) (i64.const 1)))
+        (drop (call $inc (i32.const 1) (i32.const 1) (i64.const 1)))))"#;
+const POLICY: &str = "[capabilities]\ncounters = ['a']\n";
+const SIGNATURE: &str = "app.policy.toml.sig";
+
+struct Folder(tempfile::TempDir);
+
+impl Folder {
+    fn new() -> Self {
+        let folder = Self(tempfile::tempdir().unwrap());
+        folder.write("app.wasm", wat::parse_str(GUEST).unwrap());
+        folder.write("app.policy.toml", POLICY);
+        folder
+    }
+
+    fn write(&self, name: &str, bytes: impl AsRef<[u8]>) {
+        fs::write(self.0.path().join(name), bytes).unwrap();
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.0.path().join(name)).unwrap()
+    }
+
+    fn numax(&self, line: &str) -> Ended {
+        run(self.0.path(), &Vec::from_iter(line.split(' ')))
+    }
+
+    /// `verify` and `run` agree.
+    fn verdict(&self, code: i32, words: &[&str]) {
+        self.numax("policy verify app.wasm").expect(code, words);
+        self.numax("run app.wasm").expect(code, words);
+    }
+}
+
+#[test]
+fn whatever_is_changed_after_signing_is_refused() {
+    let folder = Folder::new();
+    folder.numax("run app.wasm --require-signature true").expect(3, &[SIGNATURE, "there is none"]);
+    folder.numax("policy verify app.wasm").expect(3, &["there is none"]);
+    folder.numax("policy sign app.wasm --serial 5").expect(0, &[]);
+    folder.numax("run app.wasm --require-signature true").expect(0, &[]);
+    let signature = folder.read(SIGNATURE);
+    for (file, changed, words) in [
+        ("app.policy.toml", POLICY.replace("'a'", "'*'").into(), "the policy has changed"),
+        ("app.wasm", wat::parse_str(GUEST.replace("\"ab\"", "\"aa\"")).unwrap(), "the module has changed"),
+        (SIGNATURE, signature.replace("serial = 5", "serial = 6").into(), "it was altered"),
+        (SIGNATURE, signature.replace("public_key = \"30", "public_key = \"").into(), "it was altered"),
+        (SIGNATURE, signature.replace("version = 1", "version = 2").into(), "it is damaged"),
+        (SIGNATURE, Vec::new(), "it is damaged"),
+        (SIGNATURE, vec![0xff], "UTF-8"),
+    ] {
+        let before = fs::read(folder.0.path().join(file)).unwrap();
+        folder.write(file, changed);
+        folder.verdict(3, &[words]);
+        folder.write(file, before);
+    }
+    folder.numax("policy verify app.wasm --name other").expect(3, &["a module called \"app\""]);
+    assert_eq!(folder.numax("run app.wasm --print-gcounter a").expect(0, &[]).out, "a = 2\n");
+}
+
+#[test]
+fn an_older_signed_policy_cannot_be_put_back() {
+    let folder = Folder::new();
+    folder.numax("policy sign app.wasm --serial 1").expect(0, &[]);
+    let old = folder.read(SIGNATURE);
+    folder.write("app.policy.toml", "");
+    folder.numax("policy sign app.wasm --serial 2").expect(0, &[]);
+    folder.verdict(0, &[]);
+
+    folder.write("app.policy.toml", POLICY);
+    folder.write(SIGNATURE, old);
+    folder.verdict(3, &["serial 1", "another one with 2"]);
+    folder.numax("policy sign app.wasm --serial 2").expect(0, &[]);
+    folder.verdict(3, &["greater serial"]);
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    folder.verdict(0, &[]);
+}
+
+#[test]
+fn an_operators_key_counts_once_it_is_trusted() {
+    let folder = Folder::new();
+    let id = numax_net::NodeKey::load_or_create(&folder.0.path().join("operator")).unwrap().id().to_string();
+    folder.numax("policy sign app.wasm --key operator/identity/key.pem").expect(0, &[&id]);
+    folder.verdict(3, &[&id, "trusted_keys"]);
+    folder.write("numax.toml", format!("[policy]\nrequire_signature = true\ntrusted_keys = ['{id}']"));
+    folder.verdict(0, &[]);
+}
+
+/// The file pins the format. Its signature was made with OpenSSL.
+#[test]
+fn a_signature_of_version_1_stays_valid() {
+    let folder = Folder::new();
+    folder.write("app.wasm", super::policy::EMPTY);
+    folder.write(SIGNATURE, include_str!("signing.sig"));
+    let trusted = ("NX_TRUSTED_KEYS", "ea645258245886d12d75bb53e7414525758b4f32a735a4b9afbf7815fb30578b");
+    run_with(folder.0.path(), &["policy", "verify", "app.wasm"], &[trusted]).expect(0, &[]);
+}
+
+#[test]
+fn a_running_node_verifies_reloads_and_commands() {
+    let folder = Folder::new();
+    guests(folder.0.path());
+    folder.numax("policy sign web.wasm --serial 1").expect(0, &[]);
+    let args = ["run", "web.wasm", "--http", "127.0.0.1:0", "--require-signature", "true"];
+    let mut node = Running::start(folder.0.path(), "node", &args);
+    node.line("listening on");
+    while folder.numax("modules").code != Some(0) {
+        node.alive();
+    }
+    folder.numax("run app.wasm").expect(3, &["there is none"]);
+    folder.write("web.policy.toml", folder.read("web.policy.toml") + "time = true");
+    folder.numax("reload web").expect(3, &["the policy has changed"]);
+    folder.numax("policy sign web.wasm --serial 2").expect(0, &[]);
+    folder.numax("reload web").expect(0, &[]);
+}
+
+#[test]
+fn the_audit_log_has_allowed_and_denied_calls() {
+    let folder = Folder::new();
+    folder.numax("run app.wasm --audit-log nowhere/audit").expect(1, &["nowhere/audit"]);
+    folder.numax("run app.wasm --audit-log audit").expect(0, &[]);
+    folder.numax("run app.wasm --audit-log audit --deterministic --seed 1 --data again").expect(0, &[]);
+    let told = |line: &str| {
+        let record: serde_json::Value = line.parse().unwrap();
+        ["module", "grant", "subject", "allowed"].map(|field| record[field].to_string()).join(" ")
+    };
+    let one_run = [r#""app" "counters.write" "a" true"#, r#""app" "counters.write" "b" false"#];
+    assert_eq!(Vec::from_iter(folder.read("audit").lines().map(told)), one_run.repeat(2));
+}

@@ -1,0 +1,167 @@
+//! Signed policies: whose signatures a node accepts, and when it insists on one.
+//!
+//! They protect against somebody who can change a module's files, but neither the node's configuration nor its datastore.
+//! All functions here block.
+
+mod serials;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use numax_crdt::NodeId;
+use numax_net::identity::{FOLDER, KEY_FILE, signer_of};
+use numax_net::{IdentityError, NodeKey};
+use numax_policy::signature::{Signed, Statement, path_for};
+use numax_policy::toml_report::TomlError;
+
+use crate::config::NodeConfig;
+use serials::Serials;
+
+/// Why a module is refused on account of its signature.
+#[derive(Debug, thiserror::Error)]
+#[error("the signature {} is refused: {reason}", file.display())]
+pub struct SignatureError {
+    file: PathBuf,
+    reason: Box<Reason>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Reason {
+    #[error("there is none, and one is required; make it with `numax policy sign`")]
+    Absent,
+    #[error("it is damaged; make it again with `numax policy sign`\n{0}")]
+    Malformed(#[from] TomlError),
+    #[error("it was altered, or not made by the key that it names; make it again with `numax policy sign`")]
+    Forged,
+    #[error(
+        "its key {0} is not this node's; if you trust it, add it to `trusted_keys` under [policy] in numax.toml"
+    )]
+    Untrusted(NodeId),
+    #[error("it is for a module called {0:?}; run the module under that name, or sign it with --name")]
+    OtherName(String),
+    #[error("the {0} has changed since it was signed; if that is intended, run `numax policy sign` again")]
+    Changed(&'static str),
+    #[error(
+        "it has the serial {serial}, and this node has accepted another one with {accepted}; to go back to these files, sign \
+         them with a greater serial"
+    )]
+    Superseded { serial: u64, accepted: u64 },
+    #[error("{}: {}", .0.display(), .1)]
+    Io(PathBuf, io::Error),
+    #[error(transparent)]
+    Key(#[from] IdentityError),
+}
+
+/// A module with its policy, as they were read: what is verified must be the very bytes that run.
+#[derive(Clone, Copy)]
+pub struct Subject<'a> {
+    /// The name under which it runs.
+    pub name: &'a str,
+    /// The contents of its file.
+    pub module: &'a [u8],
+    /// The contents of its policy's file.
+    pub policy: &'a str,
+    /// Where that file is. The signature stands beside it.
+    pub policy_path: &'a Path,
+}
+
+impl Subject<'_> {
+    /// Signs it.
+    ///
+    /// # Errors
+    /// If the cryptographic library fails.
+    pub fn sign(self, key: &NodeKey, serial: u64) -> Result<Signed, IdentityError> {
+        let statement = Statement::about(self.name, serial, self.module, self.policy);
+        Ok(Signed { signature: key.sign(&statement.message())?, public_key: key.public_key(), statement })
+    }
+}
+
+/// A signature that a node would accept.
+#[derive(Debug)]
+pub struct Verified {
+    /// The id of the key that made it.
+    pub signer: NodeId,
+    /// What it says.
+    pub signed: Signed,
+    file: PathBuf,
+}
+
+/// What a node asks of signatures.
+#[derive(Debug)]
+pub struct Verifier {
+    /// Whether a module without a signature is refused.
+    pub required: bool,
+    trusted: Vec<NodeId>,
+    own_key: PathBuf,
+    serials: Serials,
+}
+
+impl Verifier {
+    /// The verifier of a node with this configuration.
+    #[must_use]
+    pub fn new(config: &NodeConfig) -> Self {
+        let identity = config.datastore.value.join(FOLDER);
+        Self {
+            required: config.require_signature.value,
+            trusted: config.trusted_keys.value.clone(),
+            own_key: config.tls_key.value.clone().unwrap_or_else(|| identity.join(KEY_FILE)),
+            serials: Serials(identity.join("policies")),
+        }
+    }
+
+    /// Verifies a module's signature, and changes nothing. None: it has no signature and needs none.
+    ///
+    /// # Errors
+    /// A signature that is invalid, untrusted or superseded; an absent one if one is required.
+    pub fn verify(&self, subject: Subject<'_>) -> Result<Option<Verified>, SignatureError> {
+        let file = path_for(subject.policy_path);
+        self.check(subject, &file).map_err(|reason| SignatureError { file, reason: Box::new(reason) })
+    }
+
+    /// Records that the module was loaded: earlier signatures for its name are refused from now on.
+    ///
+    /// # Errors
+    /// If that cannot be made durable, or a later signature was accepted meanwhile.
+    pub fn accept(&self, verified: Verified) -> Result<(), SignatureError> {
+        let recorded = self.serials.record(&verified.signed);
+        recorded.map_err(|reason| SignatureError { file: verified.file, reason: Box::new(reason) })
+    }
+
+    fn check(&self, subject: Subject<'_>, file: &Path) -> Result<Option<Verified>, Reason> {
+        let Some(signed) = read(file)? else {
+            return if self.required { Err(Reason::Absent) } else { Ok(None) };
+        };
+        let stated = &signed.statement;
+        let signer =
+            signer_of(&signed.public_key, &stated.message(), &signed.signature).ok_or(Reason::Forged)?;
+        if !self.trusts(signer)? {
+            return Err(Reason::Untrusted(signer));
+        }
+        let actual = Statement::about(subject.name, stated.serial, subject.module, subject.policy);
+        if actual.module != stated.module {
+            return Err(Reason::OtherName(stated.module.clone()));
+        }
+        if actual != *stated {
+            return Err(Reason::Changed(if actual.policy_sha256 == stated.policy_sha256 {
+                "module"
+            } else {
+                "policy"
+            }));
+        }
+        self.serials.is_new(stated)?;
+        Ok(Some(Verified { signer, signed, file: file.to_owned() }))
+    }
+
+    fn trusts(&self, signer: NodeId) -> Result<bool, IdentityError> {
+        Ok(self.trusted.contains(&signer)
+            || self.own_key.exists() && NodeKey::from_file(&self.own_key)?.id() == signer)
+    }
+}
+
+fn read(file: &Path) -> Result<Option<Signed>, Reason> {
+    match std::fs::read_to_string(file) {
+        Ok(text) => Ok(Some(Signed::parse(&text, &file.display().to_string())?)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Reason::Io(file.to_owned(), error)),
+    }
+}

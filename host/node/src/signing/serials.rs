@@ -1,0 +1,57 @@
+//! The newest signature that a node has accepted for each module's name.
+//!
+//! The copies lie beside the node's key and not among its rows, so restoring a snapshot brings no old policy back.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::PathBuf;
+
+use numax_os::files::sync_dir;
+use numax_os::owner::create_private_dir;
+use numax_policy::signature::{Signed, Statement};
+
+use super::{Reason, read};
+
+/// The folder of the copies.
+#[derive(Debug)]
+pub(super) struct Serials(pub(super) PathBuf);
+
+impl Serials {
+    /// A module's name may hold any character, so its file is named by a hash.
+    fn file(&self, statement: &Statement) -> PathBuf {
+        self.0.join(format!("{}.sig", blake3::hash(statement.module.as_bytes())))
+    }
+
+    /// True for a statement that supersedes the accepted one, false for that one itself; any other is an error.
+    pub(super) fn is_new(&self, statement: &Statement) -> Result<bool, Reason> {
+        match read(&self.file(statement))?.map(|accepted| accepted.statement) {
+            Some(accepted) if accepted == *statement => Ok(false),
+            Some(accepted) if accepted.serial >= statement.serial => {
+                Err(Reason::Superseded { serial: statement.serial, accepted: accepted.serial })
+            }
+            _ => Ok(true),
+        }
+    }
+
+    pub(super) fn record(&self, signed: &Signed) -> Result<(), Reason> {
+        let failed = |error| Reason::Io(self.0.clone(), error);
+        create_private_dir(&self.0).map_err(failed)?;
+        // Commands that need no values run without the datastore's lock, perhaps several at once.
+        let lock = File::create(self.0.join("lock")).map_err(failed)?;
+        lock.lock().map_err(failed)?;
+        if self.is_new(&signed.statement)? {
+            self.replace(signed).map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    fn replace(&self, signed: &Signed) -> std::io::Result<()> {
+        let temporary = self.0.join("new");
+        let mut file = File::create(&temporary)?;
+        file.write_all(signed.to_string().as_bytes())?;
+        file.sync_all()?;
+        fs::rename(temporary, self.file(&signed.statement))?;
+        // The folder itself may be new.
+        self.0.ancestors().take(2).try_for_each(sync_dir)
+    }
+}

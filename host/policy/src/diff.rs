@@ -1,0 +1,148 @@
+//! What a module wins and loses when one policy replaces another.
+
+use crate::capability::{Capability, FsGrant, Values};
+use crate::denial;
+use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
+use crate::policy::{BUILT, Http, Policy, Quotas, WasiVersion};
+use crate::text::quote;
+
+/// The difference in meaning between two policies. Order, comments and old names make none.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Diff {
+    /// Grants of the new policy that the old one does not fully cover, one a line.
+    pub won: Vec<String>,
+    /// Grants of the old policy that the new one does not fully cover.
+    pub lost: Vec<String>,
+    /// Quotas and other settings, as `name: old -> new`.
+    pub changed: Vec<String>,
+}
+
+impl Diff {
+    /// Compares two policies.
+    #[must_use]
+    pub fn between(old: &Policy, new: &Policy) -> Self {
+        let both = settings(old).into_iter().zip(settings(new)).filter(|(old, new)| old != new);
+        let changed = both.map(|((name, old), (_, new))| format!("{name}: {old} -> {new}")).collect();
+        Self { won: beyond(new, old), lost: beyond(old, new), changed }
+    }
+}
+
+/// The lines of what `policy` grants and `other` does not.
+fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
+    // Every field is named, so that a new grant cannot be forgotten here.
+    let Policy {
+        access,
+        cluster,
+        publish,
+        subscribe,
+        serve,
+        outbound,
+        tcp,
+        udp,
+        resolve,
+        random,
+        time,
+        env,
+        fs,
+        http,
+        text: _,
+        wasi: _,
+        quotas: _,
+    } = policy;
+    let mut lines = Vec::new();
+    let mut add = |capability, subjects: Vec<String>| {
+        lines.extend(subjects.iter().map(|subject| denial::line(capability, subject)));
+    };
+    let keys = |own: &KeyPatterns, other: &KeyPatterns| -> Vec<String> {
+        own.iter().filter(|keys| !other.cover(keys)).map(ToString::to_string).collect()
+    };
+    for (values, access) in Values::ALL.into_iter().zip(access) {
+        add(Capability::Read(values), keys(&access.read, &other.access(values).read));
+        add(Capability::Write(values), keys(&access.write, &other.access(values).write));
+    }
+    add(Capability::Env, keys(env, &other.env));
+    add(Capability::Publish, uncovered(publish, &other.publish, TopicPattern::contains));
+    add(Capability::Subscribe, uncovered(subscribe, &other.subscribe, TopicPattern::contains));
+    let flag = |granted: &bool| Vec::from_iter(granted.then(String::new));
+    for (capability, mut subjects) in [
+        (Capability::Outbound, uncovered(outbound, &other.outbound, PartialEq::eq)),
+        (Capability::Tcp, uncovered(tcp, &other.tcp, PartialEq::eq)),
+        (Capability::Udp, uncovered(udp, &other.udp, PartialEq::eq)),
+        (Capability::Resolve, uncovered(resolve, &other.resolve, PartialEq::eq)),
+        (Capability::Serve, flag(serve)),
+        (Capability::Cluster, flag(cluster)),
+        (Capability::Random, flag(random)),
+        (Capability::Time, flag(time)),
+    ] {
+        subjects.retain(|subject| !other.allows(capability, subject));
+        add(capability, subjects);
+    }
+    let folder = |a: &FsGrant, b: &FsGrant| a.host == b.host && a.guest == b.guest && (a.write || !b.write);
+    lines.extend(uncovered(fs, &other.fs, folder).iter().map(|folder| format!("fs = [{folder}]")));
+    let routes = uncovered(&http.routes, &other.http.routes, KeyPattern::covers);
+    lines.extend(routes.iter().map(|route| format!("http.routes = [{}]", quote(route))));
+    lines
+}
+
+fn uncovered<T: ToString>(own: &[T], others: &[T], covers: impl Fn(&T, &T) -> bool) -> Vec<String> {
+    own.iter().filter(|one| !others.iter().any(|other| covers(other, one))).map(T::to_string).collect()
+}
+
+fn settings(policy: &Policy) -> Vec<(&'static str, String)> {
+    let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec } = policy.quotas;
+    let Http { reuse, files, routes: _ } = &policy.http;
+    let unset = || "unset".to_owned();
+    let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
+    // The one comment that has a meaning.
+    let from_project = policy.text.starts_with(BUILT) && !policy.fs.is_empty();
+    vec![
+        ("base of fs", quote(if from_project { ".." } else { "." })),
+        ("wasi", quote(if policy.wasi == WasiVersion::P2 { "0.2" } else { "0.3" })),
+        ("http.files", files.as_ref().map_or_else(unset, |folder| quote(&folder.to_string_lossy()))),
+        ("http.reuse.max", reuse.max.to_string()),
+        ("http.reuse.idle", format!("{:?}", reuse.idle)),
+        ("quotas.cpu_ms_per_run", quota(cpu_ms_per_run)),
+        ("quotas.memory_max_mb", quota(memory_max_mb)),
+        ("quotas.ops_per_sec", quota(ops_per_sec)),
+        ("quotas.bytes_written_per_sec", quota(bytes_written_per_sec)),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn diff(old: &str, new: &str) -> Diff {
+        let [old, new] =
+            [old, new].map(|text| Policy::parse(&format!("[capabilities]\n{text}"), "").unwrap());
+        Diff::between(&old, &new)
+    }
+
+    #[test]
+    fn other_words_for_the_same_are_no_difference() {
+        assert_eq!(
+            diff("db = ['a*', 'b']", "local = { write = ['b', 'a*'], read = ['a*', 'ab', 'b'] }"),
+            Diff::default()
+        );
+    }
+
+    #[test]
+    fn a_wider_grant_wins_and_loses_nothing() {
+        for (narrow, wide, line) in [
+            ("", "time = true", "time = true"),
+            ("maps.read = ['a']", "maps = ['a']", r#"maps = { write = ["a"] }"#),
+            ("sets.read = ['a']", "sets.read = ['a*']", r#"sets = { read = ["a*"] }"#),
+            ("messaging.publish = ['a.*']", "messaging.publish = ['a.>']", r#"messaging.publish = ["a.>"]"#),
+            ("network.tcp = ['a:1']", "network.tcp = ['a:2', 'a:1']", r#"network.tcp = ["a:2"]"#),
+            ("[http]\nroutes = ['/a']", "", r#"http.routes = ["/*"]"#),
+            (
+                "fs = [{ host = 'a', guest = '/a' }]",
+                "fs = [{ host = 'a', guest = '/a', write = true }]",
+                r#"fs = [{ host = "a", guest = "/a", write = true }]"#,
+            ),
+        ] {
+            assert_eq!(diff(narrow, wide), Diff { won: vec![line.into()], ..Diff::default() });
+            assert_eq!(diff(wide, narrow), Diff { lost: vec![line.into()], ..Diff::default() });
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The JSON Schema of a policy, for completion in editors. The parser has the last word: it also checks patterns and hosts.
+
+use numax_crdt::Kind;
+use serde_json::{Map, Value, json};
+
+use crate::capability::Values;
+
+fn table<'a>(about: &str, keys: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
+    let properties: Map<_, _> = keys.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    json!({ "description": about, "type": "object", "properties": properties, "additionalProperties": false })
+}
+
+fn typed(ty: &str, about: &str) -> Value {
+    json!({ "description": about, "type": ty })
+}
+
+fn list(about: &str) -> Value {
+    json!({ "description": about, "type": "array", "items": { "type": "string" } })
+}
+
+fn number(about: &str) -> Value {
+    json!({ "description": about, "type": "integer", "minimum": 1 })
+}
+
+fn with(mut schema: Value, keyword: &str, value: Value) -> Value {
+    if let Some(keywords) = schema.as_object_mut() {
+        keywords.insert(keyword.to_owned(), value);
+    }
+    schema
+}
+
+fn capabilities() -> Value {
+    let access = |name| (name, json!({ "$ref": "#/definitions/access" }));
+    let old_families = Kind::ALL.iter().flat_map(|kind| kind.old_names()).copied();
+    let messaging = [("publish", list("Topics to send to")), ("subscribe", list("Topics to receive"))];
+    let network = [
+        ("serve", typed("boolean", "Answer HTTP")),
+        ("outbound", list("Origins to call, such as https://*.example.org:8443")),
+        ("tcp", list("host:port to connect to")),
+        ("udp", list("host:port to exchange datagrams with")),
+        ("resolve", list("Names to look up")),
+    ];
+    let folder = [
+        ("host", typed("string", "The folder on this machine, relative to the policy")),
+        ("guest", typed("string", "The absolute path at which the module sees it")),
+        ("write", typed("boolean", "Whether the module may change it")),
+    ];
+    let folder = with(table("A folder", folder), "required", json!(["host", "guest"]));
+    let others = [
+        ("cluster", typed("boolean", "See the members of the cluster")),
+        ("messaging", table("In topics, * is one segment and a trailing > the rest", messaging)),
+        ("network", table("Private addresses must be listed by address or range", network)),
+        ("random", typed("boolean", "Secure random numbers")),
+        ("time", typed("boolean", "Clocks and timers")),
+        ("env", list("Names of the settings to see; a trailing * makes a prefix")),
+        ("fs", with(typed("array", "Folders to see"), "items", folder)),
+        access("db"),
+        ("crdt", table("The families by their old names", old_families.map(access))),
+        ("net", table("Old names", [("peers", typed("boolean", "The old name of `cluster`"))])),
+    ];
+    table("What is not listed is denied", Values::ALL.map(Values::name).map(access).into_iter().chain(others))
+}
+
+/// The schema, in draft 7.
+#[must_use]
+pub fn schema() -> Value {
+    let reuse = [
+        ("max", number("Requests that one instance serves; 1 by default")),
+        ("idle", typed("string", "How long it waits for the next one, such as 1s")),
+    ];
+    let http = [
+        ("routes", list("Paths that reach the module; a trailing * makes a prefix")),
+        ("reuse", table("Whether an instance serves several requests", reuse)),
+        ("files", typed("string", "A folder of the project that the node serves itself")),
+    ];
+    let quotas = [
+        ("cpu_ms_per_run", number("Milliseconds of CPU that one call may use at once")),
+        ("memory_max_mb", with(number("MiB of memory of one instance"), "maximum", json!(4096))),
+        ("ops_per_sec", number("Writes a second, over all instances on a node")),
+        ("bytes_written_per_sec", number("Bytes written a second, over all instances on a node")),
+    ];
+    let root = [
+        ("version", json!({ "const": 1 })),
+        ("wasi", json!({ "enum": ["0.2", "0.3"] })),
+        ("capabilities", capabilities()),
+        ("http", table("Which requests reach the module", http)),
+        ("quotas", table("Limits, beside those of the node", quotas)),
+    ];
+    let apart = table(
+        "Reading and writing apart",
+        [("read", list("Keys to read")), ("write", list("Keys to write"))],
+    );
+    let access = json!({ "oneOf": [list("Keys to read and write; a trailing * makes a prefix"), apart] });
+    let schema =
+        with(table("What a module of numax may do", root), "definitions", json!({ "access": access }));
+    with(schema, "$schema", json!("http://json-schema.org/draft-07/schema#"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::Policy;
+
+    /// The parser lists the keys of a table when it meets one that resembles none of them.
+    fn compare(path: &str, schema: &Value) {
+        let Some(properties) = schema["properties"].as_object() else { return };
+        let error = Policy::parse(&format!("{path}zzzzzzzzzzzz = 1"), "").unwrap_err().to_string();
+        let (_, known) = error.rsplit_once(": ").unwrap();
+        let known: BTreeSet<_> = known.split(',').map(|key| key.trim().trim_matches('`')).collect();
+        assert_eq!(known, properties.keys().map(String::as_str).collect(), "{error}");
+        properties.iter().for_each(|(name, inner)| compare(&format!("{path}{name}."), inner));
+    }
+
+    #[test]
+    fn the_schema_has_the_keys_that_the_parser_knows() {
+        compare("", &schema());
+    }
+}

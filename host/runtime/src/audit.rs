@@ -1,0 +1,168 @@
+//! The audit log: one JSON line for each host call that a policy allowed or denied.
+//!
+//! A call never waits for the disk. Records collect in memory, and a thread appends them at intervals. Each module has room
+//! of its own for allowed and for denied calls, so that a flood displaces neither a neighbour's records nor its own denials;
+//! what does not fit is counted. A full file is renamed to `<name>.1`, which replaces the one before.
+
+use numax_policy::Capability;
+use numax_replica::Seldom;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+
+/// How often records are written, and so how many a crash can lose.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Allowed calls of one module that can wait, and as many denied ones: 10,000 a second.
+const MAX_WAITING: usize = 1000;
+
+/// Bytes of a subject that are recorded. A key may have 8 KiB.
+const MAX_SUBJECT: usize = 256;
+
+/// An open audit log, shared by all modules of a node.
+#[derive(Debug)]
+pub struct AuditLog {
+    /// Locked while the file is written.
+    path: Mutex<PathBuf>,
+    max_bytes: u64,
+    waiting: Mutex<BTreeMap<String, Waiting>>,
+    failures: Seldom,
+}
+
+/// One module's calls since the last write.
+#[derive(Debug, Default)]
+struct Waiting {
+    records: Vec<Record>,
+    allowed: usize,
+    denied: usize,
+}
+
+#[derive(Debug)]
+struct Record {
+    unix_ms: u64,
+    capability: Capability,
+    subject: String,
+    allowed: bool,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn unix_ms() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+fn append(path: &Path) -> io::Result<BufWriter<File>> {
+    numax_os::owner::private_file().create(true).append(true).open(path).map(BufWriter::new)
+}
+
+impl AuditLog {
+    /// Appends to this file, which grows to at most so many bytes. Blocking.
+    ///
+    /// # Errors
+    /// If the file cannot be opened.
+    pub fn open(path: PathBuf, max_bytes: u64) -> io::Result<Arc<AuditLog>> {
+        append(&path)?;
+        let log = Arc::new(AuditLog::new(path, max_bytes));
+        let weak = Arc::downgrade(&log);
+        std::thread::Builder::new().name("numax-audit".to_owned()).spawn(move || {
+            loop {
+                std::thread::sleep(INTERVAL);
+                let Some(log) = weak.upgrade() else { return };
+                log.flush();
+            }
+        })?;
+        Ok(log)
+    }
+
+    fn new(path: PathBuf, max_bytes: u64) -> AuditLog {
+        AuditLog { path: Mutex::new(path), max_bytes, waiting: Mutex::default(), failures: Seldom::default() }
+    }
+
+    pub(crate) fn record(&self, module: &str, capability: Capability, subject: &str, allowed: bool) {
+        let mut modules = lock(&self.waiting);
+        let waiting = modules.entry(module.to_owned()).or_default();
+        let count = if allowed { &mut waiting.allowed } else { &mut waiting.denied };
+        *count += 1;
+        if *count <= MAX_WAITING {
+            let (kept, cut) = subject.split_at(subject.floor_char_boundary(MAX_SUBJECT));
+            let subject = [kept, if cut.is_empty() { "" } else { "…" }].concat();
+            waiting.records.push(Record { unix_ms: unix_ms(), capability, subject, allowed });
+        }
+    }
+
+    /// Writes the records that wait: to be called before the process ends. Blocking.
+    pub fn flush(&self) {
+        let path = lock(&self.path);
+        let modules = std::mem::take(&mut *lock(&self.waiting));
+        if !modules.is_empty()
+            && let Err(error) =
+                self.write(&path, modules.iter().flat_map(|(module, waiting)| waiting.lines(module)))
+            && let Some(times) = self.failures.due(Instant::now())
+        {
+            tracing::error!(file = %path.display(), %error, times, "records of the audit log were lost");
+        }
+    }
+
+    /// Opens the file each time, so that a collector may move it away.
+    fn write(&self, path: &Path, lines: impl Iterator<Item = String>) -> io::Result<()> {
+        let mut file = append(path)?;
+        let about = file.get_ref().metadata()?;
+        let mut bytes = about.len();
+        for line in lines {
+            // A pipe or a device is not renamed.
+            if about.is_file() && bytes + line.len() as u64 > self.max_bytes {
+                file.flush()?;
+                fs::rename(path, path.with_added_extension("1"))?;
+                (file, bytes) = (append(path)?, 0);
+            }
+            file.write_all(line.as_bytes())?;
+            bytes += line.len() as u64;
+        }
+        file.flush()
+    }
+}
+
+impl Waiting {
+    fn lines(&self, module: &str) -> impl Iterator<Item = String> {
+        let calls = self.records.iter().map(move |Record { unix_ms, capability, subject, allowed }| {
+            let grant = capability.to_string();
+            json!({ "unix_ms": unix_ms, "module": module, "grant": grant, "subject": subject, "allowed": allowed })
+        });
+        let dropped = self.allowed + self.denied - self.records.len();
+        let gap =
+            (dropped > 0).then(|| json!({ "unix_ms": unix_ms(), "module": module, "dropped": dropped }));
+        calls.chain(gap).map(|line| format!("{line}\n"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_is_counted_and_hides_no_denial() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = AuditLog::new(folder.path().join("audit"), 10_000);
+        for _ in 0..MAX_WAITING + 7 {
+            log.record("flood", Capability::Env, &"€".repeat(9000), true);
+        }
+        log.record("flood", Capability::Env, "a\n\"", false);
+        log.record("neighbour", Capability::Time, "", true);
+        log.flush();
+
+        let files = ["audit.1", "audit"].map(|name| fs::read_to_string(folder.path().join(name)).unwrap());
+        assert!(files.iter().all(|text| text.len() <= 10_000));
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+        let last: Vec<serde_json::Value> =
+            files.concat().lines().rev().map(|line| line.parse().unwrap()).collect();
+        assert_eq!(last[0]["module"], "neighbour");
+        assert_eq!(last[1]["dropped"], 7);
+        assert_eq!((&last[2]["subject"], &last[2]["allowed"]), (&json!("a\n\""), &json!(false)));
+    }
+}
