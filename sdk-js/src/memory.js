@@ -178,7 +178,7 @@ const present = (key, id) => {
 const ofLists = fields('lists');
 export const lists = {
   keys: ofLists.keys,
-  get: (key, id) => (stands(key)(id), ofLists.get(key, id)),
+  get: (key, id) => (id.endsWith(' at') ? undefined : ofLists.get(key, id)),
   size: (key) => (check('lists', key), BigInt(listed(key).length)),
   insert(key, where, x) {
     check('lists', key, [], x);

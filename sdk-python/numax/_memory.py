@@ -234,8 +234,7 @@ class Lists(Fields):
         return find
 
     def get(self, key: str, field: str) -> Any:
-        self.stands(key)(field)
-        return super().get(key, field)
+        return None if field.endswith(" at") else super().get(key, field)
 
     def all(self, key: str) -> list[Entry]:
         stands = self.stands(key)

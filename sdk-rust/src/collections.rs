@@ -228,7 +228,7 @@ impl<'k> List<'k> {
     /// An element's value; `None` when it is gone or never was.
     ///
     /// # Errors
-    /// `Invalid` for what is no id.
+    /// `Denied`, `Unavailable`.
     pub fn get(&self, id: impl AsRef<str>) -> Result<Option<Value>> {
         Ok(host::lists::get(self.0, id.as_ref())?.map(Value))
     }
@@ -244,7 +244,7 @@ impl<'k> List<'k> {
     /// Removes an element; nothing happens when it is gone or never was.
     ///
     /// # Errors
-    /// `Invalid` for what is no id.
+    /// `Denied`, `Quota`, `Unavailable`.
     pub fn remove(&self, id: impl AsRef<str>) -> Result {
         Ok(host::lists::remove(self.0, id.as_ref())?)
     }

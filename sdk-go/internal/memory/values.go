@@ -322,7 +322,9 @@ func (l list) between(where numax_runtime_lists.Place) string {
 }
 
 func (l list) get(id string) types.Option[[]byte] {
-	l.stands(id)
+	if strings.HasSuffix(id, " at") {
+		return types.None[[]byte]()
+	}
 	return lists.get(string(l), id)
 }
 

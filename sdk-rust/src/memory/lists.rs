@@ -79,10 +79,9 @@ pub fn move_(key: &str, id: &str, place: &Place) -> Answer<()> {
 }
 
 pub fn get(key: &str, id: &str) -> Answer<Option<Vec<u8>>> {
-    is_id(id)?;
     here(|node| {
         node.check(FAMILY, key, &[], &[])?;
-        Ok(node.read(FAMILY, key, id).map(<[u8]>::to_vec))
+        Ok(node.read(FAMILY, key, id).filter(|_| !id.ends_with(MOVED)).map(<[u8]>::to_vec))
     })
 }
 
