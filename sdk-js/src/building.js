@@ -20,8 +20,26 @@ for (const [object, name, shown] of [
 }
 refuse('the top level runs while the module is built, and cannot call numax. Do it in a function, for example in init()');
 
-/** The top level has run. */
-export function built() {
+/** Has the stacks of errors name the sources in place of the bundle. Frames of the SDK and of the engine are left out. */
+function nameSources({ files, rows }) {
+  const stack = Object.getOwnPropertyDescriptor(Error.prototype, 'stack');
+  const named = (frame) => {
+    const [, name, row, column] = /^(.*)@bundle\.js:(\d+):(\d+)$/.exec(frame) ?? [];
+    const places = rows[row - 1]?.split(' ').map((place) => place.split(','));
+    const [, file, line] = places?.findLast(([from]) => from <= column - 1) ?? [];
+    return files[file] ? `    at ${name || '<anonymous>'} (${files[file]}:${line})\n` : '';
+  };
+  Object.defineProperty(Error.prototype, 'stack', {
+    ...stack,
+    get() {
+      return stack.get.call(this).split('\n').map(named).join('');
+    },
+  });
+}
+
+/** The top level has run. `lines` say where each part of the bundle comes from, see `lineTable` of build.mjs. */
+export function built(lines) {
+  nameSources(lines);
   for (const restore of kept) restore();
   refuse(undefined);
 }

@@ -26,6 +26,9 @@ const FEATURES = {
 };
 const EVERYTHING = ['globalThis', 'self'];
 
+/** Stands in the bundle's last statement until the source map is known. */
+const LINES = '__numaxLines';
+
 class Wrong extends Error {}
 
 /** The bundle's text and source map, and what `report.json` says. `exports` are all handlers that the engine binds. */
@@ -110,16 +113,17 @@ async function bundle({ entry, sdk }, exports) {
     `import { built } from '@numax/sdk/building';`,
     glue,
     ...absent.map(([name, functions]) => `export const ${name} = { ${functions.map((f) => `${f}() {}`).join(', ')} };`),
-    'built();',
+    `built(${LINES});`,
   ].join('\n');
   const result = await build({ ...common, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
   const text = (end) => result.outputFiles.find(({ path }) => path.endsWith(end)).text;
   const output = Object.entries(result.metafile.outputs).find(([path]) => path.endsWith('.js'))[1];
   const sources = Object.keys(result.metafile.inputs).map((path) => resolve(dirname(entry), path));
   const imports = [...features, ...output.imports.map(({ path }) => path)];
+  const map = new SourceMap(JSON.parse(text('.map')));
   return {
-    code: text('.js'),
-    map: new SourceMap(JSON.parse(text('.map'))),
+    code: text('.js').replace(LINES, () => JSON.stringify(lineTable(text('.js'), map))),
+    map,
     warnings: result.warnings,
     report: {
       imports,
@@ -129,6 +133,25 @@ async function bundle({ entry, sdk }, exports) {
     },
   };
 }
+
+/** For each row of the bundle, `column,file,line` wherever another line of a source begins. `file` is an index of `files`. */
+function lineTable(code, map) {
+  const { sources } = map.payload;
+  const indices = new Map(sources.map((file, index) => [file, index]));
+  const rows = code.split('\n').map((text, row) => {
+    const places = [];
+    let at = map.findEntry(row, text.length);
+    for (; at.generatedLine === row; at = map.findEntry(row, at.generatedColumn - 1)) {
+      const place = [at.generatedColumn, indices.get(at.originalSource), at.originalLine + 1];
+      if (places.at(-1)?.[1] === place[1] && places.at(-1)?.[2] === place[2]) places.pop();
+      places.push(place);
+    }
+    return places.reverse().join(' ');
+  });
+  return { files: sources.map((file) => (isOurs(file) ? '' : file)), rows };
+}
+
+const isOurs = (file) => file === 'numax-entry.js' || resolve(dirname(entry), file).startsWith(config.sdk);
 
 /** An import that the bundle cannot follow: the file would have to be there when the module runs. */
 function* late({ code, map }) {
@@ -142,7 +165,7 @@ function* late({ code, map }) {
 /** Where a place of the bundle comes from, unless that is the SDK. */
 function source(map, row, column) {
   const { originalSource: file, originalLine, originalColumn } = map.findEntry(row - 1, column - 1);
-  if (!file || resolve(dirname(entry), file).startsWith(config.sdk)) return undefined;
+  if (!file || isOurs(file)) return undefined;
   return { file, line: originalLine, shown: `${file}:${originalLine + 1}:${originalColumn + 1}` };
 }
 
@@ -151,7 +174,9 @@ function placed(text, map) {
   const [, message] = /^bundle\.js:\d+:\d+ (.*)$/m.exec(text) ?? [];
   const frames = [...text.matchAll(/^ {2}(.*)@bundle\.js:(\d+):(\d+)$/gm)];
   const stack = frames.map(([, name, row, column]) => ({ name, ...source(map, row, column) })).filter(({ file }) => file);
-  if (!message || stack.length === 0) return text;
+  if (!message || stack.length === 0) {
+    return text.replace(/bundle\.js:(\d+):(\d+)/g, (_, row, column) => source(map, row, column)?.shown ?? '@numax/sdk');
+  }
   const [{ file, line, shown }] = stack;
   const code = readFileSync(resolve(dirname(entry), file), 'utf8').split('\n')[line].trim();
   return [`${shown}: ${message}`, '', `    ${code}`, '', ...stack.map(({ name, shown }) => `  ${name || 'top level'} (${shown})`)].join('\n');

@@ -23,8 +23,8 @@ fn repository() -> PathBuf {
 fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
     let dir = repository().join("target/guest-tests").join(name);
     let _ = fs::remove_dir_all(&dir);
-    fs::create_dir_all(&dir).unwrap();
     for (name, text) in files {
+        fs::create_dir_all(dir.join(name).parent().unwrap()).unwrap();
         fs::write(dir.join(name), text).unwrap();
     }
     dir
@@ -86,13 +86,27 @@ fn what_is_wrong_is_shown_where_it_is() {
             "cannot call numax",
         ),
         ("node", "import 'fs';\n", "main.js:2:7", "a part of Node"),
+        ("needs-node", "import 'native';\n", "node_modules/native/index.js:1:", "a part of Node"),
+        (
+            "pattern",
+            "export const letter = /\\p{L}/u;\nletter.test('a');\n",
+            "main.js:2:",
+            "regular expression",
+        ),
         ("package", "import 'nowhere';\n", "main.js:2:7", "npm install nowhere"),
     ];
     for (name, source, place, says) in cases {
         let main = format!("{run}{source}");
         let lib = "export const price = (item) => {\n  return item.price;\n};\n";
-        let text =
-            failure(&format!("js-{name}"), &[("package.json", "{}"), ("main.js", &main), ("lib.js", lib)]);
+        let text = failure(
+            &format!("js-{name}"),
+            &[
+                ("package.json", "{}"),
+                ("main.js", &main),
+                ("lib.js", lib),
+                ("node_modules/native/index.js", "require('node:net');"),
+            ],
+        );
         assert!(text.contains(place) && text.contains(says), "{name}: {text}");
     }
 }
