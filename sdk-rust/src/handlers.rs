@@ -259,83 +259,61 @@ impl Handlers {
 macro_rules! __export {
     ($kind:ident) => {};
     (http $($f:tt)+) => {
-        #[cfg(target_arch = "wasm32")]
-        const _: () = {
-            struct Export;
-            impl $crate::bindings::export_http::exports::wasi::http::incoming_handler::Guest for Export {
-                fn handle(
-                    request: $crate::bindings::imports::wasi::http::types::IncomingRequest,
-                    out: $crate::bindings::imports::wasi::http::types::ResponseOutparam,
-                ) {
-                    $crate::http::serve(&HANDLERS, request, out)
-                }
+        $crate::__export!(@ export_http __export_http wasi::http::incoming_handler {
+            fn handle(
+                request: $crate::bindings::imports::wasi::http::types::IncomingRequest,
+                out: $crate::bindings::imports::wasi::http::types::ResponseOutparam,
+            ) {
+                $crate::http::serve(&HANDLERS, request, out)
             }
-            $crate::bindings::export_http::__export_http!(Export with_types_in $crate::bindings::export_http);
-        };
+        });
     };
     (tick $($f:tt)+) => {
-        #[cfg(target_arch = "wasm32")]
-        const _: () = {
-            struct Export;
-            impl $crate::bindings::export_tick::exports::numax::runtime::tick_handler::Guest for Export {
-                fn on_tick(name: ::std::string::String, _now_ms: u64) -> $crate::Outcome {
-                    HANDLERS.tick(&name)
-                }
+        $crate::__export!(@ export_tick __export_tick numax::runtime::tick_handler {
+            fn on_tick(name: ::std::string::String, _now_ms: u64) -> $crate::Outcome {
+                HANDLERS.tick(&name)
             }
-            $crate::bindings::export_tick::__export_tick!(Export with_types_in $crate::bindings::export_tick);
-        };
+        });
     };
     (change $($f:tt)+) => {
-        #[cfg(target_arch = "wasm32")]
-        const _: () = {
-            struct Export;
-            impl $crate::bindings::export_change::exports::numax::runtime::change_handler::Guest for Export {
-                fn on_change(changes: ::std::vec::Vec<$crate::Change>) -> $crate::Outcome {
-                    HANDLERS.change(&changes)
-                }
+        $crate::__export!(@ export_change __export_change numax::runtime::change_handler {
+            fn on_change(changes: ::std::vec::Vec<$crate::Change>) -> $crate::Outcome {
+                HANDLERS.change(&changes)
             }
-            $crate::bindings::export_change::__export_change!(Export with_types_in $crate::bindings::export_change);
-        };
+        });
     };
     (message $($f:tt)+) => {
-        #[cfg(target_arch = "wasm32")]
-        const _: () = {
-            struct Export;
-            impl $crate::bindings::export_message::exports::numax::runtime::message_handler::Guest for Export {
-                fn on_message(message: $crate::Message) -> $crate::Outcome {
-                    HANDLERS.message(&message)
-                }
+        $crate::__export!(@ export_message __export_message numax::runtime::message_handler {
+            fn on_message(message: $crate::Message) -> $crate::Outcome {
+                HANDLERS.message(&message)
             }
-            $crate::bindings::export_message::__export_message!(Export with_types_in $crate::bindings::export_message);
-        };
+        });
     };
     (peer $($f:tt)+) => {
-        #[cfg(target_arch = "wasm32")]
-        const _: () = {
-            struct Export;
-            impl $crate::bindings::export_peer::exports::numax::runtime::peer_handler::Guest for Export {
-                fn on_peer(peer: $crate::Peer) -> $crate::Outcome {
-                    HANDLERS.peer.map_or(::core::result::Result::Ok(()), |seen| seen(peer))
-                }
+        $crate::__export!(@ export_peer __export_peer numax::runtime::peer_handler {
+            fn on_peer(peer: $crate::Peer) -> $crate::Outcome {
+                HANDLERS.peer.map_or(::core::result::Result::Ok(()), |seen| seen(peer))
             }
-            $crate::bindings::export_peer::__export_peer!(Export with_types_in $crate::bindings::export_peer);
-        };
+        });
     };
     (lifecycle $($f:tt)+) => {
+        $crate::__export!(@ export_lifecycle __export_lifecycle numax::runtime::lifecycle {
+            fn init() -> $crate::Outcome {
+                HANDLERS.init()
+            }
+            fn shutdown() -> $crate::Outcome {
+                HANDLERS.shutdown()
+            }
+        });
+    };
+    (@ $bindings:ident $export:ident $($interface:ident)::+ { $($functions:tt)+ }) => {
         #[cfg(target_arch = "wasm32")]
         const _: () = {
             struct Export;
-            impl $crate::bindings::export_lifecycle::exports::numax::runtime::lifecycle::Guest for Export {
-                fn init() -> $crate::Outcome {
-                    HANDLERS.init()
-                }
-                fn shutdown() -> $crate::Outcome {
-                    HANDLERS.shutdown()
-                }
+            impl $crate::bindings::$bindings::exports::$($interface)::+::Guest for Export {
+                $($functions)+
             }
-            $crate::bindings::export_lifecycle::__export_lifecycle!(
-                Export with_types_in $crate::bindings::export_lifecycle
-            );
+            $crate::bindings::$bindings::$export!(Export with_types_in $crate::bindings::$bindings);
         };
     };
 }
