@@ -1,9 +1,11 @@
-"""The exports that the host calls, made of the functions that a module defines or registers. `numax build` writes the entry that
-uses these; modules do not."""
+"""The exports that the host calls, made of the functions that a module defines or registers. The engine uses these;
+modules do not."""
 
 from __future__ import annotations
 
 import os
+import random
+import sys
 import traceback
 from collections.abc import Callable
 from functools import cache
@@ -12,12 +14,14 @@ from typing import Any
 from numax import _host, events
 
 module: Any = None
-"""The module whose functions are called; the entry sets it."""
+"""The module whose functions are called; the engine sets it."""
 
 
 @cache
 def settle() -> None:
-    """Gives `os.environ`, which holds what the build had, the module's settings."""
+    """Replaces what an instance has inherited from the build: the seed of `random`, the arguments and the environment."""
+    random.seed()
+    sys.argv[:] = _host.environment.get_arguments()
     os.environ.clear()
     os.environ.update(_host.environment.get_environment())
 

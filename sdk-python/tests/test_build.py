@@ -21,48 +21,44 @@ def prepare(**files: str) -> tuple[dict[str, Any], set[str]]:
             path = project / (file.replace("__", "/") + ".py")
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
-        report = build.prepare(project, project / "app.py", ROOT, out)
-        entry = (out / "_numax_entry.py").read_text()
-        compile(entry, "entry", "exec")
-        return report | {"entry": entry}, {p.relative_to(out).as_posix() for p in out.rglob("*.py")}
+        report = build.prepare(project, project / "app.py", out)
+        return report, {p.relative_to(out).as_posix() for p in out.rglob("*.py")}
 
 
 RUN = "def run():\n    pass\n"
 
 
-class Worlds(unittest.TestCase):
-    def worlds(self, **files: str) -> list[str]:
+class Interfaces(unittest.TestCase):
+    def interfaces(self, **files: str) -> list[str]:
         """Those that not every module has."""
-        return [world for world in prepare(**files)[0]["worlds"] if world not in ("use-env", "use-turn")]
+        report, _ = prepare(**files)
+        return [name for name in report["imports"] + report["exports"] if name not in build.ALWAYS]
 
     def test_handlers_decide_the_exports(self) -> None:
         app = "".join(f"def {name}(*a): pass\n" for name in build.HANDLERS)
-        report, _ = prepare(app=app)
-        self.assertEqual(report["worlds"], ["use-env", "use-turn", "with-http", "with-lifecycle", "with-run"])
-        self.assertIn("from numax._incoming import IncomingHandler", report["entry"])
-        self.assertEqual(report["entry"].count("Lifecycle"), 1)
+        self.assertEqual(self.interfaces(app=app), ["incoming-handler", "lifecycle", "run"])
 
     def test_what_is_registered_is_exported(self) -> None:
-        found = self.worlds(app="from numax import every\nevery(1, print)\n")
-        self.assertEqual(found, ["use-timers", "with-lifecycle", "with-tick"])
-        self.assertEqual(self.worlds(app="import numax\nnumax.on_peer(print)\n"), ["with-lifecycle", "with-peer"])
+        found = self.interfaces(app="from numax import every\nevery(1, print)\n")
+        self.assertEqual(found, ["timers", "lifecycle", "tick-handler"])
+        self.assertEqual(self.interfaces(app="import numax\nnumax.on_peer(print)\n"), ["lifecycle", "peer-handler"])
 
     def test_what_is_used_decides_the_imports(self) -> None:
-        self.assertEqual(self.worlds(app=RUN), ["with-run"])
-        self.assertEqual(self.worlds(app="from numax import Counter, NumaxError\n" + RUN), ["use-counters", "with-run"])
-        self.assertEqual(self.worlds(app="import numax as nx\ndef run(): nx.local.set('a', 'b')\n"), ["use-local", "with-run"])
-        self.assertEqual(self.worlds(app="from numax.others import peers\n" + RUN), ["use-cluster", "with-run"])
+        self.assertEqual(self.interfaces(app=RUN), ["run"])
+        self.assertEqual(self.interfaces(app="from numax import Counter, NumaxError\n" + RUN), ["counters", "run"])
+        self.assertEqual(self.interfaces(app="import numax as nx\ndef run(): nx.local.set('a', 'b')\n"), ["local", "run"])
+        self.assertEqual(self.interfaces(app="from numax.others import peers\n" + RUN), ["cluster", "run"])
 
     def test_what_cannot_be_told_imports_all(self) -> None:
-        everything = {f"use-{name}" for name in build.INTERFACES}
-        self.assertLess(everything, set(self.worlds(app="from numax import *\n" + RUN)))
-        self.assertLess(everything, set(self.worlds(app="import numax\ndef run(): print(dir(numax))\n")))
+        everything = set(build.INTERFACES)
+        self.assertLess(everything, set(self.interfaces(app="from numax import *\n" + RUN)))
+        self.assertLess(everything, set(self.interfaces(app="import numax\ndef run(): print(dir(numax))\n")))
 
     def test_other_files_of_the_project_count_if_they_are_imported(self) -> None:
         helper = "from numax import local\n"
-        self.assertEqual(self.worlds(app=RUN, lib__store=helper), ["with-run"])
+        self.assertEqual(self.interfaces(app=RUN, lib__store=helper), ["run"])
         for line in ("import lib.store\n", "from lib import store\n", "from lib.store import local\n"):
-            self.assertEqual(self.worlds(app=line + RUN, lib__store=helper), ["use-local", "with-run"], line)
+            self.assertEqual(self.interfaces(app=line + RUN, lib__store=helper), ["local", "run"], line)
 
     def test_every_name_of_the_sdk_is_known(self) -> None:
         offered = {name for names in build.INTERFACES.values() for name in names}
@@ -125,9 +121,9 @@ class Warnings(unittest.TestCase):
 
 
 class Files(unittest.TestCase):
-    def test_sources_and_the_sdk_are_there_and_nothing_that_tools_left(self) -> None:
+    def test_sources_are_there_and_nothing_that_tools_left(self) -> None:
         _, files = prepare(app=RUN, lib__a="", dist__old="", venv__b="")
-        self.assertTrue({"app.py", "lib/a.py", "numax/http.py", "_numax_entry.py"} <= files)
+        self.assertTrue({"app.py", "lib/a.py"} <= files)
         self.assertFalse({"dist/old.py", "venv/b.py"} & files)
 
 

@@ -1,9 +1,9 @@
-"""What `numax build` runs before componentize-py: reads a module without running it, and prepares a folder to build from.
+"""The first step of `numax build`: reads a module without running it, and prepares a folder to build from.
 
-    build.py PROJECT ENTRY SDK OUT REPORT
+    build.py PROJECT ENTRY OUT REPORT
 
-copies the project and the SDK (a folder that holds the package `numax`) into OUT, writes the entry module there, and into
-REPORT, as JSON, the worlds of numax:runtime that the module needs and the warnings for its author. Messages for people go
+copies the project's sources into OUT, and writes into REPORT, as JSON, the module to import, the interfaces that it imports and
+exports, and the warnings for its author. Messages for people go
 to standard error; the exit status is 1 when they say what is wrong. Needs Python 3.10 and no packages.
 """
 
@@ -16,20 +16,15 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-HANDLERS = {
-    "http": ("with-http", "_incoming", "IncomingHandler"),
-    "run": ("with-run", "_handlers", "Run"),
-    "init": ("with-lifecycle", "_handlers", "Lifecycle"),
-    "shutdown": ("with-lifecycle", "_handlers", "Lifecycle"),
-}
-"""The functions that are handlers: world, module of the SDK and class."""
+HANDLERS = {"http": "incoming-handler", "run": "run", "init": "lifecycle", "shutdown": "lifecycle"}
+"""The functions that are handlers, and the interface that a component exports for each."""
 
 REGISTERED = {
-    "every": ("with-tick", "_handlers", "TickHandler"),
-    "cron": ("with-tick", "_handlers", "TickHandler"),
-    "watch": ("with-change", "_handlers", "ChangeHandler"),
-    "subscribe": ("with-message", "_handlers", "MessageHandler"),
-    "on_peer": ("with-peer", "_handlers", "PeerHandler"),
+    "every": "tick-handler",
+    "cron": "tick-handler",
+    "watch": "change-handler",
+    "subscribe": "message-handler",
+    "on_peer": "peer-handler",
 }
 """Functions of `numax` that register a handler: a module that uses one exports it."""
 
@@ -85,7 +80,7 @@ class Source:
     def __init__(self, path: Path, shown: str) -> None:
         self.shown = shown
         try:
-            self.tree = ast.parse(path.read_text(encoding="utf-8"), shown)
+            self.tree = ast.parse(path.read_bytes(), shown)
         except SyntaxError as error:
             raise Wrong(f"{shown}:{error.lineno}:{error.offset}: {error.msg}\n    {(error.text or '').strip()}") from None
         self.names = dict(self._imports())
@@ -208,7 +203,7 @@ def sources(project: Path, entry: Path) -> list[Source]:
     return list(found.values())
 
 
-def handlers(entry: Source, used: set[str]) -> set[tuple[str, str, str]]:
+def handlers(entry: Source, used: set[str]) -> set[str]:
     """What numax calls: functions that the entry defines, and what the module registers."""
     found = {handler for name, handler in REGISTERED.items() if name in used}
     if found:
@@ -227,7 +222,7 @@ def handlers(entry: Source, used: set[str]) -> set[tuple[str, str, str]]:
     return found
 
 
-def prepare(project: Path, entry: Path, sdk: Path, out: Path) -> dict[str, list[str]]:
+def prepare(project: Path, entry: Path, out: Path) -> dict[str, str | list[str]]:
     """Does what the module's documentation says; returns the report."""
     files = sources(project, entry)
     used = set[str]().union(*(f.used() for f in files))
@@ -238,25 +233,19 @@ def prepare(project: Path, entry: Path, sdk: Path, out: Path) -> dict[str, list[
 
     shutil.rmtree(out, ignore_errors=True)
     shutil.copytree(project, out, ignore=shutil.ignore_patterns(*IGNORED))
-    shutil.copytree(sdk / "numax", out / "numax", dirs_exist_ok=True)
-    imports = ", ".join(sorted(name.replace("-", "_") for name in ["common", *ALWAYS, *interfaces]))
-    host = f"from componentize_py_types import Err\nfrom wit_world.imports import {imports}\n"
-    (out / "numax/_host.py").write_text(host, encoding="utf-8")
-    lines = [f"import {'.'.join(entry.relative_to(project).with_suffix('').parts)} as _module", "from numax import _handlers"]
-    lines += ["", "_handlers.module = _module", ""]
-    lines += [f"from numax.{module} import {name}" for _, module, name in found]
-    (out / "_numax_entry.py").write_text("\n".join(lines) + "\n", encoding="utf-8")
-    worlds = {world for world, _, _ in found} | {f"use-{name}" for name in interfaces} | {"use-env", "use-turn"}
-    return {"worlds": sorted(worlds), "warnings": list(dict.fromkeys(warnings))}
+    name = ".".join(entry.relative_to(project).with_suffix("").parts)
+    return {"entry": name, "imports": ALWAYS + interfaces, "exports": found, "warnings": list(dict.fromkeys(warnings))}
 
 
 def main() -> None:
     """The command line."""
-    project, entry, sdk, out, report = map(Path, sys.argv[1:])
+    project, entry, out, report = map(Path, sys.argv[1:])
     try:
-        result = prepare(project, entry, sdk, out)
+        result = prepare(project, entry, out)
     except Wrong as error:
         sys.exit(str(error))
+    except OSError as error:
+        sys.exit(f"cannot copy the module's sources to {out}: {error}")
     report.write_text(json.dumps(result), encoding="utf-8")
 
 

@@ -22,8 +22,9 @@ use crate::settings::{DataArgs, SettingsArgs};
     arg_required_else_help = true
 )]
 #[command(after_help = "Examples:\n  \
-    numax build examples/visits-rust\n  \
-    numax run examples/visits-rust/target/visits-rust.wasm --http 127.0.0.1:8080\n\n\
+    numax new shop --lang python && numax dev shop\n  \
+    numax build shop && numax run shop/dist/shop.wasm\n\n\
+    Formats on disk and between nodes are not promised yet: another version may not read them.\n\
     Exit codes: 0 done, 1 failed, 2 wrong usage, 3 denied by policy, 4 the guest failed.")]
 pub(crate) struct Cli {
     #[command(subcommand)]
@@ -69,7 +70,7 @@ pub(crate) enum Command {
     /// Builds a guest project into one component, whatever its language
     ///
     /// Prints the component's path. Its policy is put beside it; one that somebody wrote there stays.
-    #[command(after_help = "Example:\n  numax build examples/visits-go")]
+    #[command(after_help = "Example:\n  numax build shop")]
     Build(BuildArgs),
     /// Says what a component is, and what becomes of its imports here; runs and compiles nothing
     #[command(after_help = "Example:\n  numax check app.wasm")]
@@ -159,6 +160,19 @@ pub(crate) enum Command {
         numax replay log.jsonl ./new\n  \
         numax replay ./data ./new && numax diff ./data ./new      are the rows what the log says?")]
     Replay(ReplayArgs),
+    /// Prints the script by which a shell completes commands and flags
+    #[command(after_help = "Example:\n  source <(numax completions bash)")]
+    Completions {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+    /// Prints the manual page, or writes one for each command
+    #[command(after_help = "Examples:\n  numax man | man -l -\n  numax man --out ~/.local/share/man/man1")]
+    Man {
+        /// Folder that gets all pages
+        #[arg(long, value_name = "DIR")]
+        out: Option<PathBuf>,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -245,7 +259,7 @@ pub(crate) struct PrintArgs {
     pub print_text: Vec<String>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct BuildArgs {
     /// Folder of the guest project
     #[arg(value_name = "DIR", default_value = ".")]
@@ -256,6 +270,9 @@ pub(crate) struct BuildArgs {
     /// Prints what was built as JSON
     #[arg(long)]
     pub json: bool,
+    /// Compiles it for this machine, too, so that its first start here takes no time
+    #[arg(long)]
+    pub precompile: bool,
     /// Hides what the tools print, unless they fail
     #[arg(short, long)]
     pub quiet: bool,

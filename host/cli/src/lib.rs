@@ -54,6 +54,8 @@ pub fn main() -> ExitCode {
         Command::Diff(args) => commands::tools::diff(&args),
         Command::Log(args) => commands::tools::log(&args),
         Command::Replay(args) => commands::tools::replay(&args),
+        Command::Completions { shell } => commands::manual::completions(shell),
+        Command::Man { out } => commands::manual::man(out.as_deref()),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -26,6 +26,8 @@ pub struct BuildOptions {
     pub quiet: bool,
     /// Have tools colour what they print.
     pub colour: bool,
+    /// Compile the component into this user's cache, too, so that it starts at once.
+    pub precompile: bool,
     /// Hears of each step and of the tools' output.
     pub on_progress: Option<OnProgress>,
 }
@@ -71,12 +73,22 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
             let made = toolchain.build(&project, &Wit, &mut ctx)?;
             crate::component::check(&made)?;
             copy(&made, &wasm)?;
-            cache.put(&key, &wasm);
+            // After an edit during the build nobody knows which of the two versions the tools have read.
+            if inputs.key(project.language).is_ok_and(|now| now == key) {
+                cache.put(&key, &wasm);
+            }
             false
         }
     };
     let policy = policy::ensure(&project, &wasm)?;
+    policy::unasked(&project, &wasm).iter().for_each(|line| ctx.output(line));
     files::publish(&project, &wasm)?;
+    if options.precompile {
+        ctx.step("compile it for this machine");
+        let bytes = fs::read(&wasm).map_err(BuildError::io("read", &wasm))?;
+        let unfit = |detail| BuildError::Component { file: wasm.clone(), detail };
+        crate::cache::compiler()?.precompile(&bytes).map_err(unfit)?;
+    }
     Ok(BuildOutput { wasm, policy, cached, language: project.language, sources: inputs.into_trees() })
 }
 

@@ -2,6 +2,7 @@
 
 use crate::wit::Wit;
 use crate::{BuildError, Language, Project};
+use numax_runtime::{Allocation, Engine, EngineConfig};
 use sha2::{Digest as _, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -40,6 +41,13 @@ pub fn of_user() -> Option<PathBuf> {
 #[must_use]
 pub fn code() -> Option<PathBuf> {
     Some(of_user()?.join("code"))
+}
+
+/// An engine that shares compiled code with this user's nodes.
+pub(crate) fn compiler() -> Result<Engine, BuildError> {
+    let config =
+        EngineConfig { cache_dir: code(), allocation: Allocation::OnDemand, ..EngineConfig::default() };
+    Ok(Engine::new(config)?)
 }
 
 /// What decides a component.

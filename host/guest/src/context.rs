@@ -73,7 +73,7 @@ impl<'p> BuildCtx<'p> {
     fn lock_file(&mut self, path: &Path) -> Result<Lock, BuildError> {
         let file = File::create(path).map_err(BuildError::io("create", path))?;
         if file.try_lock().is_err() {
-            self.step(&format!("waiting for another build ({})", path.display()));
+            self.step("wait for another build, such as the first one that `numax new` began");
             file.lock().map_err(BuildError::io("lock", path))?;
         }
         Ok(Lock { _file: file })

@@ -87,6 +87,14 @@ pub enum BuildError {
         /// What to do about it.
         hint: String,
     },
+    /// The module's top level failed, and its interpreter said this.
+    #[error(
+        "{0}\n\nCode outside of functions runs while the module is built; what it raises ends the build."
+    )]
+    TopLevel(String),
+    /// This machine cannot run WebAssembly.
+    #[error(transparent)]
+    Engine(#[from] numax_runtime::StartError),
     /// A file or folder could not be read or written.
     #[error("cannot {action} {}: {source}", path.display())]
     Io {

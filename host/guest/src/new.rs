@@ -59,8 +59,10 @@ pub fn new(dir: &Path, lang: Option<&str>, kind: &str) -> Result<Made, BuildErro
         if path.exists() {
             kept.push(to);
         } else if there.is_none() || !of_module(&from, kind) {
-            write_changed(&path, &text(&from, &name, lang, kind))?;
             written.push(to);
+            // The next try would take half a project for somebody's own, and keep it.
+            write_changed(&path, &text(&from, &name, lang, kind))
+                .inspect_err(|_| written.iter().for_each(|file| drop(fs::remove_file(dir.join(file)))))?;
         }
     }
     let project = Project::open(dir)?;

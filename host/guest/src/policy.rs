@@ -43,6 +43,20 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
     Ok(path)
 }
 
+/// Lines for people that say what the policy beside `wasm` grants, if nobody wrote it.
+pub(crate) fn unasked(project: &Project, wasm: &Path) -> Vec<String> {
+    let path = path_for(wasm);
+    let made = own(project, wasm).is_none() && fs::read_to_string(&path).is_ok_and(|text| is_as_built(&text));
+    let Some(policy) = Policy::load(&path).ok().filter(|_| made) else { return Vec::new() };
+    let grants = policy.grants();
+    let what = if grants.is_empty() { "nothing." } else { "what its imports ask for:" };
+    let mut lines = vec![format!("note: the project has no policy.toml, so the module is granted {what}")];
+    lines.extend(grants.iter().map(|grant| format!("    {grant}")));
+    let shown = path.strip_prefix(&project.dir).unwrap_or(&path).display();
+    lines.push(format!("  To decide yourself, copy {shown} to policy.toml and edit that."));
+    lines
+}
+
 /// The first line of what a build writes. It names the rest, so that an edit shows.
 fn mark(policy: &str) -> String {
     let hash = hex::encode(Sha256::digest(policy));
@@ -82,12 +96,16 @@ mod tests {
         let read = || fs::read_to_string(&beside).unwrap();
         assert!(read().contains("[capabilities]"), "{}", read());
 
+        let said = || unasked(&project(dir.path()), &wasm).join("\n");
+        assert!(said().contains("no policy.toml") && said().contains("target/app.policy.toml"), "{}", said());
+
         // Written after the first build, then changed.
         for text in ["version = 1\n", "version = 1\n# more\n"] {
             fs::write(&own, text).unwrap();
             assert!(Policy::newer_source(&wasm).is_some(), "an edit that does not count yet is told");
             assert_eq!(build().unwrap(), beside);
             assert_eq!(Policy::newer_source(&wasm), None);
+            assert_eq!(said(), "");
             assert!(read().ends_with(text) && !read().contains("[capabilities]"), "{}", read());
         }
 

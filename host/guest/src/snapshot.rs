@@ -1,10 +1,18 @@
 //! What an engine's memory is once a module's top level has run there, put into the WebAssembly of that engine.
 
+use crate::BuildError;
+use crate::wit::internal;
 use wasm_encoder::reencode::{Error, Reencode as _, RoundtripReencoder};
-use wasm_encoder::{ConstExpr, DataCountSection, DataSection, MemorySection, MemoryType, Module, RawSection};
-use wasmparser::{BinaryReader, MemorySectionReader};
+use wasm_encoder::{
+    CodeSection, Component, ConstExpr, DataCountSection, DataSection, ExportKind, ExportSection, Function,
+    FunctionSection, MemorySection, MemoryType, Module, RawSection, TypeSection,
+};
+use wasmparser::types::Types;
+use wasmparser::{
+    BinaryReader, FuncType, MemorySectionReader, Parser, ValType, ValidPayload, Validator, WasmFeatures,
+};
 
-type Result<T> = std::result::Result<T, Error>;
+pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// Numbers of the sections of a core module.
 pub(crate) mod core {
@@ -17,8 +25,21 @@ pub(crate) mod core {
     pub(crate) const DATA_COUNT: u8 = 12;
 }
 
+/// Numbers of the sections of a component.
+pub(crate) mod component {
+    pub(crate) const CUSTOM: u8 = 0;
+    pub(crate) const MODULE: u8 = 1;
+    pub(crate) const CORE_INSTANCES: u8 = 2;
+    pub(crate) const INSTANCES: u8 = 5;
+    pub(crate) const ALIASES: u8 = 6;
+    pub(crate) const TYPES: u8 = 7;
+    pub(crate) const CANONICAL: u8 = 8;
+    pub(crate) const IMPORTS: u8 = 10;
+    pub(crate) const EXPORTS: u8 = 11;
+}
+
 /// The bytes before the first section.
-const HEAD: usize = 8;
+pub(crate) const HEAD: usize = 8;
 
 /// Memory is kept in pieces of this size, without those that are empty: that is how the host maps it.
 const PAGE: usize = 4096;
@@ -36,12 +57,36 @@ pub(crate) fn sections(wasm: &[u8]) -> Result<Vec<(u8, &[u8])>> {
     Ok(found)
 }
 
+/// The types of a component's items. The bodies of its functions are not looked at.
+pub(crate) fn types(component: &[u8]) -> std::result::Result<Types, BuildError> {
+    let (mut validator, mut last) = (Validator::new_with_features(WasmFeatures::all()), None);
+    for payload in Parser::new(0).parse_all(component) {
+        if let ValidPayload::End(types) = payload.and_then(|p| validator.payload(&p)).map_err(internal)? {
+            last = Some(types);
+        }
+    }
+    last.ok_or_else(|| internal("a component without an end"))
+}
+
+/// A component of one memory, with this in it.
+pub(crate) fn component_with_memory(wasm: &[u8], memory: &[u8]) -> Result<Vec<u8>> {
+    let mut out = Component::new();
+    for (id, data) in sections(wasm)? {
+        if id == component::MODULE && sections(data)?.iter().any(|(id, _)| *id == core::MEMORIES) {
+            out.section(&RawSection { id, data: &module_with_memory(data, memory)? });
+        } else {
+            out.section(&RawSection { id, data });
+        }
+    }
+    Ok(out.finish())
+}
+
 /// A core module with this in its memory, and nothing of what it had there.
 pub(crate) fn module_with_memory(module: &[u8], memory: &[u8]) -> Result<Vec<u8>> {
     let (mut data, mut full) = (DataSection::new(), None);
     for at in (0..=memory.len()).step_by(PAGE) {
         let page = memory.get(at..(at + PAGE).min(memory.len())).unwrap_or_default();
-        if page.iter().any(|byte| *byte != 0) {
+        if ![0; PAGE].starts_with(page) {
             full.get_or_insert(at);
         } else if let Some(start) = full.take() {
             // A 32-bit address as WebAssembly writes it.
@@ -75,5 +120,25 @@ pub(crate) fn module_with_memory(module: &[u8], memory: &[u8]) -> Result<Vec<u8>
     }
     // Behind everything else.
     out.section(&data);
+    Ok(out.finish())
+}
+
+/// A core module of functions that trap. With a `constant`, those that only return 64 bits return that.
+pub(crate) fn traps(functions: &[(&str, FuncType)], constant: Option<i64>) -> Result<Vec<u8>> {
+    let (mut types, mut numbers) = (TypeSection::new(), FunctionSection::new());
+    let (mut exports, mut code) = (ExportSection::new(), CodeSection::new());
+    for (i, (name, ty)) in (0..).zip(functions) {
+        types.ty().func_type(&RoundtripReencoder.func_type(ty.clone())?);
+        numbers.function(i);
+        exports.export(name, ExportKind::Func, i);
+        let mut f = Function::new([]);
+        match (ty.params(), ty.results(), constant) {
+            ([], [ValType::I64], Some(constant)) => f.instructions().i64_const(constant).end(),
+            _ => f.instructions().unreachable().end(),
+        };
+        code.function(&f);
+    }
+    let mut out = Module::new();
+    out.section(&types).section(&numbers).section(&exports).section(&code);
     Ok(out.finish())
 }

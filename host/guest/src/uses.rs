@@ -1,8 +1,9 @@
 //! What a module uses, as the tools of its language found it.
 
 use crate::BuildError;
-use crate::wit::Wit;
+use crate::wit::{Wit, guest, internal};
 use serde::Deserialize;
+use wit_parser::{Resolve, WorldId};
 
 /// Interfaces by their names, with or without package and version: `counters`, `wasi:random/random`.
 #[derive(Debug, Default, Deserialize)]
@@ -14,12 +15,19 @@ pub(crate) struct Uses {
 }
 
 impl Uses {
-    /// The world of just that, for [`Wit::write_guest_world`].
+    /// The world of just that, and of the interfaces whose types it needs.
     ///
     /// # Errors
     /// [`BuildError::Wit`] for an interface that is not there.
-    pub(crate) fn world(&self, wit: Wit) -> Result<String, BuildError> {
-        let (resolve, _) = wit.resolve()?;
+    pub(crate) fn resolve(&self, wit: Wit) -> Result<(Resolve, WorldId), BuildError> {
+        let (mut resolve, _) = wit.resolve()?;
+        let package = resolve.push_source("guest.wit", &guest(&self.world(&resolve)?)).map_err(internal)?;
+        let world = resolve.select_world(&[package], Some("guest")).map_err(internal)?;
+        Ok((resolve, world))
+    }
+
+    /// The lines of that world.
+    fn world(&self, resolve: &Resolve) -> Result<String, BuildError> {
         let known: Vec<String> = resolve.interfaces.iter().filter_map(|(id, _)| resolve.id_of(id)).collect();
         let mut lines = String::new();
         let imports = self.imports.iter().map(|name| ("import", name));
@@ -53,8 +61,8 @@ mod tests {
         };
         let world = "  import numax:runtime/counters@0.2.0;\n  import wasi:random/random@0.2.12;\n  import \
                      wasi:http/types@0.2.12;\n  export wasi:http/incoming-handler@0.2.12;\n";
-        assert_eq!(uses.world(Wit).unwrap(), world);
-        let error = Uses { imports: names(&["nothing"]), exports: vec![] }.world(Wit).unwrap_err();
+        assert_eq!(uses.world(&Wit.resolve().unwrap().0).unwrap(), world);
+        let error = Uses { imports: names(&["nothing"]), exports: vec![] }.resolve(Wit).unwrap_err();
         assert!(error.to_string().contains("nothing"), "{error}");
     }
 }

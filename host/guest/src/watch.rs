@@ -44,15 +44,16 @@ impl Files {
         self.files.extend(others.files);
     }
 
-    /// Waits until some are not as they were, and are left alone for a moment; answers which.
+    /// Waits until some are not as they were, and are left alone for a moment; answers which. The next call compares
+    /// with how they are then.
     #[must_use]
-    pub fn changed(&self) -> Vec<PathBuf> {
+    pub fn changed(&mut self) -> Vec<PathBuf> {
         let mut last = self.clone();
         loop {
             let began = Instant::now();
             let now = Self::of(self.folders.clone());
             if now == last && now.files != self.files {
-                return self.differ(&now);
+                return std::mem::replace(self, now).differ(self);
             }
             last = now;
             sleep(PAUSE.max(began.elapsed() * SHARE));
@@ -92,7 +93,7 @@ mod tests {
             fs::create_dir_all(dir.path().join(file).parent().unwrap()).unwrap();
             fs::write(dir.path().join(file), "").unwrap();
         }
-        let before = Files::of(vec![dir.path().to_owned()]);
+        let mut before = Files::of(vec![dir.path().to_owned()]);
         change(dir.path());
         let changed = before.changed();
         changed.iter().map(|path| path.strip_prefix(dir.path()).unwrap().display().to_string()).collect()

@@ -31,7 +31,7 @@ mod wasi;
 pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};
 pub use deterministic::Deterministic;
-pub use engine::{Allocation, Engine, EngineConfig};
+pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
 pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use module::{Artifact, Module, ModuleKind, ModuleOptions};

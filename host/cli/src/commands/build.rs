@@ -1,7 +1,5 @@
 //! `numax build`.
 
-use std::path::Path;
-
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, build};
 use serde_json::json;
 
@@ -11,7 +9,7 @@ use crate::exit::{Failure, coloured};
 use crate::progress::Steps;
 
 pub(crate) fn run(args: &BuildArgs) -> Result<(), Failure> {
-    let output = build_with_progress(&args.dir, args.out.clone(), args.quiet, args.verbose)?;
+    let output = build_with_progress(args)?;
     if args.json {
         print_json(&json!({
             "component": output.wasm,
@@ -26,15 +24,11 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Failure> {
 }
 
 /// Builds and shows the steps on stderr.
-pub(crate) fn build_with_progress(
-    dir: &Path,
-    out: Option<std::path::PathBuf>,
-    quiet: bool,
-    verbose: bool,
-) -> Result<BuildOutput, Failure> {
-    let mut steps = Steps::new().verbose(verbose);
+pub(crate) fn build_with_progress(args: &BuildArgs) -> Result<BuildOutput, Failure> {
+    let (mut steps, quiet) = (Steps::new().verbose(args.verbose), args.quiet);
     let options = BuildOptions {
-        out,
+        out: args.out.clone(),
+        precompile: args.precompile,
         quiet,
         colour: coloured(),
         on_progress: Some(Box::new(move |progress| match progress {
@@ -43,7 +37,7 @@ pub(crate) fn build_with_progress(
             _ => {}
         })),
     };
-    build(dir, options).map_err(|error| match error {
+    build(&args.dir, options).map_err(|error| match error {
         BuildError::NotAProject { .. } => Failure::usage(error),
         BuildError::Policy(error) => Failure::policy(error),
         // What the tool said stands above this already.

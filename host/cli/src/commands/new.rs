@@ -1,6 +1,8 @@
 //! `numax new`.
 
-use std::path::PathBuf;
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
 use clap::Args;
 use numax_guest::new::{KINDS, LANGS, Made, new};
@@ -20,9 +22,13 @@ pub(crate) struct NewArgs {
     /// What the module does: answer requests, react to time and changes, or run to its end
     #[arg(long, value_parser = KINDS, default_value = KINDS[0])]
     template: String,
+    /// Begins the first build, which fetches tools and takes longest, in the background [default: on a terminal]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    prepare: Option<bool>,
 }
 
 pub(crate) fn run(args: &NewArgs) -> Result<(), Failure> {
+    let fresh = !args.dir.exists();
     let made = new(&args.dir, args.lang.as_deref(), &args.template).map_err(|error| match error {
         BuildError::Name { .. } | BuildError::NoLanguage { .. } | BuildError::OtherLanguage { .. } => {
             Failure::usage(error)
@@ -37,10 +43,22 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Failure> {
     if !kept.is_empty() {
         print(&format!("kept:    {}", kept.join(" ")));
     }
-    let missing = tools::of(project.language).iter().filter_map(|tool| tool.ready().err());
-    missing.for_each(|error| eprintln!("warning: {error}"));
+    let missing: Vec<_> = tools::of(project.language).iter().filter_map(|tool| tool.ready().err()).collect();
+    missing.iter().for_each(|error| eprintln!("warning: {error}"));
+    // A script expects no process to outlive the command, and nobody has asked to run code that was in the folder before.
+    let wanted = args.prepare.unwrap_or_else(|| io::stdout().is_terminal() && fresh);
+    if wanted && missing.is_empty() && prepare(&project.dir).is_ok() {
+        print("Its first build has begun in the background.");
+    }
     let here = std::env::current_dir().is_ok_and(|here| here == project.dir);
     let go = if here { String::new() } else { format!("cd {} && ", args.dir.display()) };
     print(&format!("\nNow:  {go}numax dev"));
     Ok(())
+}
+
+/// Starts a build and leaves it alone. The next build waits for it; if it fails, that one fails alike and says why.
+fn prepare(dir: &Path) -> io::Result<()> {
+    let mut build = Command::new(std::env::current_exe()?);
+    build.args(["build", "--precompile"]).arg(dir);
+    build.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(drop)
 }

@@ -147,3 +147,50 @@ fn an_address_that_is_taken_is_said() {
     super::program::run(folder.path(), &["dev", "--http", &address]).expect(1, &["--http"]);
     super::program::run(folder.path(), &["dev", "nowhere"]).expect(2, &["nowhere"]);
 }
+
+#[test]
+fn the_last_of_many_saves_runs_and_a_page_needs_no_build() {
+    if !there("python3") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, shop) = (folder.path(), folder.path().join("shop"));
+    assert!(
+        made(folder, "new shop --lang python --prepare").expect(0, &[]).out.contains("in the background")
+    );
+    let start = Instant::now();
+    while !shop.join("dist/shop.wasm").exists() {
+        assert!(start.elapsed() < Duration::from_secs(300), "nothing is built in the background");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    let mut command = numax(folder);
+    command.args(["dev", "shop", "--http", "127.0.0.1:0"]).envs(home());
+    let mut dev = Running::of(folder, "dev", command);
+    let address = &addresses(&mut dev, folder)[0];
+
+    let built = || fs::metadata(shop.join("dist/shop.wasm")).unwrap().modified().unwrap();
+    let before = built();
+    fs::write(shop.join("public/index.html"), "another page").unwrap();
+    dev.line("public/index.html changed: served");
+    until(address, "GET /", "another page");
+    assert_eq!(built(), before);
+
+    // Of one length and within a second, most of them while a build runs. The top level's output leaves no handle behind.
+    fs::create_dir(shop.join("parts")).unwrap();
+    let app = "from parts.text import text\nprint('built')\ndef http(request):\n    print('says', text)\n    return text\n";
+    fs::write(shop.join("app.py"), app).unwrap();
+    for save in 0..10 {
+        fs::write(shop.join("parts/text.py"), format!("text = 'save {save}'\n")).unwrap();
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    until(address, "GET /text", "save 9");
+    dev.line("says save 9");
+
+    fs::rename(shop.join("parts"), shop.join("pieces")).unwrap();
+    dev.line("No module named 'parts'");
+    fs::write(shop.join("app.py"), app.replace("parts", "pieces")).unwrap();
+    fs::write(shop.join("pieces/text.py"), "text = 'renamed'\n").unwrap();
+    until(address, "GET /text", "renamed");
+    dev.signal("INT");
+    dev.end().expect(0, &[]);
+}

@@ -6,7 +6,6 @@ use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 /// A node with one module that serves and one that reacts, on a datastore.
 fn node(folder: &Path, data: &str) -> Running {
@@ -78,6 +77,15 @@ fn a_module_is_reloaded_on_one_node_after_the_other_until_one_refuses() {
     assert_eq!(json(folder, &["reload", "reactor", "--data", "a", "--json"])["reloads"], 1);
     run(folder, &[&["reload", "shop"], &both[..]].concat())
         .expect(1, &["a did not reload shop: no module is called shop", "b was not asked"]);
+    // The same component, with an import that no node has.
+    let mut wasm = std::fs::read(folder.join("web.wasm")).unwrap();
+    let (known, unknown) = (b"numax:runtime/counters", b"numax:runtime/abacuses");
+    while let Some(at) = wasm.windows(known.len()).position(|name| name == known) {
+        wasm[at..at + known.len()].copy_from_slice(unknown);
+    }
+    std::fs::write(folder.join("web.wasm"), wasm).unwrap();
+    run(folder, &["reload", "web", "--data", "a"]).expect(1, &["numax:runtime/abacuses"]);
+    assert_eq!(json(folder, &["modules", "--data", "a", "--json"])[1]["state"], "running");
     std::fs::write(folder.join("web.policy.toml"), "version = 1\n[capabilities]\nnetwork.srve = true\n")
         .unwrap();
     run(folder, &["reload", "web", "--data", "a"]).expect(1, &["network.srve", "did you mean"]);

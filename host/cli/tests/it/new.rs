@@ -181,3 +181,38 @@ fn the_doctor_names_what_is_missing_and_how_to_get_it() {
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert!(json.as_array().unwrap().iter().any(|found| found["what"] == "go" && found["ok"] == false));
 }
+
+#[test]
+fn without_a_network_a_project_is_made_and_its_first_build_says_what_it_lacks() {
+    let folder = tempfile::tempdir().unwrap();
+    let nowhere = "http://127.0.0.1:1";
+    let cache = folder.path().join("cache").display().to_string();
+    for (lang, tool) in [("python", "python3"), ("js", "npm")] {
+        if there(tool) {
+            numax(folder.path(), &format!("new {lang} --lang {lang}")).expect(0, &[]);
+            let mut build = super::program::numax(folder.path());
+            build
+                .args(["build", lang])
+                .envs(home())
+                .env("XDG_CACHE_HOME", &cache)
+                .env("npm_config_cache", &cache);
+            build.envs([("PIP_CONFIG_FILE", "/dev/null"), ("PIP_INDEX_URL", nowhere), ("PIP_RETRIES", "0")]);
+            build.env("npm_config_offline", "true");
+            Ended::from(build.output().unwrap()).expect(1, &["Check the network"]);
+        }
+    }
+}
+
+#[test]
+fn without_room_no_file_is_left_half_and_the_next_try_completes_the_project() {
+    let folder = tempfile::tempdir().unwrap();
+    // Writes fail as on a full disk: the file is made, and takes no byte.
+    let line = "trap '' XFSZ; ulimit -f 0; exec \"$0\" new shop --lang python";
+    let full = Command::new("sh")
+        .current_dir(folder.path())
+        .args(["-c", line, env!("CARGO_BIN_EXE_numax")])
+        .output();
+    Ended::from(full.unwrap()).expect(1, &["cannot write shop/"]);
+    let ended = numax(folder.path(), "new shop --lang python").expect(0, &[]);
+    assert!(!ended.out.contains("kept") && ended.out.contains("policy.toml"), "{}", ended.out);
+}

@@ -109,7 +109,10 @@ impl Metadata {
     fn of(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
         let mut command = cargo(project)?;
         command.args(["metadata", "--format-version", "1", "--filter-platform", TARGET, "--quiet"]);
-        let json = ctx.ask(&mut command, "Repair the project's Cargo.toml and build again.")?;
+        let json = ctx.ask(
+            &mut command,
+            "Repair the project's Cargo.toml and build again. Its first build needs the network.",
+        )?;
         serde_json::from_str(&json).map_err(|e| BuildError::Manifest {
             file: project.dir.join("Cargo.toml"),
             detail: format!("cargo metadata printed something that cannot be read: {e}"),

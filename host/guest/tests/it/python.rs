@@ -29,19 +29,19 @@ fn project(name: &str, app: &str) -> PathBuf {
     dir
 }
 
-/// What the build of a module that cannot be built says: the steps, and the error.
+/// What the build of a module that cannot be built says: its output, and the error.
 fn failure(name: &str, app: &str) -> (String, String) {
     let dir = project(name, app);
     let steps = Arc::new(Mutex::new(String::new()));
     let heard = Arc::clone(&steps);
     let on_progress = Box::new(move |p: Progress<'_>| {
-        if let Progress::Step(text) = p {
+        if let Progress::Output(text) = p {
             heard.lock().unwrap().push_str(&format!("{text}\n"));
         }
     });
-    let options = BuildOptions { quiet: true, on_progress: Some(on_progress), ..BuildOptions::default() };
+    let options = BuildOptions { on_progress: Some(on_progress), ..BuildOptions::default() };
     let error = build(&dir, options).unwrap_err();
-    assert!(matches!(error, BuildError::ToolFailed { .. }), "{error}");
+    assert!(matches!(error, BuildError::ToolFailed { .. } | BuildError::TopLevel(_)), "{error}");
     let steps = steps.lock().unwrap().clone();
     (steps, error.to_string())
 }
@@ -97,6 +97,50 @@ fn what_top_level_code_may_not_do_is_explained() {
         let (steps, error) = failure("py-top-level", app);
         assert!(steps.contains("warning: app.py:4: random.random at the top level"), "{steps}");
         assert!(steps.contains("app.py:9: uuid is imported inside of run()"), "{steps}");
-        assert!(error.contains("Move what does into the handler"), "{error}");
+        assert!(error.contains("File \"app.py\", line 5") && error.contains("cannot call numax"), "{error}");
     }
+}
+
+#[test]
+fn an_exception_at_the_top_level_comes_with_its_line_and_what_was_printed() {
+    if python() {
+        let (output, error) = failure("py-raises", "def run(): pass\nprint('so far')\nprice = 1 / 0\n");
+        assert!(output.contains("so far"), "{output}");
+        assert!(error.contains("price = 1 / 0") && error.contains("ZeroDivisionError"), "{error}");
+        let (_, error) = failure("py-raises", "def run(): pass\nimport flask\n");
+        assert!(error.contains("No module named 'flask'") && error.contains("pyproject.toml"), "{error}");
+    }
+}
+
+#[test]
+fn a_wheel_of_python_alone_is_taken_and_a_native_one_is_explained() {
+    if !python() {
+        return;
+    }
+    let dir = project("py-wheels", "import idna\nassert idna.encode('ü') == b'xn--tda'\ndef run(): pass\n");
+    let with = |package: &str| {
+        fs::write(dir.join("pyproject.toml"), format!("[project]\ndependencies = ['{package}']\n")).unwrap();
+        build(&dir, BuildOptions::default())
+    };
+    let surface = surface(&with("idna==3.10").unwrap().wasm).unwrap();
+    assert_eq!(surface.exports, ["wasi:cli/run@0.2.12"]);
+    assert!(!surface.imports.iter().any(|name| name.starts_with("wasi:http")), "{:?}", surface.imports);
+    let error = with("markupsafe==3.0.2").unwrap_err().to_string();
+    assert!(error.contains("packages that are Python alone"), "{error}");
+}
+
+#[test]
+fn what_was_edited_during_a_build_is_not_cached_as_the_version_before() {
+    if !python() {
+        return;
+    }
+    // New in each run, so that the cache does not have it.
+    let before = format!("def run(): pass\n# {:?}\n", std::time::SystemTime::now());
+    let dir = project("py-edited", &before);
+    let app = dir.join("app.py");
+    let edit = Box::new(move |_: Progress<'_>| fs::write(&app, "def http(request): pass\n").unwrap());
+    build(&dir, BuildOptions { on_progress: Some(edit), ..BuildOptions::default() }).unwrap();
+    fs::write(dir.join("app.py"), before).unwrap();
+    let built = build(&dir, BuildOptions::default()).unwrap();
+    assert_eq!(surface(&built.wasm).unwrap().exports, ["wasi:cli/run@0.2.12"]);
 }

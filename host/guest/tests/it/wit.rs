@@ -1,7 +1,7 @@
 //! The WIT package: embedded as it stands in the repository, every item documented, every copy alike.
 
 use numax_guest::wit::Wit;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use wit_parser::{Docs, TypeDefKind};
@@ -128,29 +128,5 @@ fn read_below(path: &Path, into: &mut Vec<(PathBuf, String)>) {
         fs::read_dir(path).unwrap().for_each(|entry| read_below(&entry.unwrap().path(), into));
     } else if let Ok(text) = fs::read_to_string(path) {
         into.push((path.into(), text));
-    }
-}
-
-/// What stands between `before` and a character that is in no name.
-fn names_after(text: &str, before: &str) -> BTreeSet<String> {
-    let name = |rest: &str| rest.chars().take_while(|c| c.is_alphanumeric() || *c == '-').collect::<String>();
-    text.match_indices(before).map(|(at, _)| name(&text[at + before.len()..])).collect()
-}
-
-#[test]
-fn the_build_scripts_know_the_worlds() {
-    let (resolve, package) = Wit.resolve().unwrap();
-    for file in ["sdk-js/tools/build.mjs", "sdk-python/tools/build.py"] {
-        let text = fs::read_to_string(repository().join(file)).unwrap();
-        for before in ["use-", "with-"] {
-            for quote in ['\'', '"'] {
-                for name in
-                    names_after(&text, &format!("{quote}{before}")).iter().filter(|name| !name.is_empty())
-                {
-                    let world = format!("{before}{name}");
-                    assert!(resolve.packages[package].worlds.contains_key(&world), "{file}: {world}");
-                }
-            }
-        }
     }
 }

@@ -6,14 +6,17 @@ use crate::session::Session;
 
 impl Host for Session {
     async fn lock_here(&mut self, name: String) -> Answer<()> {
+        tracing::trace!(turn = "lock-here", "guest call");
         self.lock(name).await
     }
 
     async fn commit(&mut self) -> wasmtime::Result<()> {
+        tracing::trace!(turn = "commit", "guest call");
         Ok(Session::commit(self).await?)
     }
 
     async fn rollback(&mut self) -> wasmtime::Result<()> {
+        tracing::trace!(turn = "rollback", "guest call");
         Session::rollback(self);
         Ok(())
     }

@@ -8,11 +8,13 @@
 mod cache;
 mod config;
 mod pool;
+mod preinit;
 mod split;
 mod ticker;
 
 pub use config::{Allocation, EngineConfig};
 pub(crate) use pool::TABLES;
+pub use preinit::{Preinit, Preinitialised};
 
 use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;

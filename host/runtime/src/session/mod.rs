@@ -357,6 +357,7 @@ impl Session {
     /// # Errors
     /// If it does not.
     pub fn authorise(&self, capability: Capability, subject: &str) -> Result<(), SessionError> {
+        tracing::trace!(needs = ?capability, "guest call");
         self.grant.authorise(capability, subject).map_err(SessionError::Denied)
     }
 

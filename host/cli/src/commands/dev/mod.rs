@@ -66,6 +66,8 @@ enum Build {
     /// These files have changed.
     Begins(Vec<PathBuf>),
     Step(String),
+    /// These files have changed, which the node serves as they are.
+    Served(Vec<PathBuf>),
     /// What came of it, what the tools have said, and how long it took.
     Done(Result<BuildOutput, BuildError>, Vec<String>, Duration),
 }
@@ -161,6 +163,11 @@ impl<'a> Session<'a> {
                 self.tell("building …");
                 self.publish();
             }
+            Build::Served(changed) => {
+                self.changed = changed;
+                self.screen.say(&format!("{} {}served", self.screen.paint(32, "✓"), self.changed()));
+                self.renew();
+            }
             Build::Step(step) => {
                 self.tell(&format!("{step} …"));
                 self.doing = step;
@@ -173,8 +180,8 @@ impl<'a> Session<'a> {
             Build::Done(Err(error), _, _) => {
                 self.doing.clear();
                 let why = match error {
-                    // The tool has said all there is to know.
-                    BuildError::ToolFailed { tail, .. } => tail.trim_end().to_owned(),
+                    // The command line says nothing to who has not typed it.
+                    BuildError::ToolFailed { tail, hint, .. } => format!("{}\n{hint}", tail.trim_end()),
                     BuildError::Policy(error) => Failure::policy(error).text(self.screen.colour()),
                     other => other.to_string(),
                 };
@@ -191,6 +198,7 @@ impl<'a> Session<'a> {
         }
         let module = ModuleConfig { env: self.env.clone(), ..ModuleConfig::file(&output.wasm) };
         let began = Instant::now();
+        self.tell("compile it for this machine …");
         for site in &self.sites {
             match site.take(&module).await {
                 Ok(Some(taken)) if taken.kind().command => site.run(&taken, self.screen).await,
@@ -208,7 +216,7 @@ impl<'a> Session<'a> {
         self.tell("");
     }
 
-    /// Files that the node serves by itself need no build.
+    /// Files that the node serves by itself do not wait for the build.
     fn publish(&self) {
         let Some((module, _)) = &self.runs else { return };
         // What is wrong is said by the build.
@@ -329,11 +337,22 @@ fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) 
         if let Ok(output) = &built {
             files.and(&output.sources);
         }
+        let wasm = built.as_ref().ok().map(|output| output.wasm.clone());
         if tell.send(Build::Done(built, said.iter().collect(), began.elapsed())).is_err() {
             return;
         }
         changed = files.changed();
+        while wasm.as_ref().is_some_and(|wasm| only_served(project, wasm, &changed)) {
+            let _ = tell.send(Build::Served(changed));
+            changed = files.changed();
+        }
     }
+}
+
+/// Puts the files that the node serves beside the component, and says whether no others have changed.
+fn only_served(project: &Project, wasm: &Path, changed: &[PathBuf]) -> bool {
+    let served = files::publish(project, wasm).ok().flatten();
+    served.is_some_and(|folder| changed.iter().all(|file| file.starts_with(&folder)))
 }
 
 /// Listens, on the next free port if nobody asked for this one.

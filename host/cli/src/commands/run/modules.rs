@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use numax_node::config::{ModuleConfig, NodeConfig, own_variables};
 use numax_policy::legacy;
 
-use crate::args::RunArgs;
+use crate::args::{BuildArgs, RunArgs};
 use crate::commands::build::build_with_progress;
 use crate::exit::Failure;
 
@@ -76,7 +76,11 @@ fn present(module: &ModuleConfig) -> Result<(), Failure> {
     let path = module.path.display();
     if let Some(project) = &module.build {
         eprintln!("{path} is not built yet; building {}", project.display());
-        build_with_progress(project, Some(module.path.clone()), false, false)?;
+        build_with_progress(&BuildArgs {
+            dir: project.into(),
+            out: Some(module.path.clone()),
+            ..BuildArgs::default()
+        })?;
         return Ok(());
     }
     Err(match project_of(&module.path) {

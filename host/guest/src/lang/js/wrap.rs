@@ -5,20 +5,17 @@
 //! module does not use is answered by small modules beside the engine, which trap: it never gets there.
 
 use crate::BuildError;
-use crate::snapshot::{core, module_with_memory, sections};
+use crate::snapshot::{core, module_with_memory, sections, traps};
 use crate::uses::Uses;
-use crate::wit::{Wit, guest, internal};
+use crate::wit::{Wit, internal};
 use std::collections::BTreeMap;
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
 use wasm_encoder::reencode::{Error, Reencode as _, RoundtripReencoder};
-use wasm_encoder::{
-    CodeSection, ExportKind, ExportSection, Function, FunctionSection, MemArg, Module, RawSection,
-    TypeSection,
-};
+use wasm_encoder::{CodeSection, ExportSection, Function, FunctionSection, MemArg, Module, RawSection};
 use wasmparser::{
     BinaryReader, CodeSectionReader, ExportSectionReader, ExternalKind, FuncType, FunctionSectionReader,
-    Parser, Payload, TypeRef, ValType,
+    Parser, Payload, TypeRef,
 };
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 
@@ -59,9 +56,7 @@ pub fn component(
     let unfit = |detail: String| BuildError::Component { file: shown.to_path_buf(), detail };
     let theirs = THEIRS.map(String::from);
     let uses = Uses { imports: [&uses.imports[..], &theirs].concat(), exports: uses.exports.clone() };
-    let (mut resolve, _) = wit.resolve()?;
-    let package = resolve.push_source("guest.wit", &guest(&uses.world(wit)?)).map_err(internal)?;
-    let world = resolve.select_world(&[package], Some("guest")).map_err(internal)?;
+    let (resolve, world) = uses.resolve(wit)?;
     let offered: Vec<String> = resolve.worlds[world]
         .imports
         .keys()
@@ -88,7 +83,7 @@ pub fn component(
         encoder.validate(false).module(&core).and_then(|encoder| encoder.adapter(PREVIEW1, &adapter));
     let mut encoder = adapted.map_err(|e| unfit(format!("{e:#}")))?;
     for (interface, functions) in &silent {
-        let module = traps(functions).map_err(internal)?;
+        let module = traps(functions, Some(CONSTANT)).map_err(internal)?;
         encoder = encoder.adapter(interface, &module).map_err(|e| unfit(format!("{e:#}")))?;
     }
     encoder.encode().map_err(|e| unfit(format!("{e:#}")))
@@ -141,26 +136,6 @@ fn started(engine: &[u8]) -> Result<Vec<u8>, Error> {
             out.section(&RawSection { id, data });
         }
     }
-    Ok(out.finish())
-}
-
-/// A module of functions that a module does not use.
-fn traps(functions: &[(&str, FuncType)]) -> Result<Vec<u8>, Error> {
-    let (mut types, mut numbers) = (TypeSection::new(), FunctionSection::new());
-    let (mut exports, mut code) = (ExportSection::new(), CodeSection::new());
-    for (i, (name, ty)) in (0..).zip(functions) {
-        types.ty().func_type(&RoundtripReencoder.func_type(ty.clone())?);
-        numbers.function(i);
-        exports.export(name, ExportKind::Func, i);
-        let mut f = Function::new([]);
-        match (ty.params(), ty.results()) {
-            ([], [ValType::I64]) => f.instructions().i64_const(CONSTANT).end(),
-            _ => f.instructions().unreachable().end(),
-        };
-        code.function(&f);
-    }
-    let mut out = Module::new();
-    out.section(&types).section(&numbers).section(&exports).section(&code);
     Ok(out.finish())
 }
 

@@ -19,6 +19,9 @@ const PACKAGES: &Files = files!("tools": "requirements.txt");
 /// The script that prepares a module.
 const DRIVER: &Files = files!("tools": "build.py");
 
+/// What the engine is made of, beside the SDK.
+pub const ENGINE: &Files = files!("tools": "_numax_engine.py");
+
 /// Written last: an installation that was broken off has none.
 const DONE: &str = ".installed";
 
@@ -37,7 +40,7 @@ pub struct Tools {
 
 /// Names everything that builds, and its exact versions.
 pub fn hash() -> String {
-    embedded::hash(&[PACKAGES, DRIVER])
+    embedded::hash(&[PACKAGES, DRIVER, ENGINE])
 }
 
 impl Tools {

@@ -1,0 +1,121 @@
+//! One engine for all modules: CPython with the SDK, made by componentize-py once a user and version of numax.
+//!
+//! componentize-py compiles the whole interpreter at each run, which takes ten seconds. So it never sees a module: an instance
+//! of the engine imports that, and the module's component is the engine with the memory of that instance.
+
+use super::prune::{Side, prune};
+use super::seal::with_seal;
+use super::tools::{self, Tools};
+use crate::lang::embedded;
+use crate::snapshot::{component_with_memory, types};
+use crate::uses::Uses;
+use crate::wit::{Wit, everything, internal};
+use crate::{BuildCtx, BuildError, Language, sdk};
+use numax_runtime::Preinit;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Bindings are named after their interface; `types` alone would depend on what else is imported.
+const HTTP_TYPES: &str = "wasi:http/types@0.2.12=http_types";
+
+/// What the engine exports beside the handlers.
+const LOAD: &str = "  export load: func(report: string) -> result<_, string>;\n";
+
+/// In the engine's folder: what componentize-py made, and the same for builds, with `load` and `seal` alone. The second is
+/// written last.
+const ENGINE: &str = "engine.wasm";
+const LOADER: &str = "loader.wasm";
+
+/// How long a top level may run. Large packages take seconds; a loop without end must not hold up `numax dev` for ever.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// The engine, by its folder.
+pub(super) struct Engine(PathBuf);
+
+impl Engine {
+    /// Finds it, or makes it.
+    pub(super) fn ready(tools: &Tools, wit: Wit, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
+        let (files, sdk) = (wit.files().collect::<Vec<_>>(), sdk::files(Language::Python));
+        let version = embedded::hash(&[&files, sdk, &[(env!("CARGO_PKG_VERSION"), &tools::hash())]]);
+        let (dir, _lock) = ctx.tools(&format!("py-engine-{version}"))?;
+        if dir.join(LOADER).is_file() {
+            return Ok(Self(dir));
+        }
+        ctx.step("make the Python engine (componentize-py, once)");
+        let (source, world) = (dir.join("source"), dir.join("wit"));
+        embedded::write(sdk, &source)?;
+        embedded::write(tools::ENGINE, &source)?;
+        wit.write_guest_world(&world, &(everything() + LOAD))?;
+        let mut componentize = tools.componentize(&dir)?;
+        componentize.arg("--wit-path").arg(&world);
+        componentize.args(["--quiet", "--world", "guest", "--import-interface-name", HTTP_TYPES]);
+        componentize.args(["componentize", "_numax_engine", "--python-path"]).arg(&source);
+        let hint = "Nothing of the project is involved. If the disk has room, please report it.";
+        ctx.run(componentize.arg("--output").arg(dir.join(ENGINE)), hint)?;
+
+        let engine = Self(dir);
+        let loads = engine.pruned(|_, name| name == "load")?;
+        let loader = with_seal(&loads, &types(&loads)?)
+            .ok_or_else(|| internal("the Python engine has an unknown shape"))?;
+        ctx.step("compile the Python engine (once)");
+        crate::cache::compiler()?.precompile(&loader).map_err(internal)?;
+        let (part, path) = (engine.0.join("loader.part"), engine.0.join(LOADER));
+        fs::write(&part, loader)
+            .and_then(|()| fs::rename(&part, &path))
+            .map_err(BuildError::io("write", &path))?;
+        Ok(engine)
+    }
+
+    /// The memory after the top level has run of the module that `report` describes. `work` has its sources and packages.
+    pub(super) fn load(
+        &self,
+        report: &str,
+        work: &Path,
+        ctx: &mut BuildCtx<'_>,
+    ) -> Result<Vec<u8>, BuildError> {
+        let (packages, bytecode) = (work.join("packages"), work.join("bytecode"));
+        // Python trusts bytecode by the second and the size of its source: it would miss the second of two quick edits.
+        let _ = fs::remove_dir_all(bytecode.join("app"));
+        for folder in [&packages, &bytecode] {
+            fs::create_dir_all(folder).map_err(BuildError::io("create", folder))?;
+        }
+        let done = crate::cache::compiler()?.preinitialise(&Preinit {
+            component: &self.read(LOADER)?,
+            argument: report,
+            read: &[
+                ("/app", work.join("source")),
+                ("/packages", packages),
+                ("/python", self.0.join("source/stdlib")),
+            ],
+            write: &[("/bytecode", bytecode)],
+            limit: LIMIT,
+        });
+        done.output.lines().for_each(|line| ctx.output(line));
+        done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))
+    }
+
+    /// The component of a module that uses this, and left this memory.
+    pub(super) fn component(&self, wit: Wit, uses: &Uses, memory: &[u8]) -> Result<Vec<u8>, BuildError> {
+        let (resolve, world) = uses.resolve(wit)?;
+        let world = &resolve.worlds[world];
+        let pruned = self.pruned(|side, name| {
+            let items = if side == Side::Import { &world.imports } else { &world.exports };
+            items.keys().any(|key| resolve.name_world_key(key) == name)
+        })?;
+        component_with_memory(&pruned, memory).map_err(internal)
+    }
+
+    /// The engine with what is `wanted`, and what CPython itself imports.
+    fn pruned(&self, wanted: impl Fn(Side, &str) -> bool) -> Result<Vec<u8>, BuildError> {
+        let engine = self.read(ENGINE)?;
+        let of_cpython = |name: &str| name.starts_with("wasi:") && !name.starts_with("wasi:http/");
+        let wanted = |side, name: &str| (side == Side::Import && of_cpython(name)) || wanted(side, name);
+        prune(&engine, &types(&engine)?, wanted).map_err(internal)
+    }
+
+    fn read(&self, name: &str) -> Result<Vec<u8>, BuildError> {
+        let path = self.0.join(name);
+        fs::read(&path).map_err(BuildError::io("read", &path))
+    }
+}

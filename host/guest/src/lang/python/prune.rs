@@ -1,0 +1,230 @@
+//! Takes imports and exports out of a component: the engine has all that numax offers, a module what it uses.
+//!
+//! Items of a component refer to earlier ones only, so one pass will do: an item goes if it is unwanted or refers to one that
+//! went. Core modules stay byte for byte, which lets all modules share their machine code; where one imports a function that
+//! went, it gets one that traps.
+
+use crate::snapshot::{HEAD, Result, component as part, sections, traps};
+use std::convert::Infallible;
+use wasm_encoder::reencode::{Reencode, ReencodeComponent};
+use wasm_encoder::{
+    Alias, CanonicalFunctionSection, Component, ComponentAliasSection, ComponentExportSection,
+    ComponentImportSection, ComponentInstanceSection, ComponentSection, ComponentTypeSection, ExportKind,
+    InstanceSection, ModuleArg, RawSection,
+};
+use wasmparser::types::Types;
+use wasmparser::{
+    BinaryReader, CanonicalFunction, ComponentAlias, ComponentExport, ComponentExternalKind as Kind,
+    ComponentImport, ComponentOuterAliasKind, ExternalKind, FuncType, SectionLimited,
+};
+
+/// The component without the imports and exports whose names are not `wanted`. `types` are the component's.
+pub(super) fn prune(component: &[u8], types: &Types, wanted: impl Fn(Side, &str) -> bool) -> Result<Vec<u8>> {
+    let mut pruner = Pruner::default();
+    for (id, data) in sections(component)? {
+        pruner.section(id, data, types, &wanted)?;
+    }
+    let functions: Vec<_> = pruner.trapping.iter().map(|(name, ty)| (name.as_str(), ty.clone())).collect();
+    let mut instance = InstanceSection::new();
+    instance.instantiate::<_, &str>(TRAPS, [] as [(&str, ModuleArg); 0]);
+    let mut first = Component::new();
+    first.section(&RawSection { id: part::MODULE, data: &traps(&functions, None)? }).section(&instance);
+    Ok([first.as_slice(), &pruner.out.as_slice()[HEAD..]].concat())
+}
+
+/// Where a name stands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Side {
+    Import,
+    Export,
+}
+
+/// The index of the core module that traps, and of its instance. All others move up by one.
+const TRAPS: u32 = 0;
+
+/// An index space: the new index of each item, unless it went.
+#[derive(Default)]
+struct Space {
+    new: Vec<Option<u32>>,
+    kept: u32,
+}
+
+#[derive(Default)]
+struct Pruner {
+    out: Component,
+    types: Space,
+    functions: Space,
+    instances: Space,
+    /// How many core functions there were so far. They keep their indices.
+    core_functions: u32,
+    trapping: Vec<(String, FuncType)>,
+    /// How deep inside of a type the item at hand is. Such a type has index spaces of its own.
+    depth: u32,
+    /// Whether the item at hand goes.
+    goes: bool,
+}
+
+impl Pruner {
+    fn section(
+        &mut self,
+        id: u8,
+        data: &[u8],
+        types: &Types,
+        wanted: &dyn Fn(Side, &str) -> bool,
+    ) -> Result<()> {
+        let reader = BinaryReader::new(data, 0);
+        match id {
+            // Names of items by their old indices.
+            part::CUSTOM => {}
+            part::CORE_INSTANCES => {
+                let mut section = InstanceSection::new();
+                self.parse_instance_section(&mut section, SectionLimited::new(reader)?)?;
+                self.out.section(&section);
+            }
+            part::INSTANCES => {
+                for instance in SectionLimited::new(reader)? {
+                    let mut section = ComponentInstanceSection::new();
+                    self.parse_component_instance(&mut section, instance?)?;
+                    self.item(Some(Kind::Instance), &section);
+                }
+            }
+            part::ALIASES => {
+                SectionLimited::new(reader)?.into_iter().try_for_each(|alias| self.alias(alias?))?
+            }
+            part::TYPES => {
+                for ty in SectionLimited::new(reader)? {
+                    let mut section = ComponentTypeSection::new();
+                    self.parse_component_type(section.ty(), ty?)?;
+                    self.item(Some(Kind::Type), &section);
+                }
+            }
+            part::CANONICAL => {
+                SectionLimited::new(reader)?.into_iter().try_for_each(|f| self.canonical(f?, types))?
+            }
+            part::IMPORTS => {
+                for import in SectionLimited::<ComponentImport<'_>>::new(reader)? {
+                    let (import, mut section) = (import?, ComponentImportSection::new());
+                    self.goes = !wanted(Side::Import, import.name.name);
+                    section.import(import.name, self.component_type_ref(import.ty)?);
+                    self.item(Some(import.ty.kind()), &section);
+                }
+            }
+            part::EXPORTS => {
+                for export in SectionLimited::<ComponentExport<'_>>::new(reader)? {
+                    let (export, mut section) = (export?, ComponentExportSection::new());
+                    let kind = export.kind;
+                    self.goes = !wanted(Side::Export, export.name.name);
+                    self.parse_component_export(&mut section, export)?;
+                    self.item(Some(kind), &section);
+                }
+            }
+            _ => self.item(None, &RawSection { id, data }),
+        }
+        Ok(())
+    }
+
+    fn alias(&mut self, alias: ComponentAlias<'_>) -> Result<()> {
+        let kind = match alias {
+            ComponentAlias::InstanceExport { kind, .. } => Some(kind),
+            ComponentAlias::Outer { kind, .. } => {
+                (kind == ComponentOuterAliasKind::Type).then_some(Kind::Type)
+            }
+            ComponentAlias::CoreInstanceExport { kind, .. } => {
+                self.core_functions += u32::from(kind == ExternalKind::Func);
+                None
+            }
+        };
+        let alias = self.component_alias(alias)?;
+        self.item(kind, ComponentAliasSection::new().alias(alias));
+        Ok(())
+    }
+
+    fn canonical(&mut self, function: CanonicalFunction, types: &Types) -> Result<()> {
+        let lifts = matches!(function, CanonicalFunction::Lift { .. });
+        let mut section = CanonicalFunctionSection::new();
+        self.parse_component_canonical(&mut section, function)?;
+        if lifts {
+            self.item(Some(Kind::Func), &section);
+            return Ok(());
+        }
+        if self.goes {
+            let name = self.core_functions.to_string();
+            let trap = Alias::CoreInstanceExport { instance: TRAPS, kind: ExportKind::Func, name: &name };
+            self.out.section(ComponentAliasSection::new().alias(trap));
+            let ty = &types[types.as_ref().core_function_at(self.core_functions)];
+            self.trapping.push((name, ty.unwrap_func().clone()));
+        }
+        self.core_functions += 1;
+        self.item(None, &section);
+        Ok(())
+    }
+
+    /// Ends an item: writes its section unless it goes, and notes its new index.
+    fn item(&mut self, kind: Option<Kind>, section: &impl ComponentSection) {
+        let stays = !std::mem::take(&mut self.goes);
+        if stays {
+            self.out.section(section);
+        }
+        if let Some(space) = kind.and_then(|kind| self.space(kind)) {
+            space.new.push(stays.then_some(space.kept));
+            space.kept += u32::from(stays);
+        }
+    }
+
+    fn space(&mut self, kind: Kind) -> Option<&mut Space> {
+        match kind {
+            Kind::Type => Some(&mut self.types),
+            Kind::Func => Some(&mut self.functions),
+            Kind::Instance => Some(&mut self.instances),
+            Kind::Module | Kind::Component | Kind::Value => None,
+        }
+    }
+
+    /// The new index of what the item at hand refers to, so many levels further out.
+    fn index(&mut self, kind: Kind, out: u32, old: u32) -> u32 {
+        if out != self.depth {
+            return old;
+        }
+        let new = self.space(kind).and_then(|space| *space.new.get(old as usize)?);
+        self.goes |= new.is_none();
+        new.unwrap_or(old)
+    }
+}
+
+impl Reencode for Pruner {
+    type Error = Infallible;
+}
+
+impl ReencodeComponent for Pruner {
+    fn push_depth(&mut self) {
+        self.depth += 1;
+    }
+
+    fn pop_depth(&mut self) {
+        self.depth -= 1;
+    }
+
+    fn component_type_index(&mut self, old: u32) -> u32 {
+        self.index(Kind::Type, 0, old)
+    }
+
+    fn outer_component_type_index(&mut self, out: u32, old: u32) -> u32 {
+        self.index(Kind::Type, out, old)
+    }
+
+    fn component_func_index(&mut self, old: u32) -> u32 {
+        self.index(Kind::Func, 0, old)
+    }
+
+    fn component_instance_index(&mut self, old: u32) -> u32 {
+        self.index(Kind::Instance, 0, old)
+    }
+
+    fn module_index(&mut self, old: u32) -> u32 {
+        old + 1
+    }
+
+    fn instance_index(&mut self, old: u32) -> u32 {
+        old + 1
+    }
+}

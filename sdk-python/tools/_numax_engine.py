@@ -1,0 +1,98 @@
+"""What componentize-py makes the engine of: CPython with the SDK and all handlers, and no module yet.
+
+`numax build` calls `load` in an instance of the engine. The memory of that instance becomes the module's component.
+"""
+
+import gc
+import importlib
+import inspect
+import json
+import linecache
+import shutil
+import sys
+import traceback
+from pathlib import Path
+from types import ModuleType
+
+# Tracebacks import these when they are printed, and at run time there are no files.
+import ast, tokenize, unicodedata  # noqa: E401, F401
+
+from componentize_py_types import Err
+from wit_world.imports import (
+    changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, pn_counters, registers, sets,
+    timers, turn,
+)
+
+INTERFACES = {
+    interface.__name__.rpartition(".")[2]: interface
+    for interface in (changes, cluster, counters, docs, info, lists, live, local, maps, messaging, pn_counters, registers, sets, timers, turn)
+}
+
+# The real host takes the place of the node in memory.
+host = sys.modules["numax._host"] = ModuleType("numax._host")
+vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
+
+from numax import _handlers  # noqa: E402
+from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
+from numax._incoming import IncomingHandler  # noqa: E402, F401
+
+# The standard library is inside componentize-py, and `load` needs it as files.
+for file in Path("/python").rglob("*.py"):
+    copy = Path(__file__).with_name("stdlib") / file.relative_to("/python")
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    shutil.copyfile(file, copy)
+
+TOP_LEVEL = "the top level runs while the module is built, and cannot call numax. Do it in a function, for example in init()"
+
+
+def refuse(interface: ModuleType, why: str) -> dict[str, object]:
+    """Makes every function of an interface raise, where a call would end the instance without a word. Returns the real ones."""
+
+    def refused(*_: object) -> None:
+        raise RuntimeError(why)
+
+    real = {name: f for name, f in vars(interface).items() if inspect.isfunction(f) and f.__module__ == interface.__name__}
+    vars(interface).update(dict.fromkeys(real, refused))
+    return real
+
+
+def explain(error: BaseException) -> str:
+    """The traceback, without the frames of the SDK and of the import system."""
+    told = traceback.TracebackException.from_exception(error)
+    told.stack[:] = [frame for frame in told.stack if frame.filename.startswith(("/app/", "/packages/"))]
+    text = "".join(told.format()).replace('File "/app/', 'File "')
+    if isinstance(error, ModuleNotFoundError) and (error.name or "") not in sys.stdlib_module_names:
+        text += "A package from PyPI belongs into `dependencies` under [project] in pyproject.toml.\n"
+    return text.encode(errors="backslashreplace").decode()
+
+
+def keep_sources() -> None:
+    """Keeps the lines of the project's own files, for tracebacks at run time."""
+    for module in list(sys.modules.values()):
+        file = getattr(module, "__file__", None)
+        if isinstance(file, str) and file.startswith("/app/"):
+            # An entry without a time is never compared with its file.
+            linecache.cache[file] = (0, None, linecache.getlines(file), file)
+
+
+class WitWorld:
+    """The engine's own export."""
+
+    def load(self, report: str) -> None:
+        """Runs the top level of the module that `report`, of build.py, describes."""
+        module = json.loads(report)
+        sys.path[:] = ["/app", "/packages", "/python"]
+        sys.path_importer_cache.clear()
+        sys.pycache_prefix = "/bytecode"
+        real = {name: refuse(interface, TOP_LEVEL) for name, interface in INTERFACES.items()}
+        try:
+            _handlers.module = importlib.import_module(module["entry"])
+        except BaseException as error:
+            raise Err(explain(error)) from None
+        for name, interface in INTERFACES.items():
+            vars(interface).update(real[name])
+            if name.replace("_", "-") not in module["imports"]:
+                refuse(interface, f"the module was built without `{name}`: import what it uses of numax in a file of the project")
+        keep_sources()
+        # A collection in a handler would write to every page of the snapshot, and so copy it.
+        gc.freeze()
