@@ -7,6 +7,9 @@ mod chaos;
 mod cluster;
 mod demo;
 mod dependencies;
+mod dist;
+mod foreground;
+mod guests;
 mod product;
 mod setup;
 mod shell;
@@ -39,7 +42,7 @@ enum Command {
     /// Benchmarks, each beside its limit, as a table and JSON.
     Bench {
         /// Passed on: `cargo xtask bench --help` lists the groups; `data` as the first is the datastore's own
-        /// benchmark, see `cargo xtask bench data --help`.
+        /// benchmark, see `cargo xtask bench data --help`, and `guests` what the author of a module waits for.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
@@ -51,6 +54,8 @@ enum Command {
     },
     /// Generate every binding from `wit/` again.
     Bindings,
+    /// The static program in an archive, with its hash and its installer.
+    Dist(dist::Options),
 }
 
 fn main() -> ExitCode {
@@ -60,6 +65,7 @@ fn main() -> ExitCode {
         Command::Chaos(options) => chaos::run(&options),
         Command::Product(options) => product::run(&options),
         Command::Dependencies => dependencies::check(),
+        Command::Dist(options) => dist::run(&options),
         Command::Bench { rest } => bench(&rest),
         Command::Sim { rest } => passed_on("numax-sim", &rest),
         Command::Bindings => setup::toolchain().and_then(|()| setup::bindings()),
@@ -84,6 +90,11 @@ fn passed_on(package: &str, rest: &[String]) -> anyhow::Result<()> {
 /// Builds the benchmarks and the program beside each other, optimised, and runs them.
 fn bench(rest: &[String]) -> anyhow::Result<()> {
     setup::toolchain()?;
+    if let Some((first, rest)) = rest.split_first()
+        && first == "guests"
+    {
+        return guests::run(&guests::Options::parse_from(rest));
+    }
     if let Some((first, rest)) = rest.split_first()
         && first == "data"
     {

@@ -53,7 +53,18 @@ impl Language {
         }
     }
 
-    fn example(self) -> &'static str {
+    /// What `numax new` calls it, and the file that holds the code of a new module.
+    pub fn template(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Rust => ("rust", "src/lib.rs"),
+            Self::Go => ("go", "main.go"),
+            Self::JavaScript => ("js", "main.js"),
+            Self::Python => ("python", "app.py"),
+        }
+    }
+
+    /// The folder of its example.
+    pub fn example(self) -> &'static str {
         match self {
             Self::Rust => "examples/visits-rust",
             Self::Go => "examples/visits-go",

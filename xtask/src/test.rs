@@ -41,7 +41,7 @@ pub fn run(options: &Options) -> Result<()> {
 fn languages() -> Result<()> {
     let available = Language::available();
     shell::step("rust: sdk-rust", || {
-        shell::run(shell::cargo().args(["test", "--manifest-path", "sdk-rust/Cargo.toml"]))
+        shell::run(shell::cargo().args(["test", "--all-features", "--manifest-path", "sdk-rust/Cargo.toml"]))
     })?;
     if available.contains(&Language::Go) {
         shell::step("go: sdk-go and its example", || {

@@ -15,10 +15,10 @@ import (
 	"numax.dev/sdk/lifecycle"
 	"numax.dev/sdk/onchange"
 	"numax.dev/sdk/onhttp"
-	"numax.dev/sdk/onmessage"
-	"numax.dev/sdk/onpeer"
+	"numax.dev/sdk/onmessage" // in memory only
+	"numax.dev/sdk/onpeer"    // in memory only
 	"numax.dev/sdk/ontick"
-	"numax.dev/sdk/run"
+	"numax.dev/sdk/run" // in memory only
 	"numax.dev/sdk/turn"
 )
 
@@ -51,6 +51,9 @@ func main() {
 			fmt.Fprintln(w, todo.Name, todo.Value, err)
 		}
 	})
+	mux.Handle("POST /stock/{key}", onhttp.Func(func(r *http.Request) (any, error) {
+		return nil, numax.PnCounter(r.PathValue("key")).Increment(10)
+	}))
 	mux.HandleFunc("POST /fail/{how}", fail)
 	mux.Handle("POST /order", onhttp.Func(func(r *http.Request) (any, error) {
 		err := numax.Publish("orders.new", numax.JSON("tea"))
@@ -60,17 +63,17 @@ func main() {
 		return nil, err
 	}))
 	ontick.Every(30*time.Second, func() error { hear("tick"); return numax.Counter("ticks").Increment(1) })
-	ontick.Cron("0 6 * * *", func() error { hear("morning"); return nil })
+	ontick.Cron("0 6 * * *", func() error { hear("morning"); return nil }) // in memory only
 	onchange.Watch(todos, func(changes []numax.Change) error {
 		for _, c := range changes {
 			hear(c.Key, c.Entries, map[bool]string{true: "there", false: "here"}[c.Remote])
 		}
 		return nil
 	})
-	onmessage.Subscribe("orders.>", func(m numax.Message) error { hear(m.Topic, m.Payload); return nil })
-	onpeer.Handle(func(p numax.Peer) error { hear(p.State); return nil })
+	onmessage.Subscribe("orders.>", func(m numax.Message) error { hear(m.Topic, m.Payload); return nil }) // in memory only
+	onpeer.Handle(func(p numax.Peer) error { hear(p.State); return nil })                                 // in memory only
 	lifecycle.Handle(log("begin"), log("end"))
-	run.Handle(log("run"))
+	run.Handle(log("run")) // in memory only
 }
 
 func transfer(r *http.Request) (any, error) {
@@ -86,7 +89,7 @@ func transfer(r *http.Request) (any, error) {
 func fail(w http.ResponseWriter, r *http.Request) {
 	numax.Counter("tries").Increment(1)
 	how := r.PathValue("how")
-	if how == "panic" {
+	if how == "error" {
 		panic("as told")
 	}
 	status, _ := strconv.Atoi(how)

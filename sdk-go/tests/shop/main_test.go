@@ -49,7 +49,7 @@ func TestAnAnswerOf500AndMoreTakesBackWhatWasWritten(t *testing.T) {
 		how    string
 		status int
 		tries  uint64
-	}{{"panic", 500, 0}, {"500", 500, 0}, {"503", 503, 0}, {"401", 401, 1}} {
+	}{{"error", 500, 0}, {"500", 500, 0}, {"503", 503, 0}, {"401", 401, 1}} {
 		equal(t, node.HTTP("POST", "/fail/"+c.how, "").Code, c.status)
 		tries, _ := numax.Counter("tries").Get()
 		equal(t, tries, c.tries)

@@ -25,12 +25,13 @@ app.post('/transfer', async (c) => {
   return c.body(null, 204);
 });
 
+app.post('/stock/:key', (c) => { pnCounter(c.req.param('key')).increment(10); return c.body(null, 204); });
 app.get('/', (c) => c.text(c.env.GREETING));
 app.get('/export', (c) => stream(c, async (out) => { for (const [id, todo] of todos) await out.write(`${id} ${todo}\n`); }));
 app.post('/fail/:how', (c) => {
   counter('tries').increment();
   const how = c.req.param('how');
-  if (how === 'throw') throw new Error('as told');
+  if (how === 'error') throw new Error('as told');
   if (how === 'hono') throw new HTTPException(409, { message: 'kept' });
   if (how === 'object') register('a').set({ not: 'bytes' });
   return c.text(how, Number(how));
@@ -38,11 +39,11 @@ app.post('/fail/:how', (c) => {
 app.post('/order', (c) => { publish('orders.new', json({ item: 'tea' })); return c.text('', Number(c.req.query('status') ?? 200)); });
 
 every(30_000, () => { heard.push('tick'); counter('ticks').increment(); });
-cron('0 6 * * *', () => { heard.push('morning'); });
+cron('0 6 * * *', () => { heard.push('morning'); }); // in memory only
 watch(todos, (changes) => { heard.push(...changes.map(({ key, entries, remote }) => `${key} ${entries} ${remote ? 'there' : 'here'}`)); });
-subscribe('orders.>', ({ topic, payload }) => { heard.push(`${topic} ${payload.json().item}`); });
-onPeer(({ state }) => { heard.push(state); });
+subscribe('orders.>', ({ topic, payload }) => { heard.push(`${topic} ${payload.json().item}`); }); // in memory only
+onPeer(({ state }) => { heard.push(state); }); // in memory only
 
 export function init() { list('log').insert('last', 'begin'); }
 export function shutdown() { list('log').insert('last', 'end'); }
-export function run() { list('log').insert('last', 'run'); }
+export function run() { list('log').insert('last', 'run'); } // in memory only

@@ -2,9 +2,8 @@
 
 import os
 
-from numax import (
-    Counter, HttpError, Json, List, Map, PnCounter, Register, Request, Response, cron, every, follow, on_peer, publish, subscribe, turn, watch,
-)
+from numax import Counter, HttpError, Json, List, Map, PnCounter, Register, Request, Response, every, follow, publish, turn, watch
+from numax import cron, on_peer, subscribe  # in memory only
 
 heard = []
 todos = Map("todos")  # id → {"title": …, "done": …}
@@ -20,6 +19,8 @@ def http(request: Request):
             follow(todos)
         case ["POST", "transfer"]:
             transfer(**request.json())
+        case ["POST", "stock", key]:
+            PnCounter(key).increment(10)
         case ["GET"]:
             return os.environ["GREETING"]
         case ["GET", "export"]:
@@ -45,7 +46,7 @@ def transfer(source: str, target: str, amount: int):
 
 def fail(how: str):
     Counter("tries").increment()
-    if how == "raise":
+    if how == "error":
         raise KeyError("as told")
     if how == "object":
         Register("a").set({"not": "bytes"})
@@ -62,10 +63,10 @@ def changed(changes):
 
 
 every(30, tick)
-cron("0 6 * * *", lambda: heard.append("morning"))
+cron("0 6 * * *", lambda: heard.append("morning"))  # in memory only
 watch(todos, changed)
-subscribe("orders.>", lambda message: heard.append(f"{message.topic} {message.payload.json()['item']}"))
-on_peer(lambda peer: heard.append(peer.state))
+subscribe("orders.>", lambda message: heard.append(f"{message.topic} {message.payload.json()['item']}"))  # in memory only
+on_peer(lambda peer: heard.append(peer.state))  # in memory only
 
 
 def init():
@@ -76,5 +77,5 @@ def shutdown():
     List("log").insert("last", "end")
 
 
-def run():
-    List("log").insert("last", "run")
+def run():  # in memory only
+    List("log").insert("last", "run")  # in memory only

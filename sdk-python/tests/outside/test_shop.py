@@ -39,7 +39,7 @@ class Shop(unittest.TestCase):
 
     def test_an_answer_of_500_and_more_takes_back_what_was_written(self):
         node = Node(shop)
-        for how, status, tries in [("raise", 500, 0), ("500", 500, 0), ("503", 503, 0), ("object", 500, 0), ("401", 401, 1)]:
+        for how, status, tries in [("error", 500, 0), ("500", 500, 0), ("503", 503, 0), ("object", 500, 0), ("401", 401, 1)]:
             self.assertEqual((how, node.http("POST", f"/fail/{how}").status), (how, status))
             self.assertEqual((how, Counter("tries").get()), (how, tries))
         self.assertIsNone(Register("a").get())

@@ -9,9 +9,12 @@ mod durability;
 mod families;
 mod first_hour;
 mod full_disk;
+mod guide;
+mod install;
 mod least;
 mod repeat;
 mod security;
+mod shops;
 mod storm;
 
 use crate::setup::{self, Language};
@@ -65,6 +68,10 @@ const CASES: &[Case] = &[
     ("a_copied_datastore_that_runs_beside_its_original_loses_nothing", duplicate::datastore),
     ("policies_of_the_examples_are_the_least", least::policies),
     ("the_first_example_of_each_sdk_works_as_it_stands", first_hour::readmes),
+    ("the_installer_installs_or_says_why_not", install::installer),
+    ("the_guide_to_a_first_app_works_as_it_stands", guide::start),
+    ("a_handler_is_all_or_nothing_in_four_languages", shops::all_or_nothing),
+    ("a_visit_is_four_calls_in_four_languages", shops::four_calls),
     ("one_seed_is_one_run", repeat::seeds),
     ("node_of_another_cluster_gets_nowhere", security::other_cluster),
     ("garbage_on_the_cluster_port_disturbs_nobody", security::garbage),

@@ -1,0 +1,82 @@
+//! `numax dev` or `numax run` as in a terminal: what it says is read, and keys are pressed.
+
+use anyhow::{Context, Result, bail};
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+
+/// How long anything may take: a first build fetches tools and compiles an interpreter.
+pub const PATIENCE: Duration = Duration::from_secs(300);
+
+/// A program that runs until this is dropped.
+pub struct Foreground {
+    child: Child,
+    lines: Receiver<String>,
+    said: String,
+}
+
+impl Foreground {
+    /// Starts it.
+    pub fn start(command: &mut Command) -> Result<Self> {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+        let (stderr, (say, lines)) = (child.stderr.take().context("no standard error")?, channel());
+        std::thread::spawn(move || {
+            BufReader::new(stderr).lines().map_while(Result::ok).try_for_each(|line| say.send(line))
+        });
+        Ok(Self { child, lines, said: String::new() })
+    }
+
+    /// Waits for the next line with these words, and gives what follows them.
+    pub fn says(&mut self, words: &str) -> Result<String> {
+        let end = Instant::now() + PATIENCE;
+        while let Ok(line) = self.lines.recv_timeout(end.saturating_duration_since(Instant::now())) {
+            self.said += &format!("  | {line}\n");
+            if let Some((_, rest)) = line.split_once(words) {
+                return Ok(rest.to_owned());
+            }
+        }
+        bail!("numax does not say {words:?}:\n{}", self.said)
+    }
+
+    /// Waits for the next address that it serves.
+    pub fn url(&mut self) -> Result<String> {
+        Ok(format!("http://{}", self.says("http://")?.split(' ').next().unwrap_or_default()))
+    }
+
+    /// Presses a key.
+    pub fn press(&mut self, key: &str) -> Result<()> {
+        Ok(self.child.stdin.as_mut().context("no standard input")?.write_all(key.as_bytes())?)
+    }
+
+    /// Ends it in good order, and gives all that it has said.
+    pub fn stop(&mut self) -> &str {
+        if let Ok(None) = self.child.try_wait() {
+            let _ = Command::new("kill").arg(self.child.id().to_string()).status();
+            let _ = self.child.wait();
+        }
+        self.said.extend(self.lines.iter().map(|line| format!("  | {line}\n")));
+        &self.said
+    }
+}
+
+impl Drop for Foreground {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+/// A client for which any status is an answer.
+pub fn client() -> ureq::Agent {
+    ureq::Agent::config_builder().http_status_as_error(false).timeout_global(Some(PATIENCE)).build().into()
+}
+
+/// Status and body of the answer to a request.
+pub fn ask(method: &str, url: &str, body: &str) -> Result<(u16, String)> {
+    let request = ureq::http::Request::builder().method(method).uri(url);
+    let mut answer = match method {
+        "GET" => client().run(request.body(())?),
+        _ => client().run(request.body(body)?),
+    }?;
+    Ok((answer.status().as_u16(), answer.body_mut().read_to_string()?))
+}
