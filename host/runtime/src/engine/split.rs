@@ -4,8 +4,8 @@
 //! in which that engine has read the module: a few kilobytes of it are the module's own. Here the code becomes a core module
 //! that the component imports, and is kept by the hash of its own bytes. What is left compiles in a tenth of a second.
 //!
-//! Two shapes occur. componentize-py links Python of libraries around one small module with the memory, so they are taken out
-//! as they are. ComponentizeJS makes one module of code, memory and data: memory and data move into the module that is
+//! Two shapes occur. componentize-py links Python of libraries, which are taken out as they are, around one module with the
+//! memory. ComponentizeJS makes one module of code, memory and data. In both, memory and data move into the module that is
 //! instantiated first, which has none, and the code imports them from there. So no number of anything changes.
 //!
 //! Components come from strangers. One is looked at only when it is valid, and what comes of it goes through wasmtime's own
@@ -29,6 +29,9 @@ const ENGINE: usize = 1 << 20;
 
 /// Libraries of an engine with less code than this are compiled with the component: a file for each costs more.
 const SMALL: usize = 16 << 10;
+
+/// Unless they have this many functions: each takes its time to compile, however short it is.
+const MANY: u32 = 100;
 
 /// What wizer exports from a program that it stopped after its start. Such code is the same whatever its memory has
 /// become, while that of a compiled guest is new after each edit.
@@ -65,7 +68,7 @@ pub(super) struct Parts {
 /// Divides a component. None if it has no engine, or a shape that is not known here.
 pub(super) fn split(wasm: &[u8]) -> Option<Parts> {
     let whole = Whole::read(wasm)?;
-    let engine = |m: &&Defined| m.code >= ENGINE && (m.memory.is_none() || m.snapshot);
+    let engine = |m: &&Defined| m.code >= ENGINE && (m.memory.is_none() || m.snapshot && !m.passive);
     whole.modules.iter().find(engine)?;
     // The type of an engine is a core type, whose numbers would change.
     if whole.sections.iter().any(|(id, _)| *id == part::CORE_TYPES) {
@@ -73,8 +76,13 @@ pub(super) fn split(wasm: &[u8]) -> Option<Parts> {
     }
     let program = match whole.modules.iter().filter(engine).find(|m| m.memory.is_some()) {
         Some(program) => Some((program, whole.holder(program)?)),
-        None => None,
+        None => {
+            let linked =
+                whole.modules.iter().find(|m| m.memory.is_some() && m.functions >= MANY && !m.passive);
+            linked.and_then(|program| Some((program, whole.holder(program)?)))
+        }
     };
+    let memory = MemoryType { minimum: whole.least_pages(), ..ANY_MEMORY };
     let mut parts = Parts { component: Vec::new(), engines: Vec::new() };
     let (mut out, mut modules) = (Component::new(), whole.modules.iter());
     for (id, body) in &whole.sections {
@@ -82,14 +90,23 @@ pub(super) fn split(wasm: &[u8]) -> Option<Parts> {
             part::MODULE => {
                 let module = modules.next()?;
                 let code = match program {
-                    Some((program, _)) if program.number == module.number => Some(without_memory(body)?),
-                    _ if module.memory.is_none() && module.code >= SMALL => Some(body.to_vec()),
+                    Some((program, _)) if program.number == module.number => {
+                        Some(without_memory(body, memory)?)
+                    }
+                    Some((_, holder)) if holder == module.number => None,
+                    _ if module.memory.is_none() && (module.code >= SMALL || module.functions >= MANY) => {
+                        Some(body.to_vec())
+                    }
                     _ => None,
                 };
                 if let Some(code) = code {
                     let name = format!("engine{}", module.number);
                     let own = program.is_some_and(|(program, _)| program.number == module.number);
-                    let ty = module_type(&whole.types, whole.types.module_at(module.number), own)?;
+                    let ty = module_type(
+                        &whole.types,
+                        whole.types.module_at(module.number),
+                        own.then_some(memory),
+                    )?;
                     let number = u32::try_from(parts.engines.len()).ok()?;
                     let (mut types, mut imports) = (CoreTypeSection::new(), ComponentImportSection::new());
                     types.ty().module(&ty);
@@ -133,11 +150,14 @@ struct Defined<'a> {
     number: u32,
     /// Bytes of its code.
     code: usize,
+    functions: u32,
     /// Its memories and data, as sections.
     memory: Option<&'a [u8]>,
     data: Option<&'a [u8]>,
     /// Whether wizer stopped it.
     snapshot: bool,
+    /// Whether some of its data is not placed at the start. Its code may ask for that, so the two stay together.
+    passive: bool,
 }
 
 impl<'a> Whole<'a> {
@@ -158,15 +178,15 @@ impl<'a> Whole<'a> {
                 }
                 // Only modules have such sections, and at this depth it is the last that was found.
                 Payload::MemorySection(_) if depth == 1 => modules.last_mut()?.memory = Some(section?.1),
-                Payload::CodeSectionStart { size, .. } if depth == 1 => {
+                Payload::CodeSectionStart { size, count, .. } if depth == 1 => {
+                    modules.last_mut()?.functions = *count;
                     modules.last_mut()?.code = usize::try_from(*size).ok()?;
                 }
                 Payload::DataSection(data) if depth == 1 => {
                     let module = modules.last_mut()?;
                     module.data = Some(section?.1);
-                    // Code may ask for data that is not placed at the start, and would not have it.
                     let placed = |d: wasmparser::Data| matches!(d.kind, DataKind::Active { .. });
-                    module.snapshot &= data.clone().into_iter().all(|d| d.is_ok_and(placed));
+                    module.passive = !data.clone().into_iter().all(|d| d.is_ok_and(placed));
                 }
                 Payload::ExportSection(exports) if depth == 1 => {
                     let mut names = exports.clone().into_iter().flatten().map(|export| export.name);
@@ -188,6 +208,16 @@ impl<'a> Whole<'a> {
             }
         }
         Some(Self { sections, modules, types: types? })
+    }
+
+    /// The most pages that any module demands of a memory that it imports.
+    fn least_pages(&self) -> u64 {
+        let imports =
+            self.modules.iter().flat_map(|m| self.types[self.types.module_at(m.number)].imports.values());
+        imports
+            .map(|kind| if let Kind::Memory(memory) = kind { memory.initial } else { 0 })
+            .max()
+            .unwrap_or(0)
     }
 
     /// The module that can hold the memory of `program`: it is instantiated before all others and has none. None if
@@ -227,7 +257,7 @@ const ANY_MEMORY: MemoryType =
     MemoryType { minimum: 0, maximum: None, memory64: false, shared: false, page_size_log2: None };
 
 /// The code of a program: it imports the memory that it defined, has no data, and no names.
-fn without_memory(module: &[u8]) -> Option<Vec<u8>> {
+fn without_memory(module: &[u8], memory: MemoryType) -> Option<Vec<u8>> {
     let (mut out, mut imports) = (Module::new(), Some(ImportSection::new()));
     for (id, data) in sections(module)? {
         if [core::CUSTOM, core::MEMORIES, core::DATA, core::DATA_COUNT].contains(&id) {
@@ -240,7 +270,7 @@ fn without_memory(module: &[u8]) -> Option<Vec<u8>> {
                 let reader = ImportSectionReader::new(BinaryReader::new(data, 0)).ok()?;
                 Same.parse_import_section(&mut imports, reader).ok()?;
             }
-            imports.import(MEMORY, MEMORY, ANY_MEMORY);
+            imports.import(MEMORY, MEMORY, memory);
             out.section(&imports);
             if id == core::IMPORTS {
                 continue;
@@ -293,8 +323,12 @@ fn instances(body: &[u8], program: u32) -> Option<InstanceSection> {
     Some(out)
 }
 
-/// The type of a core module, which imports its memory if it had one.
-fn module_type(types: &Types, module: ComponentCoreModuleTypeId, had_memory: bool) -> Option<ModuleType> {
+/// The type of a core module, which imports `memory` in the place of its own.
+fn module_type(
+    types: &Types,
+    module: ComponentCoreModuleTypeId,
+    memory: Option<MemoryType>,
+) -> Option<ModuleType> {
     let (mut out, mut functions) = (ModuleType::new(), HashMap::new());
     let mut item = |out: &mut ModuleType, kind: &Kind| {
         Some(match kind {
@@ -318,13 +352,15 @@ fn module_type(types: &Types, module: ComponentCoreModuleTypeId, had_memory: boo
         let ty = item(&mut out, kind)?;
         out.import(from, name, ty);
     }
-    if had_memory {
-        out.import(MEMORY, MEMORY, EntityType::Memory(ANY_MEMORY));
+    if let Some(memory) = memory {
+        out.import(MEMORY, MEMORY, EntityType::Memory(memory));
     }
     for (name, kind) in &module.exports {
         // Its size is another in each component.
-        let own = had_memory && matches!(kind, Kind::Memory(_));
-        let ty = if own { EntityType::Memory(ANY_MEMORY) } else { item(&mut out, kind)? };
+        let ty = match (kind, memory) {
+            (Kind::Memory(_), Some(memory)) => EntityType::Memory(memory),
+            _ => item(&mut out, kind)?,
+        };
         out.export(name, ty);
     }
     Some(out)
