@@ -207,6 +207,7 @@ impl Victim {
         for folder in ["log", "rows"] {
             fs::remove_dir_all(self.node.data.join(folder))?;
         }
+        fs::remove_file(self.node.data.join("meta.json"))?;
         let from = self.node.log().len();
         let said = |node: &Node, words: &str| node.log().get(from..).is_some_and(|log| log.contains(words));
         let mut cuts = 0;
