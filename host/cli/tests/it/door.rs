@@ -6,6 +6,7 @@ use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 /// A node with one module that serves and one that reacts, on a datastore.
 fn node(folder: &Path, data: &str) -> Running {
