@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use std::fs::File;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread::sleep;
@@ -31,6 +31,8 @@ pub struct Node {
     home: PathBuf,
     numax: PathBuf,
     child: Option<Child>,
+    /// Locks that keep other nodes off its ports.
+    _ports: [File; 2],
 }
 
 /// An answer as it came.
@@ -58,7 +60,7 @@ impl Node {
     pub fn new(numax: &Path, home: &Path, name: &str, module: &Path) -> Result<Self> {
         let dir = home.join(name);
         std::fs::create_dir_all(&dir)?;
-        let (http, cluster) = (free_address()?, free_address()?);
+        let ((http, first), (cluster, second)) = (reserve_address()?, reserve_address()?);
         let mut node = Self {
             name: name.into(),
             http,
@@ -70,6 +72,7 @@ impl Node {
             home: home.into(),
             numax: numax.into(),
             child: None,
+            _ports: [first, second],
         };
         let data = node.data.display().to_string();
         node.flag("--data", data);
@@ -280,9 +283,16 @@ pub fn agree(nodes: &[&Node], wanted: &State) -> Result<Duration> {
     }
 }
 
-/// A loopback address that was free a moment ago.
-fn free_address() -> Result<SocketAddr> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
+/// A loopback address that stays a node's own while it is killed and started again: the system never hands out ports this
+/// low by itself, and other runs heed the lock.
+fn reserve_address() -> Result<(SocketAddr, File)> {
+    let reserve = |port: u16| {
+        let lock = File::create(std::env::temp_dir().join(format!("numax-port-{port}.lock"))).ok()?;
+        lock.try_lock().ok()?;
+        let address = SocketAddr::from(([127, 0, 0, 1], port));
+        (TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()).then_some((address, lock))
+    };
+    (20_000..30_000).find_map(reserve).context("no port from 20000 to 29999 is free")
 }
 
 fn agent() -> ureq::Agent {

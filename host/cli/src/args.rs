@@ -10,6 +10,7 @@ use crate::commands::new::NewArgs;
 use crate::commands::node::{NodeArgs, ReloadArgs};
 use crate::commands::snapshot::SnapshotArgs;
 use crate::commands::tools::args::{DiffArgs, GetArgs, InspectArgs, KeysArgs, LogArgs, ReplayArgs};
+use crate::commands::trust::{InviteArgs, JoinArgs, RenewArgs, RevokeArgs};
 use crate::settings::{DataArgs, SettingsArgs};
 
 /// Runs WebAssembly components that share state.
@@ -91,6 +92,11 @@ pub(crate) enum Command {
     /// Makes a cluster's authority and the certificates of its nodes
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Ca(CaArgs),
+    /// Gets a certificate for this machine's datastore, with the line that `numax ca invite` printed
+    ///
+    /// The key stays here. The cluster's name and first peers come with it. A node that has joined before is renewed.
+    #[command(after_help = "Example:\n  numax join 10.0.0.1:9009 --token TOKEN --data ./data")]
+    Join(JoinArgs),
     /// Makes snapshots of a datastore, and puts them back
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Snapshot(SnapshotArgs),
@@ -402,6 +408,17 @@ pub(crate) enum CaCommand {
         #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
         datastore: PathBuf,
     },
+    /// Prints a `numax join` line for each new machine, and waits for them for ten minutes
+    #[command(after_help = "Example:\n  numax ca invite --nodes 2 --peer 10.0.0.1:9000")]
+    Invite(InviteArgs),
+    /// Replaces a node's certificate with a new one: same key, same node, no restart
+    #[command(
+        after_help = "Examples:\n  numax ca renew --data ./data\n  numax ca renew --cert node1/cert.pem"
+    )]
+    Renew(RenewArgs),
+    /// Shuts a node out for good: its links end, and no certificate brings it back
+    #[command(after_help = "Example:\n  numax ca revoke NODE --data ./data")]
+    Revoke(RevokeArgs),
     /// Shows a certificate: an authority's folder, a datastore or a file
     #[command(after_help = "Example:\n  numax ca show ./data")]
     Show {

@@ -41,6 +41,7 @@ pub fn main() -> ExitCode {
         Command::Config(args) => commands::config::run(&args),
         Command::Policy(args) => commands::policy::run(&args),
         Command::Ca(args) => commands::ca::run(&args),
+        Command::Join(args) => commands::trust::join(&args),
         Command::Snapshot(args) => commands::snapshot::run(&args),
         Command::Migrate(args) => commands::migrate::run(&args),
         Command::Repair(args) => commands::repair::run(&args),

@@ -124,7 +124,12 @@ fn files(lang: &str, kind: &str) -> Vec<(String, String)> {
     let folder = if lang == "ts" { "js" } else { lang };
     let own = list.iter().map(|(from, to)| (format!("{folder}/{}", from.replace("KIND", kind)), *to));
     let page = Some(("page.html", "public/index.html")).filter(|_| kind == "http");
-    let shared = [("policy.toml", "policy.toml"), ("README.md", "README.md"), ("gitignore", ".gitignore")];
+    let shared = [
+        ("numax.toml", "numax.toml"),
+        ("policy.toml", "policy.toml"),
+        ("README.md", "README.md"),
+        ("gitignore", ".gitignore"),
+    ];
     let shared = page.into_iter().chain(shared).map(|(from, to)| (format!("shared/{from}"), to));
     own.chain(shared).map(|(from, to)| (from, to.to_owned())).collect()
 }

@@ -70,6 +70,12 @@ pub struct MemberFacts {
     pub state: &'static str,
     /// Round trip to it, if it was measured.
     pub rtt_us: Option<u64>,
+    /// `quic` or `tcp`, if there is a link with it.
+    pub transport: Option<&'static str>,
+    /// Whole days until its certificate ends, if they are fewer than 30 and there is a link with it.
+    pub certificate_days_left: Option<u64>,
+    /// Whether the authority has revoked it.
+    pub revoked: bool,
 }
 
 /// A module.

@@ -62,9 +62,15 @@ pub fn members(members: &[MemberFacts]) -> String {
         let rtt =
             member.rtt_us.map_or_else(|| "-".to_owned(), |us| format!("{:?}", Duration::from_micros(us)));
         let name = if member.name.is_empty() { "-" } else { &member.name };
-        [name.to_owned(), member.state.to_owned(), member.address.clone(), rtt, member.id.clone()]
+        let state = match member.certificate_days_left {
+            _ if member.revoked => "revoked".to_owned(),
+            Some(days) => format!("{}, certificate ends within {}d", member.state, days + 1),
+            None => member.state.to_owned(),
+        };
+        let link = member.transport.unwrap_or("-").to_owned();
+        [name.to_owned(), state, member.address.clone(), link, rtt, member.id.clone()]
     };
-    table(["NAME", "STATE", "ADDRESS", "RTT", "ID"], members.iter().map(row).collect())
+    table(["NAME", "STATE", "ADDRESS", "LINK", "RTT", "ID"], members.iter().map(row).collect())
 }
 
 /// Modules for people.

@@ -21,6 +21,8 @@ impl CloseCode {
     pub const INTERNAL: Self = Self(6);
     /// The protocol above ended it; the reason says why.
     pub const PROTOCOL: Self = Self(7);
+    /// The peer belongs to a cluster of another name; the reason is the name of the sender's.
+    pub const OTHER_CLUSTER: Self = Self(8);
 
     fn name(self) -> Option<&'static str> {
         Some(match self {
@@ -31,6 +33,7 @@ impl CloseCode {
             Self::TIMEOUT => "timeout",
             Self::INTERNAL => "internal",
             Self::PROTOCOL => "protocol",
+            Self::OTHER_CLUSTER => "another cluster",
             _ => return None,
         })
     }

@@ -18,7 +18,7 @@ use rustls::{
 use crate::{
     ca::{self, IssueOptions},
     files,
-    identity::{FOLDER, IdentityError, NodeKey, node_of_certificate},
+    identity::{FOLDER, IdentityError, NodeKey},
     tls::{Role, verify_chain},
 };
 
@@ -38,11 +38,20 @@ pub struct TlsFiles {
     pub authority: Option<PathBuf>,
 }
 
+impl TlsFiles {
+    pub(crate) fn certificate_in(&self, datastore: &Path) -> PathBuf {
+        self.certificate.clone().unwrap_or_else(|| datastore.join(FOLDER).join(CERTIFICATE_FILE))
+    }
+}
+
 /// Key, certificate chain and authority of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct Credentials {
     node: NodeId,
-    cluster: [u8; 32],
+    authority: [u8; 32],
+    authority_key: Arc<[u8]>,
+    /// The datastore and the files that they were read from.
+    source: Option<Arc<(PathBuf, TlsFiles)>>,
     certified: Arc<CertifiedKey>,
     roots: Arc<RootCertStore>,
     expires: SystemTime,
@@ -90,16 +99,16 @@ impl Credentials {
             Some(path) => NodeKey::adopt(datastore, path)?,
             None => NodeKey::load_or_create(datastore)?,
         };
-        let or_own =
-            |path: &Option<PathBuf>, name| path.clone().unwrap_or_else(|| datastore.join(FOLDER).join(name));
-        let certificate_path = or_own(&tls.certificate, CERTIFICATE_FILE);
-        let authority_path = or_own(&tls.authority, AUTHORITY_FILE);
+        let certificate_path = tls.certificate_in(datastore);
+        let authority_path =
+            tls.authority.clone().unwrap_or_else(|| datastore.join(FOLDER).join(AUTHORITY_FILE));
         let read = |path: &Path| {
             let hint = "make an authority with `numax ca init` and a certificate for this datastore with `numax ca issue`";
             files::read(path)?.ok_or_else(|| IdentityError::Missing { path: path.to_owned(), hint })
         };
         let (certificate, authority) = (read(&certificate_path)?, read(&authority_path)?);
-        Self::assemble(&key, (&certificate, &certificate_path), (&authority, &authority_path))
+        let it = Self::assemble(&key, (&certificate, &certificate_path), (&authority, &authority_path))?;
+        Ok(Self { source: Some(Arc::new((datastore.to_owned(), tls.clone()))), ..it })
     }
 
     /// Whether a datastore has a certificate of its own (`identity/cert.pem`), as `numax ca issue` puts it there.
@@ -112,9 +121,17 @@ impl Credentials {
         self.node
     }
 
-    /// The cluster: SHA-256 of the authority's public key.
-    pub fn cluster_id(&self) -> [u8; 32] {
-        self.cluster
+    /// The authority's fingerprint: SHA-256 of its public key.
+    pub fn authority_id(&self) -> [u8; 32] {
+        self.authority
+    }
+
+    pub(crate) fn authority_key(&self) -> &[u8] {
+        &self.authority_key
+    }
+
+    pub(crate) fn source(&self) -> Option<&(PathBuf, TlsFiles)> {
+        self.source.as_deref()
     }
 
     /// When the node's certificate ends.
@@ -168,7 +185,6 @@ impl Credentials {
         if authority_info.valid_for().is_none() {
             return Err(bad_authority(format!("the authority has expired on {}", authority_info.expires)));
         }
-        let cluster = node_of_certificate(root).map_err(|e| bad_authority(e.to_string()))?.0;
         let mut roots = RootCertStore::empty();
         roots.add(root.clone()).map_err(|e| bad_authority(e.to_string()))?;
         let roots = Arc::new(roots);
@@ -185,7 +201,18 @@ impl Credentials {
         let certified = Arc::new(CertifiedKey::new(chain, signing));
         let reset_key = Arc::new(key.derived(b"QUIC stateless reset")?);
         let (node, expires) = (key.id(), info.not_after);
-        Ok(Self { node, cluster, certified, roots, expires, loopback_only: false, reset_key })
+        let (authority, authority_key) = (authority_info.node.0, authority_info.public_key.into());
+        Ok(Self {
+            node,
+            authority,
+            authority_key,
+            source: None,
+            certified,
+            roots,
+            expires,
+            loopback_only: false,
+            reset_key,
+        })
     }
 }
 
@@ -193,7 +220,7 @@ impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Credentials")
             .field("node", &self.node)
-            .field("cluster", &NodeId(self.cluster))
+            .field("authority", &NodeId(self.authority))
             .field("loopback_only", &self.loopback_only)
             .finish_non_exhaustive()
     }

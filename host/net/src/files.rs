@@ -16,8 +16,8 @@ use numax_os::{
 
 use crate::identity::IdentityError;
 
-/// The largest key or certificate file that is read: a chain of a few certificates takes 4 KiB, so anything far beyond is not one.
-const MAX_FILE: u64 = 256 * 1024;
+/// The largest file that is read. The list of revoked nodes is the longest: this holds 20,000, and fits into a frame.
+const MAX_FILE: u64 = 4 * 1024 * 1024;
 
 /// A held lock on a folder; released when dropped.
 pub(crate) struct FolderLock(
@@ -80,6 +80,12 @@ pub(crate) fn read_private(path: &Path) -> Result<Option<String>, IdentityError>
 /// Reads a file that is no secret.
 pub(crate) fn read(path: &Path) -> Result<Option<String>, IdentityError> {
     Ok(read_with_mode(path)?.map(|(text, _)| text))
+}
+
+/// The lines of a list with their numbers, without comments (`#`) and empty ones.
+pub(crate) fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let bare = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
+    (1..).zip(bare).filter(|(_, line)| !line.is_empty())
 }
 
 fn read_with_mode(path: &Path) -> Result<Option<(String, u32)>, IdentityError> {

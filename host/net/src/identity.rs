@@ -18,7 +18,7 @@ use rustls::server::ParsedCertificate;
 use sha2::{Digest, Sha256};
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};
 
-use crate::files;
+use crate::{ClusterName, files};
 
 /// The folder below a datastore that holds its key and certificates.
 pub const FOLDER: &str = "identity";
@@ -129,6 +129,39 @@ pub enum IdentityError {
         /// Why.
         detail: String,
     },
+    /// A line of a list or of the cluster's name that cannot be used.
+    #[error("{}:{line}: {detail}; correct or remove the line", path.display())]
+    BadLine {
+        /// The file.
+        path: PathBuf,
+        /// From 1.
+        line: usize,
+        /// What is wrong with it.
+        detail: String,
+    },
+    /// The datastore has kept another cluster's name than the one given.
+    #[error(
+        "the datastore belongs to cluster `{kept}`, not to `{given}`: use another datastore, or remove {} to merge all its \
+         data into `{given}`",
+        path.display()
+    )]
+    OtherCluster {
+        /// The name's file.
+        path: PathBuf,
+        /// The datastore's.
+        kept: ClusterName,
+        /// The one that was given.
+        given: ClusterName,
+    },
+    /// A datastore is certified by another authority than the one at hand.
+    #[error("{} is certified by another authority: check --ca and --data", path.display())]
+    OtherAuthority {
+        /// The datastore.
+        path: PathBuf,
+    },
+    /// A revoked node asks for a certificate.
+    #[error("node {0} is revoked and gets no certificate any more: give the machine a new datastore")]
+    Revoked(NodeId),
     /// There is no place for the user's own data.
     #[error(
         "no folder for the development authority: set HOME or XDG_DATA_HOME, or give --tls-cert and --tls-ca"
@@ -284,7 +317,7 @@ pub fn signer_of(public_key: &[u8], message: &[u8], signature: &[u8]) -> Option<
     Some(id_of_spki(public_key))
 }
 
-/// SHA-256 of a public key (SubjectPublicKeyInfo, DER): a node's id, and for an authority's key the cluster's id.
+/// SHA-256 of a public key (SubjectPublicKeyInfo, DER): a node's id, or an authority's fingerprint.
 pub(crate) fn id_of_spki(spki: &[u8]) -> NodeId {
     NodeId(Sha256::digest(spki).into())
 }

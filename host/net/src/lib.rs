@@ -3,24 +3,30 @@
 //! - [`identity`]: a datastore's key pair; the node id is the hash of its public key.
 //! - [`ca`]: the authority of a cluster, and the one that a user has for loopback.
 //! - [`Credentials`]: key, certificate and authority of a node, checked as they are loaded.
-//! - [`transport`]: authenticated connections; QUIC.
-//! - [`Net`]: one link per pair of nodes, kept alive and found again; frames in, frames out.
+//! - [`transport`]: authenticated connections; QUIC, and TCP where UDP is blocked.
+//! - [`Net`]: one link per pair of nodes; frames in, frames out.
+//! - [`discovery`]: where other nodes may be found.
+//! - [`join`]: a certificate for a new machine, by a token.
 //!
 //! What is in a frame is not known here. The decisions and their reasons: `docs/design/transport-and-identity.md`.
 
-mod backoff;
 pub mod ca;
 mod close;
+mod cluster_name;
 mod credentials;
+pub mod discovery;
 mod files;
 mod frame;
 pub mod identity;
+pub mod join;
 mod net;
 mod peer_addr;
 mod tls;
 pub mod transport;
+mod trust;
 
 pub use close::{CloseCode, Closed};
+pub use cluster_name::ClusterName;
 pub use credentials::{AUTHORITY_FILE, CERTIFICATE_FILE, Credentials, TlsFiles};
 pub use frame::{FrameDecoder, FrameError, MAX_FRAME};
 pub use identity::{IdentityError, NodeKey};
@@ -30,3 +36,5 @@ pub use net::{
 };
 pub use peer_addr::{PeerAddr, PeerAddrError};
 pub use tls::{ALPN, Refusal, Role};
+pub use transport::{Protocol, TransportSettings};
+pub use trust::{REVOKED_FILE, Revocations};

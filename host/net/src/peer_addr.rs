@@ -1,6 +1,10 @@
 //! Addresses of peers as people write them.
 
-use std::{fmt, str::FromStr};
+use std::{
+    fmt,
+    net::{IpAddr, SocketAddr},
+    str::FromStr,
+};
 
 use numax_crdt::NodeId;
 
@@ -25,6 +29,20 @@ pub struct PeerAddrError {
     pub text: String,
     /// What is wrong with it.
     pub problem: String,
+}
+
+impl PeerAddr {
+    /// Whether it is this machine's loopback, as far as can be told without resolving it.
+    pub fn is_loopback(&self) -> bool {
+        self.host.eq_ignore_ascii_case("localhost")
+            || self.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+    }
+}
+
+impl From<SocketAddr> for PeerAddr {
+    fn from(addr: SocketAddr) -> Self {
+        Self { node: None, host: addr.ip().to_string(), port: addr.port() }
+    }
 }
 
 impl FromStr for PeerAddr {
@@ -52,7 +70,8 @@ impl FromStr for PeerAddr {
             }
             None => host,
         };
-        if host.is_empty() || host.contains(char::is_whitespace) {
+        if host.is_empty() || host.len() > 253 || host.contains(|c: char| c.is_whitespace() || c.is_control())
+        {
             return Err(error("the host is missing or not a name".into()));
         }
         Ok(Self { node, host: host.to_owned(), port })

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use numax_crdt::NodeId;
-use numax_net::NodeKey;
+use numax_net::{ClusterName, NodeKey};
 use numax_replica::{CoreConfig, Durability, OpenError, Replica, ReplicaConfig};
 use numax_runtime::Deterministic;
 use numax_store::Engine;
@@ -17,6 +17,7 @@ use crate::config::{self, NodeConfig};
 #[derive(Debug)]
 pub(crate) struct Datastore {
     path: PathBuf,
+    cluster: Option<ClusterName>,
     /// None when nobody said which: then the datastore's own.
     engine: Option<Engine>,
     durability: Durability,
@@ -42,6 +43,7 @@ impl Datastore {
     pub(crate) fn new(config: &NodeConfig, deterministic: Option<Arc<Deterministic>>) -> Arc<Self> {
         Arc::new(Self {
             path: config.datastore.value.clone(),
+            cluster: config.cluster.value.clone(),
             engine: config.engine.value.map(|engine| match engine {
                 config::Engine::Sled => Engine::Sled,
                 config::Engine::Redb => Engine::Redb,
@@ -103,7 +105,7 @@ impl Datastore {
     }
 
     async fn open_now(&self) -> Result<Open, NodeError> {
-        let path = self.path.clone();
+        let (path, cluster) = (self.path.clone(), self.cluster.clone());
         let (engine, durability, cache_rows) = (self.engine, self.durability, self.cache_rows);
         let op_log_budget = self.op_log_budget;
         let deterministic = self.deterministic.clone();
@@ -111,7 +113,11 @@ impl Datastore {
         let segment_bytes = (op_log_budget / 8).clamp(64 << 10, 64 << 20);
         let opening = tokio::task::spawn_blocking(move || {
             let node = match &deterministic {
-                None => NodeKey::load_or_create(&path)?.id(),
+                None => {
+                    let key = NodeKey::load_or_create(&path)?;
+                    cluster.map(|name| name.keep_in(&path)).transpose()?;
+                    key.id()
+                }
                 Some(world) => world.node_id(),
             };
             let failed = |source: OpenError| NodeError::Datastore { path: path.clone(), source };

@@ -1,6 +1,5 @@
 //! Which certificates a node shows to others.
 
-use std::net::IpAddr;
 use std::path::Path;
 
 use numax_crdt::NodeId;
@@ -72,9 +71,6 @@ fn outside(config: &NodeConfig, others: &Others) -> Option<String> {
     {
         return Some(format!("other machines can reach {}", listen.ip));
     }
-    let loopback = |host: &str| {
-        host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
-    };
-    let peer = others.peers.iter().find(|peer| !loopback(&peer.host))?;
+    let peer = others.peers.iter().find(|peer| !peer.is_loopback())?;
     Some(format!("{peer} is on another machine"))
 }

@@ -8,6 +8,7 @@ use numax_introspect::{
     Command, KeyPage, KeyQuery, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem, QuotaFacts,
     RuntimeControl, RuntimeIntrospection, Trouble, ValueFacts, ValueQuery,
 };
+use numax_net::ca::days_left;
 use numax_policy::PolicyError;
 use numax_replica::Health;
 use numax_rest::RestError;
@@ -49,7 +50,13 @@ impl RuntimeIntrospection for Modules {
         if !config.peers.value.is_empty() && !node.peers().iter().any(lives) {
             troubles.push(Trouble {
                 what: "none of its peers is connected".to_owned(),
-                next: format!("see that {} can be reached over UDP", config.peers.value.join(", ")),
+                next: format!("see that {} can be reached over UDP or TCP", config.peers.value.join(", ")),
+            });
+        }
+        if let Some(days) = node.net().and_then(|net| days_left(net.certificate_ends())) {
+            troubles.push(Trouble {
+                what: format!("its certificate ends within {} days", days + 1),
+                next: "renew it with `numax ca renew`".to_owned(),
             });
         }
         for (name, status) in &modules {
@@ -82,6 +89,9 @@ impl RuntimeIntrospection for Modules {
     }
 
     fn members(&self) -> Vec<MemberFacts> {
+        let net = self.node().net();
+        let links = net.map(numax_net::NetHandle::links).unwrap_or_default();
+        let link = |node| links.iter().find(|link| link.peer == node);
         let member = |peer: numax_runtime::PeerView| MemberFacts {
             id: peer.id.to_string(),
             name: peer.name,
@@ -92,6 +102,9 @@ impl RuntimeIntrospection for Modules {
                 PeerState::Dead => "dead",
                 PeerState::Left => "left",
             },
+            transport: link(peer.id).map(|link| link.protocol.name()),
+            certificate_days_left: link(peer.id).and_then(|link| days_left(link.certificate_ends?)),
+            revoked: net.is_some_and(|net| net.is_revoked(peer.id)),
             rtt_us: peer.rtt.map(|rtt| u64::try_from(rtt.as_micros()).unwrap_or(u64::MAX)),
         };
         self.node().peers().into_iter().map(member).collect()

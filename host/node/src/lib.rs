@@ -8,10 +8,12 @@
 mod cluster;
 pub mod config;
 mod datastore;
+mod discovery;
 mod error;
 mod identity;
 mod introspect;
 mod modules;
+mod network;
 mod node;
 pub mod signing;
 mod snapshots;

@@ -35,7 +35,7 @@ pub struct ClusterAddress {
 }
 
 impl Node {
-    /// Starts a node: its cluster if the configuration says `listen` or `peers`, else nothing yet.
+    /// Starts a node: its cluster if the configuration asks for one, else nothing yet.
     ///
     /// # Errors
     /// A datastore that cannot be opened, a place of snapshots that cannot be one, certificates that are missing or do
@@ -43,8 +43,7 @@ impl Node {
     pub async fn start(config: &NodeConfig) -> Result<Self, NodeError> {
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
-        let clustered = config.listen.value.is_some() || !config.peers.value.is_empty();
-        let cluster = match clustered {
+        let cluster = match config.clustered() {
             true => Some(Arc::new(ClusterHandle::start(config, &datastore).await?)),
             false => None,
         };
@@ -100,6 +99,11 @@ impl Node {
     #[must_use]
     pub fn cluster_address(&self) -> Option<ClusterAddress> {
         self.cluster.as_ref().map(|cluster| cluster.address())
+    }
+
+    /// The cluster's network, if there is one.
+    pub(crate) fn net(&self) -> Option<&numax_net::NetHandle> {
+        self.cluster.as_ref().map(|cluster| &cluster.net)
     }
 
     /// Ends the node: tells the peers, ends the links, then closes the datastore with everything

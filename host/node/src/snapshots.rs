@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_crdt::NodeId;
-use numax_net::{Credentials, TlsFiles};
+use numax_net::{ClusterName, Credentials, TlsFiles};
 use numax_snapshots::{CreateOptions, Location, Manifest, Repository, SnapshotError, quiet};
 
 use crate::NodeError;
@@ -71,7 +71,8 @@ pub fn cluster_of(config: &NodeConfig) -> Option<String> {
         return None;
     }
     let credentials = Credentials::from_files(datastore, &files).ok()?;
-    Some(NodeId(credentials.cluster_id()).to_string())
+    let name = config.cluster.value.clone().or_else(|| ClusterName::of(datastore).ok()?).unwrap_or_default();
+    Some(NodeId(name.id_under(credentials.authority_id())).to_string())
 }
 
 impl Snapshots {

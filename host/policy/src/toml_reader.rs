@@ -314,6 +314,12 @@ impl<'a> Value<'a> {
         }
     }
 
+    /// Whether it is one string.
+    #[must_use]
+    pub fn is_string(&self) -> bool {
+        matches!(self.value.get_ref(), DeValue::String(_))
+    }
+
     /// The keys of a table whose names are the user's.
     #[must_use]
     pub fn keys(&self) -> Option<Vec<String>> {

@@ -11,7 +11,7 @@ use numax_net::{AUTHORITY_FILE, CERTIFICATE_FILE, IdentityError, NodeKey};
 use numax_policy::text::parse_duration;
 use serde_json::json;
 
-use super::{print, print_json};
+use super::{print, print_json, trust};
 use crate::args::{CaArgs, CaCommand};
 use crate::exit::Failure;
 
@@ -35,11 +35,14 @@ pub(crate) fn run(args: &CaArgs) -> Result<(), Failure> {
             }
             issue(ca, datastore, &options, out.as_deref(), *json)
         }
+        CaCommand::Invite(args) => trust::invite(args),
+        CaCommand::Renew(args) => trust::renew(args),
+        CaCommand::Revoke(args) => trust::revoke(args),
         CaCommand::Show { path, json } => show(path, *json),
     }
 }
 
-fn validity(text: &str) -> Result<Duration, Failure> {
+pub(super) fn validity(text: &str) -> Result<Duration, Failure> {
     match parse_duration(text) {
         Ok(Duration::ZERO) => Err(Failure::usage("--valid-for: a certificate must be valid for some time")),
         Ok(validity) => Ok(validity),
@@ -75,7 +78,7 @@ fn same_cluster(authority: &Path, datastore: &Path, folder: &Path) -> Result<(),
         return Ok(());
     }
     Err(Failure::failed(format!(
-        "{} belongs to cluster {old}, and {} is the authority of cluster {new}: nothing is changed; --other-cluster moves \
+        "{} is certified by authority {old}, and {} is authority {new}: nothing is changed; --other-cluster moves \
          the datastore, with all its data",
         datastore.display(),
         authority.display()
@@ -89,12 +92,12 @@ fn failed(error: IdentityError) -> Failure {
 fn init(dir: &Path, name: &str, valid_for: &str, as_json: bool) -> Result<(), Failure> {
     let options = CaOptions { name: name.to_owned(), validity: validity(valid_for)? };
     let authority = ca::init(dir, &options).map_err(failed)?;
-    let cluster = NodeId(authority.cluster_id());
+    let id = NodeId(authority.id());
     if as_json {
-        print_json(&json!({ "folder": dir, "cluster": cluster.to_string() }));
+        print_json(&json!({ "folder": dir, "authority": id.to_string() }));
         return Ok(());
     }
-    print(&format!("cluster {cluster}"));
+    print(&format!("authority {id}"));
     eprintln!(
         "{} holds the authority of this cluster: whoever has ca-key.pem can let nodes in, so keep it off the nodes\n\
          next, for every node:  numax ca issue --ca {} --datastore DIR",
@@ -126,7 +129,7 @@ fn said(issued: &Issued, paths: &[PathBuf], as_json: bool) {
     if as_json {
         return print_json(&json!({
             "node": issued.node.to_string(),
-            "cluster": NodeId(issued.cluster).to_string(),
+            "authority": NodeId(issued.authority_id).to_string(),
             "files": paths,
         }));
     }
@@ -168,12 +171,11 @@ fn certificate_of(path: &Path) -> PathBuf {
 fn show(path: &Path, as_json: bool) -> Result<(), Failure> {
     let path = certificate_of(path);
     let info = ca::inspect(&path).map_err(failed)?;
-    let what = if info.is_authority { "cluster" } else { "node" };
+    let what = if info.is_authority { "authority" } else { "node" };
     if as_json {
         print_json(&json!({
             "file": path,
             (what): info.node.to_string(),
-            "authority": info.is_authority,
             "subject": info.subject,
             "issuer": info.issuer,
             "names": info.names,

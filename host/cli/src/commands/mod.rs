@@ -15,6 +15,7 @@ pub(crate) mod repair;
 pub(crate) mod run;
 pub(crate) mod snapshot;
 pub(crate) mod tools;
+pub(crate) mod trust;
 
 use serde_json::Value;
 

@@ -6,22 +6,21 @@ use super::program::run;
 fn an_authority_issues_for_datastores() {
     let folder = tempfile::tempdir().unwrap();
     let made = run(folder.path(), &["ca", "init", "./ca", "--name", "test"]).expect(0, &["numax ca issue"]);
-    let cluster = made.out.trim().strip_prefix("cluster ").unwrap().to_owned();
+    let cluster = made.out.trim().strip_prefix("authority ").unwrap().to_owned();
     assert_eq!(cluster.len(), 64);
     run(folder.path(), &["ca", "init", "./ca"]).expect(1, &["exists already"]);
 
     let issued =
         run(folder.path(), &["ca", "issue", "--ca", "ca", "--datastore", "data", "--json"]).expect(0, &[]);
     let json: serde_json::Value = serde_json::from_str(&issued.out).unwrap();
-    assert_eq!(json["cluster"], cluster.as_str());
+    assert_eq!(json["authority"], cluster.as_str());
     let node = json["node"].as_str().unwrap();
 
     let shown = run(folder.path(), &["ca", "show", "data"]).expect(0, &[]);
     assert!(shown.out.contains(&format!("node {node}")) && shown.out.contains("expires"), "{}", shown.out);
     let shown = run(folder.path(), &["ca", "show", "ca", "--json"]).expect(0, &[]);
     let json: serde_json::Value = serde_json::from_str(&shown.out).unwrap();
-    assert_eq!(json["cluster"], cluster.as_str());
-    assert_eq!(json["authority"], true);
+    assert_eq!(json["authority"], cluster.as_str());
 
     run(folder.path(), &["ca", "issue", "--ca", "nowhere", "--datastore", "data"])
         .expect(1, &["numax ca init"]);

@@ -124,6 +124,12 @@ impl Running {
         some
     }
 
+    /// Waits for the first line on stdout.
+    pub fn first_line(&mut self) -> String {
+        let out = std::io::BufReader::new(self.child.stdout.as_mut().unwrap());
+        std::io::BufRead::lines(out).next().unwrap().unwrap()
+    }
+
     /// Waits for the end.
     pub fn end(&mut self) -> Ended {
         let status = self.child.wait().unwrap();

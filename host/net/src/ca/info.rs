@@ -15,7 +15,7 @@ use crate::{files, identity::IdentityError, identity::node_of_certificate};
 /// What a certificate says.
 #[derive(Debug, Clone)]
 pub struct CertificateInfo {
-    /// SHA-256 of its public key: a node's id, or for an authority the cluster's id.
+    /// SHA-256 of its public key: a node's id, or an authority's fingerprint.
     pub node: NodeId,
     /// Its subject.
     pub subject: String,
@@ -31,6 +31,7 @@ pub struct CertificateInfo {
     pub expires: String,
     /// Whether it is an authority's.
     pub is_authority: bool,
+    pub(crate) public_key: Vec<u8>,
 }
 
 impl CertificateInfo {
@@ -38,6 +39,12 @@ impl CertificateInfo {
     pub fn valid_for(&self) -> Option<Duration> {
         self.not_after.duration_since(SystemTime::now()).ok()
     }
+}
+
+/// The whole days until a certificate's end, if they are so few that somebody should renew it: fewer than 30.
+pub fn days_left(end: SystemTime) -> Option<u64> {
+    Some(end.duration_since(SystemTime::now()).unwrap_or_default().as_secs() / 86_400)
+        .filter(|days| *days < 30)
 }
 
 /// What the authority in a folder is (its key is not needed and not read).
@@ -77,6 +84,7 @@ pub(crate) fn parse(pem: &str, path: &Path) -> Result<CertificateInfo, IdentityE
         not_after: system_time(&validity.not_after),
         expires: validity.not_after.to_string(),
         is_authority: certificate.is_ca(),
+        public_key: certificate.public_key().subject_public_key.data.to_vec(),
     })
 }
 

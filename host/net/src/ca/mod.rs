@@ -1,14 +1,15 @@
 //! The cluster's authority: a key that signs the certificates of the cluster's nodes.
 //!
 //! An authority is a folder with `ca.pem` (the certificate, which every node needs) and `ca-key.pem` (the secret, which
-//! only the one who issues needs). The cluster's id is the SHA-256 of the authority's public key, so a renewed
-//! certificate of the same key is the same cluster.
+//! only the one who issues needs). Its fingerprint is the SHA-256 of its public key, so a renewed
+//! certificate of the same key is the same authority.
 //!
 //! Issuing never sees a node's key: the datastore signs a *request* with it ([`request`]), the authority puts the
 //! request's public key into a certificate ([`issue`]).
 
 mod dev;
 mod info;
+mod later;
 
 use std::{
     path::{Path, PathBuf},
@@ -20,15 +21,19 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType, ExtendedKeyUsagePurpose,
     IsCa, Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData,
 };
+use rustls::{
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    sign::CertifiedKey,
+};
 
 use crate::{
-    credentials::{AUTHORITY_FILE, CERTIFICATE_FILE},
+    credentials::{AUTHORITY_FILE, CERTIFICATE_FILE, provider},
     files,
     identity::{FOLDER, IdentityError, NodeKey, id_of_spki},
 };
 
 pub use dev::{dev_authority, user_data_dir};
-pub use info::{CertificateInfo, inspect, show};
+pub use info::{CertificateInfo, days_left, inspect, show};
 pub(crate) use info::{parse as inspect_text, valid_until};
 
 /// The authority's certificate in its folder.
@@ -47,7 +52,7 @@ const CLOCK_SKEW: Duration = Duration::from_secs(86_400);
 /// What an authority should be like.
 #[derive(Debug, Clone)]
 pub struct CaOptions {
-    /// A name for people; the subject gets the beginning of the cluster id added.
+    /// A name for people; the subject gets the beginning of the fingerprint added.
     pub name: String,
     /// How long its certificate is valid.
     pub validity: Duration,
@@ -79,8 +84,8 @@ impl Default for IssueOptions {
 pub struct Issued {
     /// For which node.
     pub node: NodeId,
-    /// For which cluster.
-    pub cluster: [u8; 32],
+    /// The fingerprint of the authority.
+    pub authority_id: [u8; 32],
     /// The certificate, PEM.
     pub certificate: String,
     /// The authority's certificate, PEM.
@@ -91,7 +96,8 @@ pub struct Issued {
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: String,
-    cluster: [u8; 32],
+    id: [u8; 32],
+    dir: PathBuf,
     ends: SystemTime,
 }
 
@@ -116,12 +122,20 @@ impl Authority {
         }
         let issuer = Issuer::from_ca_cert_pem(&certificate, pair)
             .map_err(|e| IdentityError::BadCertificate { path: certificate_path, detail: e.to_string() })?;
-        Ok(Self { issuer, certificate, cluster: key_id.0, ends: info.not_after })
+        Ok(Self { issuer, certificate, id: key_id.0, dir: dir.to_owned(), ends: info.not_after })
     }
 
-    /// The cluster's id: SHA-256 of the authority's public key.
-    pub fn cluster_id(&self) -> [u8; 32] {
-        self.cluster
+    /// Its fingerprint: SHA-256 of its public key.
+    pub fn id(&self) -> [u8; 32] {
+        self.id
+    }
+
+    /// Its certificate and key, as TLS wants them.
+    pub(crate) fn certified(&self) -> Result<CertifiedKey, IdentityError> {
+        let certificate =
+            CertificateDer::from_pem_slice(self.certificate.as_bytes()).map_err(IdentityError::crypto)?;
+        let key = PrivateKeyDer::Pkcs8(self.issuer.key().serialize_der().into());
+        CertifiedKey::from_der(vec![certificate], key, &provider()).map_err(IdentityError::crypto)
     }
 
     /// The authority's certificate, PEM.
@@ -133,32 +147,42 @@ impl Authority {
     /// names and validity are what `options` say, never what the request asks for.
     ///
     /// # Errors
-    /// The request is malformed, badly signed, for another kind of key than ECDSA P-256, a name is none, or the authority
-    /// itself has expired.
+    /// The request is malformed, badly signed, for another kind of key than ECDSA P-256, a name is none, the node is
+    /// revoked, or the authority itself has expired.
     pub fn sign(&self, request: &str, options: &IssueOptions) -> Result<Issued, IdentityError> {
         let bad = |detail: String| IdentityError::BadRequest { detail };
-        if self.ends <= SystemTime::now() {
-            return Err(bad("the authority has expired; make a new one with `numax ca init`".into()));
-        }
         let request = CertificateSigningRequestParams::from_pem(request).map_err(|e| bad(e.to_string()))?;
         if request.public_key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
             return Err(bad("its key is not ECDSA P-256".into()));
         }
-        let node = id_of_spki(&request.public_key.subject_public_key_info());
+        self.certify(&request.public_key, options)
+    }
+
+    fn certify(&self, key: &impl PublicKeyData, options: &IssueOptions) -> Result<Issued, IdentityError> {
+        let bad = |detail: String| IdentityError::BadRequest { detail };
+        if self.ends <= SystemTime::now() {
+            return Err(bad("the authority has expired; make a new one with `numax ca init`".into()));
+        }
+        let node = id_of_spki(&key.subject_public_key_info());
+        if self.revoked()?.contains(node) {
+            return Err(IdentityError::Revoked(node));
+        }
+        // The default is a hash of the key, which a renewed certificate would share with the old one.
+        let serial_number = Some(rand::random::<[u8; 16]>().to_vec().into());
         let mut params = CertificateParams::new(options.names.clone())
             .map_err(|e| bad(format!("{:?} are not host names or addresses: {e}", options.names)))?;
         params.distinguished_name.push(DnType::CommonName, node.to_string());
+        params.serial_number = serial_number;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
         // Who checks a chain does not look at the authority's own end, so no certificate may outlive it.
         set_validity(&mut params, options.validity, self.ends);
-        let certificate =
-            params.signed_by(&request.public_key, &self.issuer).map_err(IdentityError::crypto)?;
+        let certificate = params.signed_by(key, &self.issuer).map_err(IdentityError::crypto)?;
         Ok(Issued {
             node,
-            cluster: self.cluster,
+            authority_id: self.id,
             certificate: certificate.pem(),
             authority: self.certificate.clone(),
         })
@@ -184,12 +208,10 @@ pub fn init(dir: &Path, options: &CaOptions) -> Result<Authority, IdentityError>
 
 fn init_locked(dir: &Path, options: &CaOptions) -> Result<Authority, IdentityError> {
     let pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IdentityError::crypto)?;
-    let cluster = id_of_spki(&pair.subject_public_key_info());
+    let id = id_of_spki(&pair.subject_public_key_info());
     let mut params = CertificateParams::default();
     // The id in the name keeps two authorities apart whose people chose the same name.
-    params
-        .distinguished_name
-        .push(DnType::CommonName, format!("{} authority {}", options.name, cluster.short()));
+    params.distinguished_name.push(DnType::CommonName, format!("{} authority {}", options.name, id.short()));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     set_validity(&mut params, options.validity, SystemTime::now() + CA_VALIDITY * 10);

@@ -44,14 +44,14 @@ async fn admit(shared: Arc<Shared>, addr: SocketAddr, handshake: Handshake, _per
         () = shared.stopping.cancelled() => return connection.close(Closed::here(CloseCode::SHUTDOWN, "shutting down")),
     };
     match heard {
-        Ok(Ok(instance)) if shared.is_this_process(&connection, instance) => {
+        Ok(Ok(ready)) if shared.is_this_process(&connection, ready.instance) => {
             // Whoever dialled, which is this very node, reports it.
             connection.close(Closed::here(CloseCode::REFUSED, Refusal::SelfConnection.kind()));
         }
-        Ok(Ok(instance)) => {
-            // A duplicate was closed with its reason; it is no problem.
-            let _ = shared.register(connection, instance, false);
-        }
+        Ok(Ok(ready)) => match shared.same_cluster(&connection, &ready.cluster) {
+            Ok(()) => shared.register(connection, ready, None),
+            Err(refusal) => report(&shared, addr, refusal.into()),
+        },
         Ok(Err(closed)) => match closed.code() {
             // The dialler has a link already, or leaves again: both are everyday.
             Some(CloseCode::DUPLICATE | CloseCode::SHUTDOWN) => {}

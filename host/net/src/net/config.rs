@@ -4,7 +4,7 @@ use std::{io, net::SocketAddr, time::Duration};
 
 use numax_crdt::NodeId;
 
-use crate::{PeerAddr, credentials::Credentials, transport::quic::QuicSettings};
+use crate::{ClusterName, Credentials, IdentityError, PeerAddr, Protocol, TransportSettings};
 
 /// What a node's network is told at its start.
 #[derive(Debug, Clone)]
@@ -13,14 +13,16 @@ pub struct NetConfig {
     pub credentials: Credentials,
     /// Where to listen; a node that only dials needs nothing here. Port 0 takes a free one.
     pub listen: Option<SocketAddr>,
-    /// Whom to keep a connection with. Others may connect to us, too.
-    pub peers: Vec<PeerAddr>,
+    /// Where others reach the node, if not where it listens.
+    pub advertise: Option<PeerAddr>,
+    /// The cluster's name; nodes with another are refused.
+    pub cluster: ClusterName,
     /// The only nodes to connect with, in either direction; `None` lets in everybody whom the authority certified.
     pub allowed: Option<Vec<NodeId>>,
     /// Waits and time limits.
     pub timing: Timing,
-    /// QUIC's own settings.
-    pub quic: QuicSettings,
+    /// The settings of QUIC and TCP.
+    pub transport: TransportSettings,
     /// How many bytes may wait for one peer in one class. What does not fit is given back to the sender at once: a slow
     /// peer costs this much memory and nobody's time. 16 MiB: two frames of the largest size.
     pub send_queue_bytes: u32,
@@ -34,10 +36,11 @@ impl NetConfig {
         Self {
             credentials,
             listen: None,
-            peers: Vec::new(),
+            advertise: None,
+            cluster: ClusterName::default(),
             allowed: None,
             timing: Timing::default(),
-            quic: QuicSettings::default(),
+            transport: TransportSettings::default(),
             send_queue_bytes: 16 * 1024 * 1024,
             receive_queue_bytes: 64 * 1024 * 1024,
         }
@@ -47,13 +50,11 @@ impl NetConfig {
 /// Waits and time limits.
 #[derive(Debug, Clone)]
 pub struct Timing {
-    /// From the first packet to a link that both sides agree on. 5 s: a dead address is tried again soon enough, and a handshake over a bad line
+    /// For the handshake, and again for agreeing on the link. 5 s: a dead address is tried again soon enough, and a handshake over a bad line
     /// still fits.
     pub handshake: Duration,
-    /// The first wait before dialling again. 0.2 s.
-    pub backoff_first: Duration,
-    /// The longest wait before dialling again. 10 s.
-    pub backoff_limit: Duration,
+    /// How often the node's certificate, its list of revoked nodes and its own address are looked at. 1 s.
+    pub upkeep: Duration,
     /// How long an ending link may take to deliver what is queued. 2 s.
     pub drain: Duration,
     /// A failure that goes on is reported once, and again after this long. 60 s.
@@ -64,8 +65,7 @@ impl Default for Timing {
     fn default() -> Self {
         Self {
             handshake: Duration::from_secs(5),
-            backoff_first: Duration::from_millis(200),
-            backoff_limit: Duration::from_secs(10),
+            upkeep: Duration::from_secs(1),
             drain: Duration::from_secs(2),
             report_again: Duration::from_secs(60),
         }
@@ -77,11 +77,14 @@ impl Default for Timing {
 pub enum NetError {
     /// The listening address cannot be had.
     #[error(
-        "cannot listen on {addr} (UDP): {source}. Choose another address with --listen, or stop what uses it"
+        "cannot listen on {addr} ({}): {source}. Choose another address with --listen, or stop what uses it",
+        protocol.carrier()
     )]
     Bind {
         /// The address.
         addr: SocketAddr,
+        /// For which protocol.
+        protocol: Protocol,
         /// What the system said.
         source: io::Error,
     },
@@ -97,6 +100,9 @@ pub enum NetError {
     /// The TLS library refuses the credentials.
     #[error("the credentials cannot be used: {0}")]
     Tls(String),
+    /// The revocations that the node has saved cannot be read.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
     /// There is no tokio runtime.
     #[error("the network needs a tokio runtime to start in")]
     NoRuntime,

@@ -1,172 +1,133 @@
-//! Keeping a link with every configured peer.
+//! One attempt to get a link. Whom to dial, and when again, is the owner's decision.
 
 use std::{
     io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use numax_crdt::NodeId;
-use tokio::time::{sleep, timeout};
+use tokio::{task::JoinSet, time::timeout};
 
-use super::{Direction, Problem, link::Link, ready, shared::Shared};
+use super::{Direction, NetEvent, Problem, ready, shared::Shared};
 use crate::{
     PeerAddr,
-    backoff::Backoff,
     close::{CloseCode, Closed},
     tls::Refusal,
     transport::{Connection, DialError},
 };
 
-/// A link that lived this long was a good one: the next failure starts with the shortest wait again.
-const STABLE: Duration = Duration::from_secs(10);
+/// The addresses of one name that are dialled.
+const MAX_ADDRESSES: usize = 8;
 
-/// An address whose node was linked in another way is looked at again after this long, in case somebody else lives there now.
-const LOOK_AGAIN: Duration = Duration::from_secs(300);
-
-/// How an attempt ended.
-enum Attempt {
-    Linked(Arc<Link>),
-    /// There is, or soon will be, another link with this node.
-    Already(NodeId),
-    Failed,
-}
-
-/// Dials one address for ever; ends with the shutdown, by cancellation.
-pub(super) async fn run(shared: Arc<Shared>, target: PeerAddr) {
-    let timing = &shared.config.timing;
-    let mut backoff = Backoff::new(timing.backoff_first, timing.backoff_limit);
-    let mut lives_there = target.node;
-    loop {
-        if let Some(peer) = lives_there {
-            let unlinked = until_unlinked(&shared, peer);
-            let ended = match target.node {
-                Some(_) => unlinked.await,
-                None => timeout(LOOK_AGAIN, unlinked).await.unwrap_or(false),
-            };
-            if ended {
-                // A peer that ends is not there at once again; nodes that end together would only hold each other up
-                // with handshakes that nobody answers.
-                sleep(backoff.next_wait()).await;
-            }
-        }
-        match attempt(&shared, &target, false).await {
-            Attempt::Linked(link) => {
-                lives_there = Some(link.peer);
-                let up = Instant::now();
-                link.done.cancelled().await;
-                if up.elapsed() >= STABLE {
-                    backoff.reset();
-                }
-            }
-            Attempt::Already(peer) => {
-                lives_there = Some(peer);
-                backoff.reset();
-            }
-            Attempt::Failed => lives_there = target.node,
-        }
-        sleep(backoff.next_wait()).await;
+/// Dials an address at which a node may be; who of the cluster was found there.
+pub(super) async fn once(shared: &Arc<Shared>, target: &PeerAddr) -> Option<NodeId> {
+    if let Some(peer) = target.node.filter(|peer| shared.link_with(*peer).is_some()) {
+        found(shared, target, peer).await;
+        return Some(peer);
     }
-}
-
-/// Waits until there is no link with a peer; whether there was one.
-async fn until_unlinked(shared: &Shared, peer: NodeId) -> bool {
-    let mut ended = false;
-    while let Some(link) = shared.link_with(peer) {
-        link.done.cancelled().await;
-        ended = true;
+    let revoked = target.node.is_some_and(|peer| shared.trust.borrow().revoked.contains(peer));
+    if revoked || shared.contacts.is_left_out(target) {
+        return None;
     }
-    ended
-}
-
-/// Dials an address at which a node may be, or may be no more.
-pub(super) async fn once(shared: &Arc<Shared>, target: &PeerAddr) {
-    if target.node.is_none_or(|peer| shared.link_with(peer).is_none()) {
-        attempt(shared, target, true).await;
-    }
-}
-
-/// Tries the addresses of a name in order until one gives a new link. It may be that nobody is expected there.
-async fn attempt(shared: &Arc<Shared>, target: &PeerAddr, perhaps: bool) -> Attempt {
-    let report = |addr, problem| {
-        if !perhaps || !matches!(problem, Problem::Unreachable(_) | Problem::Unresolved(_)) {
-            shared.report(Direction::Outgoing, target.to_string(), addr, target.node, problem);
-        }
-    };
-    let limit = shared.config.timing.handshake;
-    let resolved = match timeout(limit, tokio::net::lookup_host((target.host.as_str(), target.port))).await {
-        Ok(resolved) => resolved.map(Vec::from_iter),
-        Err(_) => Err(io::Error::from(io::ErrorKind::TimedOut)),
-    };
-    let addresses = match resolved {
-        Ok(addresses) if !addresses.is_empty() => addresses,
-        Ok(_) => {
-            report(None, Problem::Unresolved("it has no address".into()));
-            return Attempt::Failed;
-        }
+    let mut addresses = match resolve(target, shared.config.timing.handshake).await {
+        Ok(addresses) => addresses.into_iter().take(MAX_ADDRESSES),
         Err(e) => {
-            report(None, Problem::Unresolved(e.to_string()));
-            return Attempt::Failed;
+            failed(shared, target, None, Problem::Unresolved(e.to_string()));
+            return None;
         }
     };
-    let mut already = None;
-    for addr in addresses {
-        let problem = match timeout(limit, connect(shared, addr, target.node)).await {
-            Ok(Ok(Attempt::Linked(link))) => return Attempt::Linked(link),
-            Ok(Ok(Attempt::Already(peer))) => {
-                already = Some(peer);
-                continue;
-            }
-            Ok(Ok(Attempt::Failed)) => continue,
-            Ok(Err(problem)) => problem,
-            Err(_) => Problem::Unreachable(format!("no answer within {} s", limit.as_secs_f32())),
-        };
-        report(Some(addr), problem);
+    // A name may stand for several nodes, so all its addresses are dialled. Each gets a head start and not its whole time:
+    // `localhost` is often `::1` first, where nobody is.
+    let (mut attempts, mut problems, mut answered) = (JoinSet::new(), Vec::new(), None);
+    loop {
+        if let Some(addr) = addresses.next() {
+            let (shared, target) = (Arc::clone(shared), target.clone());
+            attempts.spawn(async move { (addr, connect(&shared, &target, addr).await) });
+        }
+        match timeout(shared.config.transport.head_start, attempts.join_next()).await {
+            Ok(Some(Ok((_, Ok(peer))))) => answered = Some(peer),
+            Ok(Some(Ok((addr, Err(problem))))) => problems.push((addr, problem)),
+            Ok(_) => break,
+            Err(_) => {}
+        }
     }
-    already.map_or(Attempt::Failed, Attempt::Already)
+    if answered.is_none() {
+        problems.into_iter().for_each(|(addr, problem)| failed(shared, target, Some(addr), problem));
+    }
+    answered
 }
 
-async fn connect(
-    shared: &Arc<Shared>,
-    addr: SocketAddr,
-    expected: Option<NodeId>,
-) -> Result<Attempt, Problem> {
-    let connection = shared.transport.dial(addr, expected).await.map_err(|e| match e {
+async fn resolve(target: &PeerAddr, limit: Duration) -> io::Result<Vec<SocketAddr>> {
+    let addresses: Vec<_> =
+        timeout(limit, tokio::net::lookup_host((target.host.as_str(), target.port))).await??.collect();
+    if addresses.is_empty() { Err(io::Error::other("it has no address")) } else { Ok(addresses) }
+}
+
+async fn found(shared: &Shared, address: &PeerAddr, peer: NodeId) {
+    let _ = shared.events.signal(NetEvent::Found { address: address.clone(), peer }).await;
+}
+
+fn failed(shared: &Shared, target: &PeerAddr, addr: Option<SocketAddr>, problem: Problem) {
+    let worth_telling = match &problem {
+        Problem::Unreachable(_) | Problem::Unresolved(_) => {
+            shared.contacts.is_missed(target, shared.links().is_empty())
+        }
+        Problem::Refused(
+            Refusal::SelfConnection | Refusal::OtherCluster { .. } | Refusal::UntrustedAuthority,
+        ) => shared.contacts.leave_out(target),
+        Problem::Link(closed) => closed.code() != Some(CloseCode::SHUTDOWN),
+        _ => true,
+    };
+    if worth_telling {
+        shared.report(Direction::Outgoing, target.to_string(), addr, target.node, problem);
+    }
+}
+
+/// The node at an address, with which there is a link now or soon.
+async fn connect(shared: &Arc<Shared>, target: &PeerAddr, addr: SocketAddr) -> Result<NodeId, Problem> {
+    let connection = shared.transport.dial(addr, target.node).await.map_err(|e| match e {
         DialError::Refused(refusal) => Problem::Refused(refusal),
         other @ DialError::Unreachable(_) => Problem::Unreachable(other.to_string()),
     })?;
     let peer = connection.peer();
     let Some(_claim) = shared.claim(peer) else {
         connection.close(Closed::here(CloseCode::DUPLICATE, "there is a link already"));
-        return Ok(Attempt::Already(peer));
+        found(shared, target, peer).await;
+        return Ok(peer);
     };
     let mut unfinished = Unfinished { shared, connection: Some(Arc::clone(&connection)) };
-    let agreed = async {
-        ready::say(&connection, shared.instance).await?;
-        ready::hear(&connection).await
-    };
-    let agreed = agreed.await;
-    unfinished.connection = None;
-    let closed = match agreed {
-        Ok(instance) => match shared.register(connection, instance, true) {
-            Ok(link) => return Ok(Attempt::Linked(link)),
-            Err(closed) => closed,
-        },
+    let agreed = async { Ok((ready::say(&connection, shared).await?, ready::hear(&connection).await?)) };
+    let closed = match timeout(shared.config.timing.handshake, agreed).await.map_err(|_| Refusal::Timeout)? {
+        Ok((speaker, ready)) => {
+            shared.same_cluster(&connection, &ready.cluster)?;
+            found(shared, target, peer).await;
+            unfinished.connection = None;
+            shared.register(connection, ready, Some(speaker));
+            return Ok(peer);
+        }
         Err(closed) => closed,
     };
-    match closed {
-        Closed::Here { code: CloseCode::DUPLICATE, .. } | Closed::Peer { code: CloseCode::DUPLICATE, .. } => {
-            Ok(Attempt::Already(peer))
+    Err(match closed {
+        Closed::Peer { code: CloseCode::DUPLICATE, .. } => {
+            found(shared, target, peer).await;
+            return Ok(peer);
         }
-        Closed::Here { code: CloseCode::SHUTDOWN, .. } => Ok(Attempt::Failed),
+        Closed::Peer { code: CloseCode::OTHER_CLUSTER, reason } => {
+            Refusal::OtherCluster { ours: shared.config.cluster.to_string(), theirs: reason }.into()
+        }
         // Nobody else refuses somebody with our key on the link.
         Closed::Peer { code: CloseCode::REFUSED, .. } if peer == shared.own => {
-            Err(Problem::Refused(Refusal::SelfConnection))
+            // A name may lead to other nodes later, and is dialled again.
+            if target.host.parse::<IpAddr>().is_ok() {
+                found(shared, target, peer).await;
+            }
+            Refusal::SelfConnection.into()
         }
-        Closed::Peer { code: CloseCode::REFUSED, reason } => Err(Problem::Refused(Refusal::ByPeer(reason))),
-        other => Err(Problem::Link(other)),
-    }
+        Closed::Peer { code: CloseCode::REFUSED, reason } => Refusal::ByPeer(reason).into(),
+        other => Problem::Link(other),
+    })
 }
 
 /// A connection whose READY has no answer yet. When the attempt is given up, the peer, who may have a link by then, is told.

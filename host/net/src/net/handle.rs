@@ -1,56 +1,48 @@
 //! Starting a node's network, and what can be asked of it.
 
-use std::{
-    net::{SocketAddr, UdpSocket},
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::{net::SocketAddr, sync::Arc, time::SystemTime};
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use rand::{TryRng, rngs::SysRng};
-use tokio::time::{interval, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Direction, NetConfig, NetError, NetEvents, Problem, SendError, accept, dial, events, shared::Shared,
+    NetConfig, NetError, NetEvents, SendError, accept, contacts, dial, events, shared::Shared, upkeep,
 };
 use crate::{
     PeerAddr,
     close::{CloseCode, Closed},
-    transport::{Transport, quic::QuicTransport},
+    discovery::PeerDiscovery,
+    tls::TlsConfig,
+    transport::{Protocol, Race},
+    trust::{LiveTrust, Reloader, Trust},
 };
-
-/// How often the node's own certificate is looked at, and how early its end is reported.
-const CERTIFICATE_CHECK: Duration = Duration::from_secs(3_600);
-const CERTIFICATE_WARNING: Duration = Duration::from_secs(14 * 86_400);
 
 /// The network of a node.
 #[derive(Debug)]
 pub struct Net;
 
 impl Net {
-    /// Starts listening and dialling over QUIC; must be called inside a tokio runtime, whose tasks it becomes.
+    /// Starts listening, if it is asked to; must be called inside a tokio runtime, whose tasks it becomes.
     ///
     /// The network runs until [`NetHandle::shutdown`]; dropping handles does not end it.
     ///
     /// # Errors
     /// The address cannot be listened on, or the credentials do not allow it.
     pub fn start(config: NetConfig) -> Result<(NetHandle, NetEvents), NetError> {
-        let transport =
-            QuicTransport::new(&config.credentials, config.listen, config.allowed.as_deref(), &config.quic)?;
-        Self::start_with(config, Arc::new(transport))
-    }
-
-    /// Starts over a given transport.
-    ///
-    /// # Errors
-    /// There is no tokio runtime.
-    pub fn start_with(
-        config: NetConfig,
-        transport: Arc<dyn Transport>,
-    ) -> Result<(NetHandle, NetEvents), NetError> {
         tokio::runtime::Handle::try_current().map_err(|_| NetError::NoRuntime)?;
+        let allowed = config.allowed.as_ref().map(|nodes| Arc::new(nodes.iter().copied().collect()));
+        let trust = LiveTrust::new(Trust {
+            credentials: config.credentials.clone(),
+            allowed,
+            revoked: Arc::default(),
+        });
+        let mut reloader = Reloader::new(&trust);
+        reloader.as_mut().map(Reloader::start).transpose()?;
+        let tls = TlsConfig::new(trust.clone());
+        let transport = Arc::new(Race::new(&tls, config.listen, &config.transport, config.timing.handshake)?);
         let (stopping, over) = (CancellationToken::new(), CancellationToken::new());
         let (sender, receiver) = events::channel(config.receive_queue_bytes, stopping.clone(), over.clone());
         // Without randomness the time still differs from that of the process before.
@@ -58,13 +50,14 @@ impl Net {
             let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
             u64::try_from(now.as_nanos()).unwrap_or_default()
         });
-        let peers = config.peers.clone();
-        let shared = Arc::new(Shared::new(config, transport, sender, (stopping, over), instance));
+        let shared = Arc::new(Shared::new(config, trust, transport, sender, (stopping, over), instance));
         shared.tasks.spawn(accept::run(Arc::clone(&shared)));
-        shared.tasks.spawn(watch_certificate(Arc::clone(&shared)));
-        let handle = NetHandle { shared };
-        peers.into_iter().for_each(|peer| handle.add_peer(peer));
-        Ok((handle, receiver))
+        if let Some(reloader) = reloader {
+            shared.tasks.spawn(upkeep::files(Arc::clone(&shared), reloader));
+        }
+        shared.spawn(upkeep::certificates(Arc::clone(&shared)));
+        shared.spawn(upkeep::address(Arc::clone(&shared), shared.reached_at()));
+        Ok((NetHandle { shared }, receiver))
     }
 }
 
@@ -85,6 +78,10 @@ pub struct LinkInfo {
     pub addr: SocketAddr,
     /// Whether we dialled.
     pub dialed: bool,
+    /// What carries it.
+    pub protocol: Protocol,
+    /// When the peer's certificate ends.
+    pub certificate_ends: Option<SystemTime>,
     /// How many bytes wait to be sent on it.
     pub queued_bytes: usize,
 }
@@ -95,9 +92,9 @@ impl NetHandle {
         self.shared.own
     }
 
-    /// This cluster: SHA-256 of the authority's public key.
+    /// This cluster: see [`crate::ClusterName::id_under`].
     pub fn cluster_id(&self) -> [u8; 32] {
-        self.shared.config.credentials.cluster_id()
+        self.shared.cluster_id()
     }
 
     /// Where it listens, with the port that was taken.
@@ -122,51 +119,56 @@ impl NetHandle {
         self.shared.link(link).ok_or(SendError::NoLink)?.outbox.push_when_room(class, frame).await
     }
 
-    /// Ends a link: what is queued is delivered first, within the time for that. A configured peer is dialled again later.
+    /// Ends a link: what is queued is delivered first, within the time for that.
     pub fn close(&self, link: u64, code: CloseCode, reason: &str) {
         if let Some(link) = self.shared.link(link) {
             link.end(Closed::here(code, reason));
         }
     }
 
-    /// Keeps a link with one more peer from now on; an address that is known already changes nothing.
-    pub fn add_peer(&self, peer: PeerAddr) {
-        if self.shared.stopping.is_cancelled() || !self.shared.remember_address(&peer) {
-            return;
-        }
-        let shared = Arc::clone(&self.shared);
-        self.shared.tasks.spawn(async move {
-            let stopping = shared.stopping.clone();
-            stopping.run_until_cancelled(dial::run(shared, peer)).await;
-        });
+    /// Follows a source of addresses from now on: see [`super::NetEvent::Contacts`].
+    pub fn discover(&self, source: Box<dyn PeerDiscovery>) {
+        self.shared.spawn(contacts::follow(Arc::clone(&self.shared), source));
     }
 
-    /// Tries once to get a link with a node, unless there is one. Nobody is told when it is not there.
+    /// Tries once to get a link with whoever is at an address, unless there is one; who of the cluster is there. Refusals are
+    /// reported, silence only at addresses that discovery gave.
+    pub async fn dial(&self, peer: &PeerAddr) -> Option<NodeId> {
+        self.shared.stopping.run_until_cancelled(dial::once(&self.shared, peer)).await?
+    }
+
+    /// [`Self::dial`] without waiting for it.
     pub fn try_peer(&self, peer: PeerAddr) {
-        if self.shared.stopping.is_cancelled() {
-            return;
-        }
-        let shared = Arc::clone(&self.shared);
-        self.shared.tasks.spawn(async move {
-            let stopping = shared.stopping.clone();
-            stopping.run_until_cancelled(dial::once(&shared, &peer)).await;
-        });
+        let net = self.clone();
+        self.shared.spawn(async move { net.dial(&peer).await });
     }
 
-    /// Where others reach this node: where it listens, or for an address that stands for all of this machine's the one by
-    /// which it reaches others.
-    pub fn reached_at(&self) -> Option<SocketAddr> {
-        let listen = self.local_addr()?;
-        if !listen.ip().is_unspecified() {
-            return Some(listen);
-        }
-        // Nothing is sent: connecting a datagram socket only asks the routing table. The addresses are for documentation.
-        let way = |from: &str, to: &str| {
-            let socket = UdpSocket::bind(from).ok()?;
-            socket.connect(to).ok()?;
-            Some(SocketAddr::new(socket.local_addr().ok()?.ip(), listen.port()))
-        };
-        way("0.0.0.0:0", "192.0.2.1:9").or_else(|| way("[::]:0", "[2001:db8::1]:9"))
+    /// Where others reach this node: what it advertises, or where it listens, or for an address that stands for all of this
+    /// machine's the one by which it reaches others. [`super::NetEvent::Moved`] tells of a change.
+    pub fn reached_at(&self) -> Option<PeerAddr> {
+        self.shared.reached_at()
+    }
+
+    /// Runs a task until the network shuts down.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.shared.spawn(task);
+    }
+
+    /// Lets in only these nodes from now on; links with others end.
+    pub fn allow_only(&self, nodes: &[NodeId]) {
+        self.shared
+            .trust
+            .send_modify(|trust| trust.allowed = Some(Arc::new(nodes.iter().copied().collect())));
+    }
+
+    /// Whether this node has heard that a node is revoked.
+    pub fn is_revoked(&self, node: NodeId) -> bool {
+        self.shared.trust.borrow().revoked.contains(node)
+    }
+
+    /// When the certificate ends that this node shows now.
+    pub fn certificate_ends(&self) -> SystemTime {
+        self.shared.trust.borrow().credentials.expires()
     }
 
     /// The links there are.
@@ -176,6 +178,8 @@ impl NetHandle {
             peer: link.peer,
             addr: link.addr,
             dialed: link.dialed,
+            protocol: link.protocol,
+            certificate_ends: *link.valid_until.borrow(),
             queued_bytes: link.outbox.queued(),
         };
         self.shared.links().iter().map(info).collect()
@@ -202,28 +206,5 @@ impl std::fmt::Debug for NetHandle {
             .field("node", &self.node_id())
             .field("links", &self.links().len())
             .finish()
-    }
-}
-
-/// Says in time that the certificate ends.
-async fn watch_certificate(shared: Arc<Shared>) {
-    let mut ticks = interval(CERTIFICATE_CHECK);
-    loop {
-        tokio::select! {
-            _ = ticks.tick() => {}
-            () = shared.stopping.cancelled() => return,
-        }
-        let left = shared.config.credentials.expires().duration_since(SystemTime::now()).unwrap_or_default();
-        if left < CERTIFICATE_WARNING {
-            let problem = Problem::CertificateEnds { days: left.as_secs() / 86_400 };
-            let own = shared.own;
-            shared.report(
-                Direction::Outgoing,
-                format!("{} (this node)", own.short()),
-                None,
-                Some(own),
-                problem,
-            );
-        }
     }
 }

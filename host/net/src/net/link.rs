@@ -8,21 +8,22 @@ use std::{
 };
 
 use numax_crdt::NodeId;
-use tokio::{task::JoinSet, time::timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::{sync::watch, task::JoinSet, time::timeout};
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use super::{
     CLASSES, Direction, NetEvent, Problem,
     events::EventSender,
     outbox::{Outbox, Outgoing, outbox},
-    ready,
+    ready::{self, Listener, Speaker},
     shared::Shared,
     table::Facts,
+    vouch,
 };
 use crate::{
     close::{CloseCode, Closed},
     frame::{FrameDecoder, FrameEncoder},
-    transport::{Connection, RecvStream},
+    transport::{Connection, Protocol, RecvStream},
 };
 
 /// How much a writer gathers before it writes: enough to fill packets, not so much that its queue's room is held long.
@@ -38,6 +39,9 @@ pub(super) struct Link {
     pub(super) peer: NodeId,
     pub(super) addr: SocketAddr,
     pub(super) dialed: bool,
+    pub(super) protocol: Protocol,
+    /// The end of the certificate that the peer showed last.
+    pub(super) valid_until: watch::Sender<Option<SystemTime>>,
     pub(super) facts: Facts,
     pub(super) outbox: Outbox,
     /// Everything about it is over, and that was announced.
@@ -67,7 +71,10 @@ impl Link {
 
 /// What the link's task needs of it, besides the link itself.
 pub(super) struct Start {
-    outgoing: Vec<Outgoing>,
+    pub(super) outgoing: Vec<Outgoing>,
+    /// Where READY was said, if it was.
+    pub(super) said: Option<Speaker>,
+    pub(super) heard: Listener,
 }
 
 pub(super) fn new(
@@ -76,13 +83,15 @@ pub(super) fn new(
     dialed: bool,
     connection: &Arc<dyn Connection>,
     queue_bytes: u32,
-) -> (Arc<Link>, Start) {
+) -> (Arc<Link>, Vec<Outgoing>) {
     let (outbox, outgoing) = outbox(queue_bytes);
     let link = Link {
         id,
         peer: connection.peer(),
         addr: connection.remote_addr(),
         dialed,
+        protocol: connection.protocol(),
+        valid_until: watch::Sender::new(connection.valid_until()),
         facts,
         outbox,
         done: CancellationToken::new(),
@@ -90,7 +99,7 @@ pub(super) fn new(
         why: OnceLock::new(),
         replaced: CancellationToken::new(),
     };
-    (Arc::new(link), Start { outgoing })
+    (Arc::new(link), outgoing)
 }
 
 /// The link's life, from its announcement to that of its end.
@@ -101,16 +110,20 @@ pub(super) async fn run(
     start: Start,
     before: Option<CancellationToken>,
 ) {
-    if !link.dialed {
+    let said = match start.said {
+        Some(speaker) => Ok(speaker),
         // The dialler waits for this. If it cannot be said, the connection is closed, which is noticed below.
-        let _ = ready::say(&connection, shared.instance).await;
-    }
+        None => ready::say(&connection, &shared).await,
+    };
+    let _telling =
+        said.map(|speaker| AbortOnDropHandle::new(tokio::spawn(vouch::tell(Arc::clone(&shared), speaker))));
+    shared.spawn(vouch::listen(Arc::clone(&shared), Arc::clone(&link), Arc::clone(&connection), start.heard));
     if let Some(before) = before {
         before.cancelled().await;
     }
     let up = NetEvent::LinkUp { link: link.id, peer: link.peer, addr: link.addr, dialed: link.dialed };
     let reason = match shared.events.signal(up).await {
-        Ok(()) => carry(&shared, &link, &connection, start).await,
+        Ok(()) => carry(&shared, &link, &connection, start.outgoing).await,
         Err(_) => Closed::here(CloseCode::SHUTDOWN, "shutting down"),
     };
     connection.close(reason.clone());
@@ -126,10 +139,15 @@ pub(super) async fn run(
 }
 
 /// Carries frames both ways until the link ends; why it did.
-async fn carry(shared: &Shared, link: &Arc<Link>, connection: &Arc<dyn Connection>, start: Start) -> Closed {
+async fn carry(
+    shared: &Shared,
+    link: &Arc<Link>,
+    connection: &Arc<dyn Connection>,
+    outgoing: Vec<Outgoing>,
+) -> Closed {
     let drain = shared.config.timing.drain;
     let mut writers = JoinSet::new();
-    for (class, outgoing) in (0..CLASSES).zip(start.outgoing) {
+    for (class, outgoing) in (0..CLASSES).zip(outgoing) {
         writers.spawn(write(class, outgoing, Arc::clone(connection), link.ending.clone()));
     }
     let mut readers = JoinSet::new();
@@ -138,9 +156,7 @@ async fn carry(shared: &Shared, link: &Arc<Link>, connection: &Arc<dyn Connectio
     tokio::select! {
         biased;
         () = link.replaced.cancelled() => return why(link),
-        () = until(connection.valid_until()) => {
-            return Closed::here(CloseCode::REFUSED, "the peer's certificate has ended; issue it again with `numax ca issue`");
-        }
+        closed = vouch::until_distrusted(shared, link) => return closed,
         closed = connection.closed() => {
             // What had arrived before the end is still delivered, as far as somebody takes it.
             let _ = timeout(drain, readers.join_next()).await;
@@ -162,15 +178,6 @@ async fn carry(shared: &Shared, link: &Arc<Link>, connection: &Arc<dyn Connectio
 
 fn why(link: &Link) -> Closed {
     link.why.get().cloned().unwrap_or_else(|| Closed::here(CloseCode::SHUTDOWN, "shutting down"))
-}
-
-/// Waits until a time of day, in steps, so that a clock that is set is noticed.
-async fn until(time: Option<SystemTime>) {
-    const STEP: Duration = Duration::from_secs(60);
-    let Some(time) = time else { return std::future::pending().await };
-    while let Ok(left) = time.duration_since(SystemTime::now()) {
-        tokio::time::sleep(left.min(STEP)).await;
-    }
 }
 
 /// Writes one class: opens the stream with the first frame, then as many frames at a time as wait.

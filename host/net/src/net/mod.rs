@@ -1,6 +1,6 @@
-//! The manager: one connection per pair of nodes, kept alive, found again, and never a reason to wait for another.
+//! The manager: one connection per pair of nodes, kept alive, and never a reason to wait for another.
 //!
-//! Tasks: one accepts, one per configured address dials, and each link has one that owns its connection, a writer per
+//! Tasks: one accepts, one per source of discovery follows it, and each link has one that owns its connection, a writer per
 //! class and a reader per stream. They share a table of links behind a mutex that is never held across an await.
 //!
 //! A link begins with a short exchange on a stream of its own: the dialler says READY, the acceptor answers READY. In TLS
@@ -9,6 +9,7 @@
 
 mod accept;
 mod config;
+mod contacts;
 mod dial;
 mod events;
 mod handle;
@@ -18,6 +19,8 @@ mod ready;
 mod report;
 mod shared;
 mod table;
+mod upkeep;
+mod vouch;
 
 pub use config::{NetConfig, NetError, Timing};
 pub use events::{NetEvent, NetEvents};

@@ -1,63 +1,105 @@
-//! The exchange that begins a link.
+//! The link's own stream, and the exchange on it that begins a link.
 //!
-//! A stream of its own class with one frame: version, then the instance, a number that a process draws at its start. More
-//! bytes may follow in later versions and are ignored.
+//! Each frame begins with a byte for its kind. The first is READY: the instance, a number that a process draws at its start
+//! (`u64`), and the cluster's name behind its length (`u8`). More bytes may follow in later versions and are ignored. The
+//! other frames are those of [`super::vouch`].
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::shared::Shared;
 use crate::{
+    ClusterName,
     close::{CloseCode, Closed},
     frame::{FrameDecoder, FrameEncoder},
-    transport::Connection,
+    transport::{Connection, RecvStream, SendStream},
 };
 
-/// The class of the stream that begins a link.
+/// The class of the link's own stream.
 const LINK_CLASS: u8 = 255;
-const VERSION: u8 = 1;
+const READY: u8 = 1;
+
+/// Our end of the stream that we opened.
+pub(super) struct Speaker(Box<dyn SendStream>);
+
+/// Our end of the stream that the peer opened.
+pub(super) struct Listener {
+    stream: Box<dyn RecvStream>,
+    decoder: FrameDecoder,
+}
+
+/// The peer's READY.
+pub(super) struct Ready {
+    pub(super) instance: u64,
+    pub(super) cluster: ClusterName,
+    pub(super) rest: Listener,
+}
+
+impl Speaker {
+    pub(super) async fn send(&mut self, kind: u8, body: &[u8]) -> std::io::Result<()> {
+        let mut encoder = FrameEncoder::default();
+        encoder.push([&[kind], body].concat().into());
+        self.0.write(&mut encoder.take()).await
+    }
+}
+
+impl Listener {
+    /// The next frame; `None` at the end of the stream.
+    pub(super) async fn next(&mut self, connection: &Arc<dyn Connection>) -> Result<Option<Bytes>, Closed> {
+        loop {
+            if let Some(frame) =
+                self.decoder.next_frame().map_err(|e| malformed(connection, e.to_string()))?
+            {
+                return Ok(Some(frame));
+            }
+            match self.stream.read().await {
+                Ok(Some(piece)) => self.decoder.push(piece),
+                Ok(None) => return Ok(None),
+                Err(_) => return Err(connection.closed().await),
+            }
+        }
+    }
+}
 
 /// Says READY.
-pub(super) async fn say(connection: &Arc<dyn Connection>, instance: u64) -> Result<(), Closed> {
-    let mut stream = connection.open(LINK_CLASS).await?;
-    let mut encoder = FrameEncoder::default();
-    encoder.push([&[VERSION], &instance.to_be_bytes()[..]].concat().into());
-    match stream.write(&mut encoder.take()).await {
-        Ok(()) => Ok(()),
+pub(super) async fn say(connection: &Arc<dyn Connection>, shared: &Shared) -> Result<Speaker, Closed> {
+    let mut speaker = Speaker(connection.open(LINK_CLASS).await?);
+    let name = shared.config.cluster.to_string();
+    let length = u8::try_from(name.len()).unwrap_or(u8::MAX);
+    match speaker
+        .send(READY, &[&shared.instance.to_be_bytes()[..], &[length], name.as_bytes()].concat())
+        .await
+    {
+        Ok(()) => Ok(speaker),
         Err(_) => Err(connection.closed().await),
     }
 }
 
-/// Hears READY: the peer's instance. Nothing else may come first.
-pub(super) async fn hear(connection: &Arc<dyn Connection>) -> Result<u64, Closed> {
-    let malformed = |what: String| {
-        let closed = Closed::here(CloseCode::MALFORMED, what);
-        connection.close(closed.clone());
-        closed
-    };
-    let (class, mut stream) = connection.accept().await?;
+/// Hears READY. Nothing else may come first.
+pub(super) async fn hear(connection: &Arc<dyn Connection>) -> Result<Ready, Closed> {
+    let (class, stream) = connection.accept().await?;
     if class != LINK_CLASS {
-        return Err(malformed(format!("it began with a stream of class {class}")));
+        return Err(malformed(connection, format!("it began with a stream of class {class}")));
     }
-    let mut decoder = FrameDecoder::default();
-    loop {
-        match decoder.next_frame() {
-            Ok(Some(frame)) => {
-                return instance(&frame).ok_or_else(|| malformed("its READY is not understood".into()));
-            }
-            Ok(None) => {}
-            Err(e) => return Err(malformed(e.to_string())),
-        }
-        match stream.read().await {
-            Ok(Some(piece)) => decoder.push(piece),
-            Ok(None) => return Err(malformed("its first stream ended early".into())),
-            Err(_) => return Err(connection.closed().await),
-        }
-    }
+    let mut rest = Listener { stream, decoder: FrameDecoder::default() };
+    let frame =
+        rest.next(connection).await?.ok_or_else(|| malformed(connection, "its first stream ended early"))?;
+    let (instance, cluster) =
+        decode(&frame).ok_or_else(|| malformed(connection, "its READY is not understood"))?;
+    Ok(Ready { instance, cluster, rest })
 }
 
-fn instance(frame: &Bytes) -> Option<u64> {
-    let (version, rest) = frame.split_first()?;
-    let (instance, _) = rest.split_first_chunk::<8>()?;
-    (*version == VERSION).then(|| u64::from_be_bytes(*instance))
+fn decode(frame: &[u8]) -> Option<(u64, ClusterName)> {
+    let (instance, rest) = frame.strip_prefix(&[READY])?.split_first_chunk()?;
+    let (length, rest) = rest.split_first()?;
+    let name = str::from_utf8(rest.get(..usize::from(*length))?).ok()?;
+    Some((u64::from_be_bytes(*instance), name.parse().ok()?))
+}
+
+/// Closes a connection whose peer does not keep to the format.
+pub(super) fn malformed(connection: &Arc<dyn Connection>, what: impl Into<String>) -> Closed {
+    let closed = Closed::here(CloseCode::MALFORMED, what);
+    connection.close(closed.clone());
+    closed
 }

@@ -19,6 +19,8 @@ pub enum Direction {
     Incoming,
     /// We dialled.
     Outgoing,
+    /// Nobody: it is about this node.
+    Local,
 }
 
 /// Something an operator should know. Its text is one line and says what to do.
@@ -46,7 +48,7 @@ pub enum Problem {
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// Nobody answers.
-    #[error("{0}; dialling goes on, over UDP")]
+    #[error("{0}; dialling goes on")]
     Unreachable(String),
     /// The name has no address.
     #[error("its name cannot be resolved: {0}; dialling goes on")]
@@ -57,8 +59,17 @@ pub enum Problem {
     /// A link ended because the peer does not keep to the protocol, or ended before it was one.
     #[error("{0}")]
     Link(Closed),
-    /// Our own certificate ends soon.
-    #[error("this node's certificate ends {}: renew it with `numax ca issue` and restart the node", ends(*days))]
+    /// A source of discovery cannot tell where peers are.
+    #[error("{0}; it is tried again, and the last addresses stay")]
+    Discovery(String),
+    /// Some of what discovery found is of no use.
+    #[error("left out: {0}")]
+    LeftOut(String),
+    /// The node's certificate or a list of revoked nodes cannot be read or saved.
+    #[error("{0}. The node goes on with what it has")]
+    Files(String),
+    /// The certificate of this node or of a linked peer ends soon.
+    #[error("its certificate ends {}: renew it with `numax ca renew`; no restart is needed", ends(*days))]
     CertificateEnds {
         /// How many days are left.
         days: u64,
@@ -81,6 +92,9 @@ impl Problem {
             Self::Unresolved(_) => "unresolved",
             Self::Overloaded => "overloaded",
             Self::Link(_) => "link",
+            Self::Discovery(_) => "discovery",
+            Self::LeftOut(_) => "left-out",
+            Self::Files(_) => "files",
             Self::CertificateEnds { .. } => "certificate-ends",
         }
     }
@@ -91,6 +105,7 @@ impl fmt::Display for Report {
         match self.direction {
             Direction::Incoming => write!(f, "peer from {}", self.target)?,
             Direction::Outgoing => write!(f, "peer {}", self.target)?,
+            Direction::Local => f.write_str(&self.target)?,
         }
         match self.addr.map(|addr| addr.to_string()).filter(|addr| !self.target.ends_with(addr.as_str())) {
             Some(addr) => write!(f, " ({addr}): ")?,

@@ -12,15 +12,18 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     Direction, NetConfig, Problem, Report,
+    contacts::Contacts,
     events::EventSender,
     link::{self, Link},
+    ready::{Ready, Speaker},
     report::Reporter,
     table::{Facts, Verdict, judge},
 };
 use crate::{
-    PeerAddr,
+    ClusterName, PeerAddr, Refusal,
     close::{CloseCode, Closed},
-    transport::{Connection, Transport},
+    transport::{Connection, Transport, outward},
+    trust::LiveTrust,
 };
 
 const ANOTHER_KEPT: &str = "another connection between the two nodes is kept";
@@ -33,7 +36,10 @@ pub(super) struct Shared {
     pub(super) own: NodeId,
     /// Drawn at the start of this process, so that peers can tell it from the one before.
     pub(super) instance: u64,
+    /// As it was at the start; credentials and allowed nodes in force are in `trust`.
     pub(super) config: NetConfig,
+    pub(super) trust: LiveTrust,
+    pub(super) contacts: Contacts,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) events: EventSender,
     pub(super) reporter: Reporter,
@@ -53,7 +59,6 @@ struct Table {
     by_peer: BTreeMap<NodeId, Arc<Link>>,
     /// Peers to whom a READY is under way from here; a second address of the same node must not race the first.
     dialing: BTreeSet<NodeId>,
-    addresses: BTreeSet<PeerAddr>,
     /// Processes whose link gave way to one of another process of the same node. Who was restarted does not come back.
     gave_way: BTreeMap<NodeId, u64>,
 }
@@ -73,6 +78,7 @@ impl Drop for Claim {
 impl Shared {
     pub(super) fn new(
         config: NetConfig,
+        trust: LiveTrust,
         transport: Arc<dyn Transport>,
         events: EventSender,
         (stopping, over): (CancellationToken, CancellationToken),
@@ -81,7 +87,21 @@ impl Shared {
         let reporter = Reporter::new(config.timing.report_again);
         let own = config.credentials.node_id();
         let (tasks, table) = (TaskTracker::new(), Mutex::default());
-        Self { own, instance, config, transport, events, reporter, stopping, over, tasks, table }
+        let contacts = Contacts::default();
+        Self {
+            own,
+            instance,
+            config,
+            trust,
+            contacts,
+            transport,
+            events,
+            reporter,
+            stopping,
+            over,
+            tasks,
+            table,
+        }
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
@@ -101,9 +121,33 @@ impl Shared {
         self.table().by_peer.values().cloned().collect()
     }
 
-    /// Whether this address is new.
-    pub(super) fn remember_address(&self, addr: &PeerAddr) -> bool {
-        self.table().addresses.insert(addr.clone())
+    pub(super) fn cluster_id(&self) -> [u8; 32] {
+        self.config.cluster.id_under(self.config.credentials.authority_id())
+    }
+
+    pub(super) fn reached_at(&self) -> Option<PeerAddr> {
+        let listen = self.transport.local_addr()?;
+        let peers = self.links().into_iter().map(|link| link.addr.ip());
+        self.config.advertise.clone().or_else(|| outward(listen, peers).map(PeerAddr::from))
+    }
+
+    /// Runs a task until the shutdown.
+    pub(super) fn spawn(&self, task: impl Future<Output: Send> + Send + 'static) {
+        self.tasks.spawn(self.stopping.clone().run_until_cancelled_owned(task));
+    }
+
+    /// Closes a connection with a node of another cluster, which learns the name of ours.
+    pub(super) fn same_cluster(
+        &self,
+        connection: &Arc<dyn Connection>,
+        theirs: &ClusterName,
+    ) -> Result<(), Refusal> {
+        let ours = &self.config.cluster;
+        if theirs == ours {
+            return Ok(());
+        }
+        connection.close(Closed::here(CloseCode::OTHER_CLUSTER, ours.to_string()));
+        Err(Refusal::OtherCluster { ours: ours.to_string(), theirs: theirs.to_string() })
     }
 
     /// Asks for the right to say READY; nobody gets it while there is a link or another asks.
@@ -119,21 +163,15 @@ impl Shared {
     }
 
     /// Makes an authenticated connection, on which READY was heard, the link with its peer, if it is the one to keep.
-    ///
-    /// # Errors
-    /// It is not, and was closed.
+    /// Otherwise it is closed. Who dialled has `said` READY already.
     pub(super) fn register(
         self: &Arc<Self>,
         connection: Arc<dyn Connection>,
-        instance: u64,
-        dialed: bool,
-    ) -> Result<Arc<Link>, Closed> {
-        let peer = connection.peer();
-        let refuse = |code, reason: &str| {
-            let closed = Closed::here(code, reason);
-            connection.close(closed.clone());
-            Err(closed)
-        };
+        heard: Ready,
+        said: Option<Speaker>,
+    ) {
+        let (peer, instance, dialed) = (connection.peer(), heard.instance, said.is_some());
+        let refuse = |code, reason: &str| connection.close(Closed::here(code, reason));
         let facts = Facts { dialler: if dialed { self.own } else { peer }, instance, since: Instant::now() };
         let mut table = self.table();
         if self.stopping.is_cancelled() {
@@ -145,7 +183,7 @@ impl Shared {
             return refuse(CloseCode::DUPLICATE, ANOTHER_KEPT);
         }
         table.next += 1;
-        let (new, start) = link::new(table.next, facts, dialed, &connection, self.config.send_queue_bytes);
+        let (new, outgoing) = link::new(table.next, facts, dialed, &connection, self.config.send_queue_bytes);
         table.by_id.insert(new.id, Arc::clone(&new));
         table.by_peer.insert(peer, Arc::clone(&new));
         let mut why = Closed::here(CloseCode::DUPLICATE, ANOTHER_KEPT);
@@ -160,8 +198,8 @@ impl Shared {
         }
         // Its end is announced before the new one's beginning.
         let before = old.map(|old| old.done.clone());
-        self.tasks.spawn(link::run(Arc::clone(self), Arc::clone(&new), connection, start, before));
-        Ok(new)
+        let start = link::Start { outgoing, said, heard: heard.rest };
+        self.tasks.spawn(link::run(Arc::clone(self), new, connection, start, before));
     }
 
     /// Forgets a link that has ended.
@@ -182,9 +220,16 @@ impl Shared {
         peer: Option<NodeId>,
         problem: Problem,
     ) {
-        let report = Report { direction, target, addr, peer, problem, repeats: 0 };
-        if let Some(report) = self.reporter.admit(report, Instant::now()) {
-            self.events.report(report);
-        }
+        self.admit(Report { direction, target, addr, peer, problem, repeats: 0 });
+    }
+
+    /// The same for a problem that is no peer's; whether it was reported.
+    pub(super) fn report_local(&self, subject: &str, problem: Problem) -> bool {
+        let (direction, target) = (Direction::Local, subject.to_owned());
+        self.admit(Report { direction, target, addr: None, peer: None, problem, repeats: 0 })
+    }
+
+    fn admit(&self, report: Report) -> bool {
+        self.reporter.admit(report, Instant::now()).is_some_and(|report| self.events.report(report))
     }
 }

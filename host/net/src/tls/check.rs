@@ -1,6 +1,6 @@
 //! The one check of a peer's certificate.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use numax_crdt::NodeId;
 use rustls::{
@@ -11,7 +11,7 @@ use rustls::{
 };
 
 use super::Refusal;
-use crate::{credentials::provider, identity::node_of_certificate};
+use crate::{credentials::provider, identity::node_of_certificate, trust::Trust};
 
 /// Which side of a connection a peer stands on; its certificate must be meant for that use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,21 +22,9 @@ pub enum Role {
     Acceptor,
 }
 
-/// Who may be on the other side of a connection.
-#[derive(Debug)]
-pub(crate) struct PeerCheck {
-    own: NodeId,
-    roots: Arc<RootCertStore>,
-    allowed: Option<BTreeSet<NodeId>>,
-}
-
-impl PeerCheck {
-    pub(crate) fn new(own: NodeId, roots: Arc<RootCertStore>, allowed: Option<BTreeSet<NodeId>>) -> Self {
-        Self { own, roots, allowed }
-    }
-
+impl Trust {
     /// Who this is, if it may be connected with: chain and expiry, then the id computed from its key, compared with
-    /// the one that was dialled and the list. It does *not* prove possession of the key; the handshake's signature does.
+    /// the one that was dialled and the lists. It does *not* prove possession of the key; the handshake's signature does.
     pub(crate) fn check(
         &self,
         role: Role,
@@ -45,18 +33,12 @@ impl PeerCheck {
         now: UnixTime,
     ) -> Result<NodeId, Refusal> {
         let (end_entity, intermediates) = chain.split_first().ok_or(Refusal::NoCertificate)?;
-        verify_chain(role, &self.roots, end_entity, intermediates, now)?;
+        verify_chain(role, self.credentials.roots(), end_entity, intermediates, now)?;
         let found = node_of_certificate(end_entity).map_err(Refusal::from_tls)?;
         if let Some(expected) = expected.filter(|expected| *expected != found) {
             return Err(Refusal::WrongNode { expected, found });
         }
-        match &self.allowed {
-            // Our own key is let in: whether that is this process or a copy of its datastore is seen on the link.
-            Some(allowed) if found != self.own && !allowed.contains(&found) => {
-                Err(Refusal::NotAllowed(found))
-            }
-            _ => Ok(found),
-        }
+        self.lets_in(found).map(|()| found)
     }
 }
 

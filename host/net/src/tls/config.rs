@@ -1,6 +1,6 @@
 //! TLS configurations, one per handshake.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{net::SocketAddr, sync::Arc};
 
 use numax_crdt::NodeId;
 use rustls::{
@@ -8,28 +8,39 @@ use rustls::{
     server::NoServerSessionStorage, sign::SingleCertAndKey, version::TLS13,
 };
 
-use super::{ALPN, PeerCheck, RefusalSlot, verifier::Verifier};
-use crate::credentials::{Credentials, provider};
+use super::{ALPN, Refusal, RefusalSlot, verifier::Verifier};
+use crate::{
+    credentials::provider,
+    trust::{LiveTrust, Trust},
+};
 
 /// What every handshake of a node has in common.
 #[derive(Clone)]
 pub(crate) struct TlsConfig {
-    check: Arc<PeerCheck>,
-    certificate: Arc<SingleCertAndKey>,
+    trust: LiveTrust,
     provider: Arc<CryptoProvider>,
 }
 
 impl TlsConfig {
-    pub(crate) fn new(credentials: &Credentials, allowed: Option<BTreeSet<NodeId>>) -> Self {
-        Self {
-            check: Arc::new(PeerCheck::new(credentials.node_id(), Arc::clone(credentials.roots()), allowed)),
-            certificate: Arc::new(SingleCertAndKey::from(Arc::clone(credentials.certified()))),
-            provider: Arc::new(provider()),
+    pub(crate) fn new(trust: LiveTrust) -> Self {
+        Self { trust, provider: Arc::new(provider()) }
+    }
+
+    /// The trust in force now.
+    pub(crate) fn trust(&self) -> Trust {
+        self.trust.borrow().clone()
+    }
+
+    /// Whether the node's credentials may be used with an address.
+    pub(crate) fn admits(&self, addr: SocketAddr) -> Result<(), Refusal> {
+        match self.trust.borrow().credentials.loopback_only() && !addr.ip().to_canonical().is_loopback() {
+            true => Err(Refusal::NotLoopback),
+            false => Ok(()),
         }
     }
 
-    pub(crate) fn check(&self) -> &PeerCheck {
-        &self.check
+    fn certificate(&self) -> Arc<SingleCertAndKey> {
+        Arc::new(Arc::clone(self.trust.borrow().credentials.certified()).into())
     }
 
     /// For one incoming handshake.
@@ -37,7 +48,7 @@ impl TlsConfig {
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(self.verifier(None, slot))
-            .with_cert_resolver(Arc::clone(&self.certificate) as _);
+            .with_cert_resolver(self.certificate());
         config.alpn_protocols = vec![ALPN.to_vec()];
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -55,7 +66,7 @@ impl TlsConfig {
             .with_protocol_versions(&[&TLS13])?
             .dangerous()
             .with_custom_certificate_verifier(self.verifier(expected, slot))
-            .with_client_cert_resolver(Arc::clone(&self.certificate) as _);
+            .with_client_cert_resolver(self.certificate());
         config.alpn_protocols = vec![ALPN.to_vec()];
         config.resumption = Resumption::disabled();
         config.enable_early_data = false;
@@ -66,6 +77,6 @@ impl TlsConfig {
 
     fn verifier(&self, expected: Option<NodeId>, slot: RefusalSlot) -> Arc<Verifier> {
         let algorithms = self.provider.signature_verification_algorithms;
-        Arc::new(Verifier { check: Arc::clone(&self.check), expected, algorithms, slot })
+        Arc::new(Verifier { trust: self.trust(), expected, algorithms, slot })
     }
 }

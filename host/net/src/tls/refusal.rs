@@ -3,6 +3,9 @@
 use numax_crdt::NodeId;
 use rustls::{CertificateError, Error as TlsError};
 
+pub(crate) const NO_PROTOCOL: &str =
+    "it speaks no protocol of ours: it is no numax node, or of an incompatible version";
+
 /// Why a connection was refused, by us or by the peer. Each text says what to do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -13,7 +16,7 @@ pub enum Refusal {
     )]
     UntrustedAuthority,
     /// The certificate's time is over.
-    #[error("its certificate has expired: renew it with `numax ca issue` (or its clock or ours is wrong)")]
+    #[error("its certificate has expired: renew it with `numax ca renew` (or its clock or ours is wrong)")]
     Expired,
     /// The certificate's time has not begun.
     #[error("its certificate is not valid yet: compare the clocks of both machines")]
@@ -38,8 +41,21 @@ pub enum Refusal {
     /// A trusted certificate, but not one of the allowed nodes.
     #[error("node {0} is not on the list of allowed peers: add it to let it in")]
     NotAllowed(NodeId),
+    /// The authority has revoked the node.
+    #[error("node {0} is revoked: its machine can come back only with a new datastore")]
+    Revoked(NodeId),
+    /// The same authority, but another cluster's name.
+    #[error(
+        "it belongs to cluster `{theirs}` and this node to `{ours}`: correct the peer's address, or --cluster"
+    )]
+    OtherCluster {
+        /// The name of this node's cluster.
+        ours: String,
+        /// The name of the peer's.
+        theirs: String,
+    },
     /// We would talk to ourselves.
-    #[error("this is the node itself: take its own address out of its list of peers")]
+    #[error("this is the node itself, so the address is left out")]
     SelfConnection,
     /// Another address than loopback with development credentials.
     #[error(
@@ -70,6 +86,8 @@ impl Refusal {
             Self::BadSignature => "bad-signature",
             Self::WrongNode { .. } => "wrong-node",
             Self::NotAllowed(_) => "not-allowed",
+            Self::Revoked(_) => "revoked",
+            Self::OtherCluster { .. } => "other-cluster",
             Self::SelfConnection => "self",
             Self::NotLoopback => "not-loopback",
             Self::Handshake(_) => "handshake",
@@ -90,6 +108,8 @@ impl Refusal {
                 other => Self::BadCertificate(other.to_string()),
             },
             TlsError::NoCertificatesPresented => Self::NoCertificate,
+            TlsError::NoApplicationProtocol => Self::Handshake(NO_PROTOCOL.into()),
+            TlsError::AlertReceived(alert) => Self::from_alert(alert.into()),
             other => Self::Handshake(other.to_string()),
         }
     }
@@ -99,6 +119,7 @@ impl Refusal {
         TlsError::InvalidCertificate(match self {
             Self::UntrustedAuthority => CertificateError::UnknownIssuer,
             Self::Expired => CertificateError::Expired,
+            Self::Revoked(_) => CertificateError::Revoked,
             Self::NotYetValid => CertificateError::NotValidYet,
             Self::BadSignature => CertificateError::BadSignature,
             Self::NoCertificate => return TlsError::NoCertificatesPresented,
@@ -118,12 +139,13 @@ impl Refusal {
 /// What a peer's TLS alert means to the one who gets it.
 pub(crate) fn alert_text(alert: u8) -> String {
     match alert {
-        45 => "our certificate has expired or is not valid yet, by its clock: renew it with `numax ca issue`".into(),
+        44 => "this node is revoked: its machine can come back only with a new datastore".into(),
+        45 => "our certificate has expired or is not valid yet, by its clock: renew it with `numax ca renew`".into(),
         48 => "our certificate is not signed by its authority: the two nodes belong to different clusters".into(),
         49 => "our node id is not who it expected or allows: correct the peer's id, or its list of allowed peers".into(),
         51 => "we could not prove that we hold the key of our certificate".into(),
         116 => "it wants a certificate and we showed none".into(),
-        120 => "it speaks no protocol of ours: it is no numax node, or of an incompatible version".into(),
+        120 => NO_PROTOCOL.into(),
         other => format!("TLS alert {other}"),
     }
 }

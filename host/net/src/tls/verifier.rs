@@ -14,14 +14,15 @@ use rustls::{
     server::danger::{ClientCertVerified, ClientCertVerifier},
 };
 
-use super::{PeerCheck, Refusal, Role};
+use super::{Refusal, Role};
+use crate::trust::Trust;
 
 /// Where a handshake leaves the reason of its refusal.
 pub(crate) type RefusalSlot = Arc<OnceLock<Refusal>>;
 
 #[derive(Debug)]
 pub(super) struct Verifier {
-    pub(super) check: Arc<PeerCheck>,
+    pub(super) trust: Trust,
     pub(super) expected: Option<NodeId>,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
     pub(super) slot: RefusalSlot,
@@ -36,7 +37,7 @@ impl Verifier {
         now: UnixTime,
     ) -> Result<(), TlsError> {
         let chain: Vec<_> = std::iter::once(end_entity).chain(intermediates).cloned().collect();
-        match self.check.check(role, &chain, self.expected, now) {
+        match self.trust.check(role, &chain, self.expected, now) {
             Ok(_) => Ok(()),
             Err(refusal) => Err(self.refuse(refusal)),
         }

@@ -1,12 +1,21 @@
 //! What connects two nodes, without saying how.
 //!
-//! A transport authenticates both sides completely before it hands out a [`Connection`]; QUIC ([`quic`]) is the one
-//! there is, TCP with TLS for networks that block UDP can come beside it. Above this line nothing knows which it is.
+//! A transport authenticates both sides completely before it hands out a [`Connection`]. There are QUIC, and TCP with
+//! TLS for networks that block UDP. Above this line nothing knows which it is.
 
 mod half_open;
-pub mod quic;
+mod quic;
+mod race;
+mod settings;
+mod tcp;
 
-use std::{fmt, io, net::SocketAddr, pin::Pin, sync::Arc, time::SystemTime};
+use std::{
+    fmt, io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    pin::Pin,
+    sync::Arc,
+    time::SystemTime,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -14,6 +23,8 @@ use numax_crdt::NodeId;
 
 pub(crate) use half_open::HalfOpen;
 pub use half_open::HalfOpenPermit;
+pub(crate) use race::Race;
+pub use settings::{Protocol, TransportSettings};
 
 use crate::{close::Closed, tls::Refusal};
 
@@ -76,6 +87,9 @@ pub trait Connection: Send + Sync + fmt::Debug + 'static {
     /// Who the peer is, computed from the key it proved to hold.
     fn peer(&self) -> NodeId;
 
+    /// What carries it.
+    fn protocol(&self) -> Protocol;
+
     /// Until when the peer's certificate is valid; none if the connection does not say.
     fn valid_until(&self) -> Option<SystemTime>;
 
@@ -110,7 +124,7 @@ pub trait SendStream: Send {
     /// The stream or the connection is gone.
     async fn write(&mut self, pieces: &mut [Bytes]) -> io::Result<()>;
 
-    /// Ends the stream and waits until the peer has all of it.
+    /// Ends the stream and waits until closing the connection would lose none of it.
     ///
     /// # Errors
     /// The stream or the connection is gone.
@@ -136,4 +150,28 @@ pub enum DialError {
     /// Whoever answers is refused, or refuses us.
     #[error(transparent)]
     Refused(#[from] Refusal),
+}
+
+/// An IPv4 peer on a socket for both families appears as IPv6; people and rules know it as IPv4.
+fn canonical(addr: SocketAddr) -> SocketAddr {
+    SocketAddr::new(addr.ip().to_canonical(), addr.port())
+}
+
+/// Where others reach a listener. For one on all addresses of the machine, that is the address from which the first of
+/// `others` is reached that there is a route to, or else that of the default route.
+pub(crate) fn outward(listen: SocketAddr, others: impl Iterator<Item = IpAddr>) -> Option<SocketAddr> {
+    if !listen.ip().is_unspecified() {
+        return Some(listen);
+    }
+    // Addresses for documentation, which only a default route leads to.
+    let anywhere = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];
+    let (near, far): (Vec<_>, Vec<_>) = others.partition(IpAddr::is_loopback);
+    far.into_iter().chain(anywhere).chain(near).filter(|to| to.is_ipv4() || listen.is_ipv6()).find_map(|to| {
+        let any: IpAddr =
+            if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        // Nothing is sent: connecting a datagram socket only asks the routing table.
+        let socket = UdpSocket::bind((any, 0)).ok()?;
+        socket.connect((to, 9)).ok()?;
+        Some(SocketAddr::new(socket.local_addr().ok()?.ip(), listen.port()))
+    })
 }

@@ -21,14 +21,11 @@ use rustls::pki_types::UnixTime;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::time::{sleep, timeout};
 
-pub use settings::QuicSettings;
-
 use self::connection::{QuicConnection, chain_of, closed_by, refusal_from};
 use self::tasks::Tasks;
-use super::{Arrival, Connection, DialError, HalfOpen, Transport};
+use super::{Arrival, Connection, DialError, HalfOpen, Transport, TransportSettings, canonical};
 use crate::{
     close::CloseCode,
-    credentials::Credentials,
     net::NetError,
     tls::{Refusal, RefusalSlot, Role, TlsConfig},
 };
@@ -51,7 +48,7 @@ struct Bound {
 }
 
 /// One node's QUIC endpoint.
-pub struct QuicTransport {
+pub(super) struct QuicTransport {
     tls: TlsConfig,
     settings: Arc<TransportConfig>,
     local_addr: Option<SocketAddr>,
@@ -59,7 +56,6 @@ pub struct QuicTransport {
     server: Mutex<Option<Bound>>,
     /// For addresses that the listening socket cannot reach; made when first needed.
     client: Mutex<Option<Bound>>,
-    loopback_only: bool,
     half_open: HalfOpen,
     base: Option<ServerConfig>,
 }
@@ -68,27 +64,20 @@ impl QuicTransport {
     /// Binds the listening socket, if one is wanted. Must be called inside a tokio runtime.
     ///
     /// # Errors
-    /// The address cannot be bound, is not loopback with development credentials, or there is no runtime.
-    pub fn new(
-        credentials: &Credentials,
+    /// The address cannot be bound.
+    pub(super) fn new(
+        tls: TlsConfig,
         listen: Option<SocketAddr>,
-        allowed: Option<&[NodeId]>,
-        settings: &QuicSettings,
+        settings: &TransportSettings,
     ) -> Result<Self, NetError> {
-        tokio::runtime::Handle::try_current().map_err(|_| NetError::NoRuntime)?;
-        let loopback_only = credentials.loopback_only();
-        let tls = TlsConfig::new(credentials, allowed.map(|nodes| nodes.iter().copied().collect()));
         let transport = settings.transport();
         let (server, base) = match listen {
-            Some(addr) if loopback_only && !addr.ip().to_canonical().is_loopback() => {
-                return Err(NetError::NotLoopback { addr });
-            }
             Some(addr) => {
                 let mut base = server_config(&tls, RefusalSlot::default()).map_err(NetError::Tls)?;
                 base.transport = Arc::clone(&transport);
                 settings.limit_strangers(&mut base);
-                let endpoint = bind(addr, Some((base.clone(), credentials.reset_key())))
-                    .map_err(|source| NetError::Bind { addr, source })?;
+                let endpoint = bind(addr, Some((base.clone(), tls.trust().credentials.reset_key())))
+                    .map_err(|source| NetError::Bind { addr, protocol: super::Protocol::Quic, source })?;
                 (Some(endpoint), Some(base))
             }
             None => (None, None),
@@ -96,7 +85,7 @@ impl QuicTransport {
         let half_open = HalfOpen::new(settings.half_open);
         let local_addr = server.as_ref().and_then(|bound| bound.endpoint.local_addr().ok());
         let (server, client) = (Mutex::new(server), Mutex::default());
-        Ok(Self { tls, settings: transport, local_addr, server, client, loopback_only, half_open, base })
+        Ok(Self { tls, settings: transport, local_addr, server, client, half_open, base })
     }
 
     fn server(&self) -> Option<Endpoint> {
@@ -132,9 +121,9 @@ impl QuicTransport {
     /// What one incoming handshake needs, on its own so that it owns everything.
     fn handshake(&self, incoming: Incoming) -> Result<super::Handshake, Refusal> {
         let addr = canonical(incoming.remote_address());
-        if self.loopback_only && !addr.ip().is_loopback() {
+        if let Err(refusal) = self.tls.admits(addr) {
             incoming.refuse();
-            return Err(Refusal::NotLoopback);
+            return Err(refusal);
         }
         let slot = RefusalSlot::default();
         let mut config = server_config(&self.tls, Arc::clone(&slot)).map_err(Refusal::Handshake)?;
@@ -159,7 +148,7 @@ fn authenticated(
     role: Role,
     expected: Option<NodeId>,
 ) -> Result<Arc<dyn Connection>, Refusal> {
-    match tls.check().check(role, &chain_of(&connection), expected, UnixTime::now()) {
+    match tls.trust().check(role, &chain_of(&connection), expected, UnixTime::now()) {
         Ok(peer) => Ok(Arc::new(QuicConnection::new(connection, peer))),
         Err(refusal) => {
             connection.close(CloseCode::REFUSED.0.into(), refusal.kind().as_bytes());
@@ -199,9 +188,7 @@ impl Transport for QuicTransport {
         addr: SocketAddr,
         expected: Option<NodeId>,
     ) -> Result<Arc<dyn Connection>, DialError> {
-        if self.loopback_only && !addr.ip().to_canonical().is_loopback() {
-            return Err(Refusal::NotLoopback.into());
-        }
+        self.tls.admits(addr)?;
         let unreachable = |e: &dyn std::fmt::Display| DialError::Unreachable(e.to_string());
         let slot = RefusalSlot::default();
         let crypto =
@@ -298,9 +285,4 @@ impl ConnectionIdGenerator for RandomIds {
     fn cid_lifetime(&self) -> Option<Duration> {
         None
     }
-}
-
-/// An IPv4 peer on a socket for both families appears as IPv6; people and rules know it as IPv4.
-fn canonical(addr: SocketAddr) -> SocketAddr {
-    SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }

@@ -4,12 +4,12 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use numax_net::NetConfig;
+use numax_net::{NetConfig, Protocol};
 
 use crate::support::{Cluster, Node};
 
-async fn pair() -> (Cluster, Node, u64, Node, u64) {
-    let cluster = Cluster::new();
+async fn pair(protocol: Protocol) -> (Cluster, Node, u64, Node, u64) {
+    let cluster = Cluster::over(protocol);
     let mut server = cluster.start("server");
     let mut client = cluster.dialer("client", &[server.at_id()]);
     let (to_server, ..) = client.up().await;
@@ -20,7 +20,14 @@ async fn pair() -> (Cluster, Node, u64, Node, u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "a measurement, not a test"]
 async fn figures() {
-    let (cluster, mut server, to_client, mut client, to_server) = pair().await;
+    for protocol in [Protocol::Quic, Protocol::Tcp] {
+        println!("{}", protocol.name());
+        measure(protocol).await;
+    }
+}
+
+async fn measure(protocol: Protocol) {
+    let (cluster, mut server, to_client, mut client, to_server) = pair(protocol).await;
     let mut trips: Vec<Duration> = Vec::new();
     for _ in 0..5_000 {
         let start = Instant::now();
@@ -59,7 +66,7 @@ async fn figures() {
     for _ in 0..50 {
         let start = Instant::now();
         let mut client =
-            Node::start(NetConfig { listen: None, peers: vec![server.at_id()], ..config.clone() });
+            Node::start(NetConfig { listen: None, ..config.clone() }).dialling(&[server.at_id()]);
         client.up().await;
         linked += start.elapsed();
         let start = Instant::now();

@@ -36,7 +36,7 @@ fn many_at_once_get_one_key_and_one_development_authority() {
     let all: Vec<_> = thread::scope(|scope| {
         let start = || {
             let key = NodeKey::load_or_create(&dir.path().join("data")).unwrap().id();
-            (key, ca::dev_authority(dir.path()).unwrap().cluster_id())
+            (key, ca::dev_authority(dir.path()).unwrap().id())
         };
         let threads: Vec<_> = (0..8).map(|_| scope.spawn(start)).collect();
         threads.into_iter().map(|thread| thread.join().unwrap()).collect()
@@ -85,7 +85,7 @@ fn an_authority_issues_for_a_datastores_own_key() {
     assert!(matches!(ca::init(&ca_dir, &CaOptions::default()), Err(IdentityError::Exists { .. })));
     let shown = ca::show(&ca_dir).unwrap();
     assert!(shown.is_authority);
-    assert_eq!(shown.node.0, authority.cluster_id());
+    assert_eq!(shown.node.0, authority.id());
 
     let options =
         IssueOptions { names: vec!["a.example".into(), "10.0.0.7".into()], ..IssueOptions::default() };
@@ -99,7 +99,7 @@ fn an_authority_issues_for_a_datastores_own_key() {
 
     assert!(Credentials::present(&data));
     let credentials = Credentials::from_files(&data, &TlsFiles::default()).unwrap();
-    assert_eq!((credentials.node_id(), credentials.cluster_id()), (key.id(), authority.cluster_id()));
+    assert_eq!((credentials.node_id(), credentials.authority_id()), (key.id(), authority.id()));
     assert!(!credentials.loopback_only());
 
     // A renewal keeps the node.
@@ -205,11 +205,11 @@ fn an_authoritys_files_must_belong_together() {
 #[test]
 fn a_development_authority_that_was_half_made_is_made_again() {
     let dir = TempDir::new().unwrap();
-    let first = ca::dev_authority(dir.path()).unwrap().cluster_id();
+    let first = ca::dev_authority(dir.path()).unwrap().id();
     fs::remove_file(dir.path().join("numax/dev-ca").join(ca::CA_KEY)).unwrap();
-    let second = ca::dev_authority(dir.path()).unwrap().cluster_id();
+    let second = ca::dev_authority(dir.path()).unwrap().id();
     assert_ne!(first, second);
     let credentials = Credentials::for_loopback_in(dir.path(), &dir.path().join("data")).unwrap();
     assert!(credentials.loopback_only());
-    assert_eq!(credentials.cluster_id(), second);
+    assert_eq!(credentials.authority_id(), second);
 }

@@ -7,9 +7,13 @@
     reason = "a test fails by panicking, in its helpers as well"
 )]
 
+mod discovery;
 mod figures;
 mod identity;
+mod join;
 mod manager;
 mod refusals;
 mod rogue;
 mod support;
+mod tcp;
+mod trust;

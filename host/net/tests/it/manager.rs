@@ -3,13 +3,25 @@
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
-use numax_net::{CloseCode, Closed, MAX_FRAME, NetConfig, NetEvent, Problem, Refusal, SendError};
+use numax_net::{
+    CloseCode, Closed, MAX_FRAME, NetConfig, NetEvent, PeerAddr, Problem, Refusal, SendError,
+    discovery::StaticDiscovery,
+};
 
-use crate::support::{Cluster, LONG, Node};
+use crate::support::{Cluster, LONG, Node, over_both};
 
-#[tokio::test]
-async fn frames_of_every_class_and_size_arrive_whole_and_in_order() {
-    let cluster = Cluster::new();
+over_both!(
+    frames_of_every_class_and_size_arrive_whole_and_in_order,
+    what_was_queued_before_an_end_in_order_is_delivered,
+    two_addresses_of_one_node_make_one_link,
+    a_restarted_peer_takes_the_place_of_its_dead_link_at_once,
+    a_silent_peer_is_given_up_after_the_idle_time,
+    a_slow_peer_holds_up_nobody,
+    a_node_does_not_talk_to_itself,
+    address_families_do_not_get_in_each_others_way,
+);
+
+async fn frames_of_every_class_and_size_arrive_whole_and_in_order(cluster: Cluster) {
     let mut server = cluster.start("server");
     let mut client = cluster.dialer("client", &[server.at_id()]);
     let (to_server, peer, dialed) = client.up().await;
@@ -40,9 +52,7 @@ async fn frames_of_every_class_and_size_arrive_whole_and_in_order() {
     assert_eq!(client.net.send(99, 0, Bytes::from_static(b"x")), Err(SendError::NoLink));
 }
 
-#[tokio::test]
-async fn what_was_queued_before_an_end_in_order_is_delivered() {
-    let cluster = Cluster::new();
+async fn what_was_queued_before_an_end_in_order_is_delivered(cluster: Cluster) {
     let mut server = cluster.start("server");
     let mut client = cluster.dialer("client", &[server.at_id()]);
     let (link, ..) = client.up().await;
@@ -125,17 +135,15 @@ async fn simultaneous_dials_leave_one_link() {
     let cluster = Cluster::new();
     for round in 0..10 {
         let (mut a, mut b) = (cluster.start("a"), cluster.start("b"));
-        a.net.add_peer(if round % 2 == 0 { b.at_id() } else { b.at() });
-        b.net.add_peer(if round % 2 == 0 { a.at() } else { a.at_id() });
+        a.keep(if round % 2 == 0 { b.at_id() } else { b.at() });
+        b.keep(if round % 2 == 0 { a.at() } else { a.at_id() });
         agree(&mut a, &mut b).await;
         assert_eq!((a.net.links().len(), b.net.links().len()), (1, 1));
         tokio::join!(a.net.shutdown(), b.net.shutdown());
     }
 }
 
-#[tokio::test]
-async fn two_addresses_of_one_node_make_one_link() {
-    let cluster = Cluster::new();
+async fn two_addresses_of_one_node_make_one_link(cluster: Cluster) {
     let mut server = cluster.start("server");
     let port = server.addr().port();
     let other = format!("localhost:{port}").parse().unwrap();
@@ -163,9 +171,7 @@ async fn a_peer_is_found_again_after_its_restart() {
     assert_eq!(server.up().await.1, client.id());
 }
 
-#[tokio::test]
-async fn a_restarted_peer_takes_the_place_of_its_dead_link_at_once() {
-    let cluster = Cluster::new();
+async fn a_restarted_peer_takes_the_place_of_its_dead_link_at_once(cluster: Cluster) {
     let mut server = cluster.start("server");
     // The same key in two processes: to the server, one that died without a word and came back.
     let first = cluster.dialer("client", &[server.at_id()]);
@@ -192,9 +198,9 @@ async fn a_killed_peer_that_is_started_again_says_that_it_knows_no_link() {
     .await
     .unwrap();
     let addr = killed.1.addr();
-    let mut dialer = NetConfig { peers: vec![at], listen: None, ..cluster.config("client") };
-    dialer.quic.keep_alive = Duration::from_millis(100);
-    let mut client = Node::start(dialer);
+    let mut dialer = NetConfig { listen: None, ..cluster.config("client") };
+    dialer.transport.keep_alive = Duration::from_millis(100);
+    let mut client = Node::start(dialer).dialling(&[at]);
     client.up().await;
     // All that it would still have said goes with its threads.
     tokio::task::spawn_blocking(move || {
@@ -211,12 +217,10 @@ async fn a_killed_peer_that_is_started_again_says_that_it_knows_no_link() {
     assert_eq!(server.up().await.1, client.id());
 }
 
-#[tokio::test]
-async fn a_silent_peer_is_given_up_after_the_idle_time() {
-    let cluster = Cluster::new();
+async fn a_silent_peer_is_given_up_after_the_idle_time(cluster: Cluster) {
     let mut config = cluster.config("server");
-    config.quic.keep_alive = Duration::from_millis(100);
-    config.quic.idle = Duration::from_millis(500);
+    config.transport.keep_alive = Duration::from_millis(100);
+    config.transport.idle = Duration::from_millis(500);
     let mut server = Node::start(config);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let at = server.at_id();
@@ -236,13 +240,11 @@ async fn a_silent_peer_is_given_up_after_the_idle_time() {
     tokio::task::spawn_blocking(|| drop(stopped)).await.unwrap();
 }
 
-#[tokio::test]
-async fn a_slow_peer_holds_up_nobody() {
-    let cluster = Cluster::new();
+async fn a_slow_peer_holds_up_nobody(cluster: Cluster) {
     let small = |name: &str, peers: Vec<_>| {
-        let mut config = NetConfig { listen: None, peers, ..cluster.config(name) };
+        let mut config = NetConfig { listen: None, ..cluster.config(name) };
         config.receive_queue_bytes = 100_000;
-        Node::start(config)
+        Node::start(config).dialling(&peers)
     };
     let mut config = cluster.config("server");
     config.send_queue_bytes = 1024 * 1024;
@@ -278,11 +280,9 @@ async fn a_slow_peer_holds_up_nobody() {
     room.unwrap();
 }
 
-#[tokio::test]
-async fn a_node_does_not_talk_to_itself() {
-    let cluster = Cluster::new();
+async fn a_node_does_not_talk_to_itself(cluster: Cluster) {
     let mut node = cluster.start("node");
-    node.net.add_peer(node.at());
+    node.keep(node.at());
     let report = node.report().await;
     assert_eq!(report.problem, Problem::Refused(Refusal::SelfConnection), "{report}");
     assert!(node.net.links().is_empty());
@@ -294,7 +294,7 @@ async fn two_processes_with_one_key_get_a_link_on_which_they_can_tell() {
     // A copy of a datastore: also where only known nodes are let in, of which the own is none.
     let config = || NetConfig { allowed: Some(Vec::new()), ..cluster.config("node") };
     let mut node = Node::start(config());
-    let mut copy = Node::start(NetConfig { peers: vec![node.at()], ..config() });
+    let mut copy = Node::start(config()).dialling(&[node.at()]);
     let ((_, peer, _), (_, other, _)) = tokio::join!(node.up(), copy.up());
     assert_eq!((peer, other), (node.id(), node.id()));
 }
@@ -316,35 +316,37 @@ async fn a_name_without_address_and_an_address_without_node_are_reported() {
     let cluster = Cluster::new();
     let mut config = cluster.config("node");
     config.timing.handshake = Duration::from_millis(300);
-    config.peers = vec!["no-such-host.invalid:9000".parse().unwrap()];
-    let mut node = Node::start(config);
-    let report = node.report().await;
-    assert!(matches!(report.problem, Problem::Unresolved(_)), "{report}");
     // Bound, so that nobody else answers there, and silent.
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-    node.net.add_peer(silent.local_addr().unwrap().to_string().parse().unwrap());
+    let peers: [PeerAddr; 2] =
+        ["no-such-host.invalid:9000".parse().unwrap(), silent.local_addr().unwrap().into()];
+    let mut node = Node::start(config);
+    node.net.discover(Box::new(StaticDiscovery(peers.to_vec())));
+    assert!(matches!(node.next().await, NetEvent::Contacts(_)));
+    node.net.dial(&peers[0]).await;
+    let report = node.report().await;
+    assert!(matches!(report.problem, Problem::Unresolved(_)), "{report}");
+    node.net.dial(&peers[1]).await;
     let report = node.report().await;
     assert!(matches!(report.problem, Problem::Unreachable(_)), "{report}");
     assert!(report.to_string().contains(&silent.local_addr().unwrap().to_string()), "{report}");
     assert!(report.to_string().contains("UDP"), "who opened the port for TCP alone must be told: {report}");
 }
 
-#[tokio::test]
-async fn address_families_do_not_get_in_each_others_way() {
-    let cluster = Cluster::new();
+async fn address_families_do_not_get_in_each_others_way(cluster: Cluster) {
     let v6 = NetConfig { listen: Some("[::1]:0".parse::<SocketAddr>().unwrap()), ..cluster.config("v6") };
     if std::net::UdpSocket::bind("[::1]:0").is_err() {
         return; // a machine without IPv6
     }
     let mut v6 = Node::start(v6);
     let mut v4 = cluster.start("v4");
-    v4.net.add_peer(v6.at());
+    v4.keep(v6.at());
     assert_eq!(v4.up().await.1, v6.id());
     assert_eq!(v6.up().await.1, v4.id());
     // A socket for both families shows IPv4 peers as such.
     let both = NetConfig { listen: Some("[::]:0".parse::<SocketAddr>().unwrap()), ..cluster.config("both") };
     let mut both = Node::start(both);
-    v4.net.add_peer(format!("127.0.0.1:{}", both.addr().port()).parse().unwrap());
+    v4.keep(format!("127.0.0.1:{}", both.addr().port()).parse().unwrap());
     let addr = both
         .wait(|event| match event {
             NetEvent::LinkUp { addr, .. } => Some(addr),
@@ -360,7 +362,7 @@ async fn the_port_is_free_after_a_shutdown_in_the_middle_of_a_handshake() {
     // A connection that never heard from its peer lingers for three seconds after it is closed.
     let silent = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let node = cluster.start("node");
-    node.net.add_peer(silent.local_addr().unwrap().to_string().parse().unwrap());
+    node.keep(silent.local_addr().unwrap().to_string().parse().unwrap());
     silent.recv(&mut [0; 2048]).await.unwrap();
     let addr = node.addr();
     node.net.shutdown().await;

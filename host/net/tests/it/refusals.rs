@@ -7,13 +7,12 @@ use std::{
 
 use numax_net::{
     CloseCode, Closed, Credentials, Direction, Net, NetConfig, NetError, PeerAddr, Problem, Refusal, Report,
-    Timing, TlsFiles,
+    Timing, TransportSettings,
     ca::{self, IssueOptions},
-    transport::quic::QuicSettings,
 };
 
 use crate::{
-    rogue::Rogue,
+    rogue::{READY, Rogue},
     support::{Cluster, LONG, Node, issue_expired},
 };
 
@@ -154,8 +153,8 @@ async fn nodes_that_are_not_on_the_list() {
     uninvited.net.shutdown().await;
 
     // The list holds in the other direction, too.
-    let listed = NetConfig { allowed: Some(vec![good]), peers: vec![server.at()], ..cluster.config("picky") };
-    let mut picky = Node::start(listed);
+    let listed = NetConfig { allowed: Some(vec![good]), ..cluster.config("picky") };
+    let mut picky = Node::start(listed).dialling(&[server.at()]);
     assert_eq!(picky.report().await.problem, Problem::Refused(Refusal::NotAllowed(server.id())));
     picky.net.shutdown().await;
     serves_others(&cluster, &mut server).await;
@@ -192,7 +191,7 @@ async fn certified_nodes_that_send_garbage() {
     let mut server = cluster.start("server");
     cluster.credentials("mad");
     let mad = cluster.datastore("mad");
-    let ready = [&[255, 0, 0, 0, 9, 1][..], &[7; 8]].concat();
+    let ready = READY.to_vec();
     let streams: [(&[&[u8]], &str); 9] = [
         (&[&[9, 9, 9]], "began with a stream of class 9"),
         (&[&[255, 0, 0, 0, 0]], "an empty frame"),
@@ -235,7 +234,7 @@ async fn garbage_ends_a_link_and_says_so() {
     let (_endpoint, connection) = Rogue::with(&mad, &mad).dial(server.addr()).await;
     let connection = connection.unwrap();
     let mut ready = connection.open_uni().await.unwrap();
-    ready.write_all(&[&[255, 0, 0, 0, 9, 1][..], &[7; 8]].concat()).await.unwrap();
+    ready.write_all(READY).await.unwrap();
     let mut ops = connection.open_uni().await.unwrap();
     ops.write_all(&[1, 0, 0, 0, 2, 42, 43]).await.unwrap();
     let (link, ..) = server.up().await;
@@ -250,9 +249,9 @@ async fn garbage_ends_a_link_and_says_so() {
 #[tokio::test]
 async fn too_many_unfinished_handshakes() {
     let cluster = Cluster::new();
-    let quic = QuicSettings { half_open: 4, ..QuicSettings::default() };
+    let transport = TransportSettings { half_open: 4, ..TransportSettings::default() };
     let timing = Timing { handshake: LONG, ..Timing::default() };
-    let mut server = Node::start(NetConfig { quic, timing, ..cluster.config("server") });
+    let mut server = Node::start(NetConfig { transport, timing, ..cluster.config("server") });
     cluster.credentials("idle");
     let idle = cluster.datastore("idle");
     // Certified, but never READY: each keeps its place. Half of the places are for one address.
@@ -292,8 +291,8 @@ async fn development_credentials_stay_on_loopback() {
 
     let mut server = Node::start(config("a"));
     // TEST-NET-1, which nobody answers at: it is not even tried.
-    let peers = vec!["192.0.2.1:9000".parse().unwrap(), server.at()];
-    let mut dialer = Node::start(NetConfig { peers, ..config("b") });
+    let peers = ["192.0.2.1:9000".parse().unwrap(), server.at()];
+    let mut dialer = Node::start(config("b")).dialling(&peers);
     assert_eq!(dialer.report().await.problem, Problem::Refused(Refusal::NotLoopback));
     assert_eq!(server.up().await.1, dialer.id());
 
@@ -301,7 +300,7 @@ async fn development_credentials_stay_on_loopback() {
     let foreign =
         Credentials::for_loopback_in(&cluster.datastore("other-home"), &cluster.datastore("c")).unwrap();
     let mut stranger =
-        Node::start(NetConfig { credentials: foreign, peers: vec![server.at()], ..cluster.config("unused") });
+        Node::start(NetConfig { credentials: foreign, ..cluster.config("unused") }).dialling(&[server.at()]);
     assert_eq!(stranger.report().await.problem, Problem::Refused(Refusal::UntrustedAuthority));
 }
 
@@ -321,17 +320,23 @@ async fn a_renewed_certificate_is_the_same_node() {
 async fn a_link_ends_with_the_peers_certificate() {
     let cluster = Cluster::new();
     let mut server = cluster.start("server");
-    let datastore = cluster.datastore("brief");
-    let options = IssueOptions { validity: Duration::from_secs(3), ..IssueOptions::default() };
-    ca::issue(&cluster.ca(), &datastore, &options, None).unwrap();
-    let credentials = Credentials::from_files(&datastore, &TlsFiles::default()).unwrap();
-    let mut brief = Node::start(NetConfig { peers: vec![server.at_id()], ..NetConfig::new(credentials) });
-    brief.up().await;
-    server.up().await;
-    let (_, reason) = server.down().await;
-    assert!(reason.to_string().contains("certificate has ended"), "{reason}");
+    let mut brief = cluster.dialer("brief", &[server.at_id()]);
+    tokio::join!(brief.up(), server.up());
+    let authority = ca::Authority::open(&cluster.ca()).unwrap();
+    let mut ended = None;
+    // A slow machine may find the certificate ended before the node has taken it.
+    for seconds in [2, 8, 32] {
+        authority.renew(&cluster.datastore("brief/identity/cert.pem"), Duration::from_secs(seconds)).unwrap();
+        if let Ok((_, reason)) = tokio::time::timeout(Duration::from_secs(seconds + 20), server.down()).await
+        {
+            ended = Some(reason);
+            break;
+        }
+    }
+    let reason = ended.unwrap();
+    assert!(reason.to_string().contains("renew it with `numax ca renew`"), "{reason}");
     // It is told so, too, and does not come back.
     let (_, reason) = brief.down().await;
-    assert!(reason.to_string().contains("certificate has ended"), "{reason}");
+    assert!(reason.to_string().contains("renew it with `numax ca renew`"), "{reason}");
     serves_others(&cluster, &mut server).await;
 }

@@ -1,4 +1,4 @@
-//! Peers that do not keep the rules: bare QUIC that trusts everybody and shows whatever it likes.
+//! Peers that do not keep the rules: bare QUIC or TLS that trusts everybody and shows whatever it likes.
 
 use std::{net::SocketAddr, path::Path, sync::Arc};
 
@@ -15,6 +15,9 @@ use rustls::{
     server::danger::{ClientCertVerified, ClientCertVerifier},
     sign::{CertifiedKey, SingleCertAndKey},
 };
+
+/// The beginning of a link's own stream: its class, and READY of cluster `default`.
+pub const READY: &[u8] = b"\xff\0\0\0\x11\x01instance\x07default";
 
 /// What a rogue shows: a certificate and the key it signs with, which need not belong together.
 pub struct Rogue {
@@ -46,11 +49,10 @@ impl Rogue {
         Some(Arc::new(CertifiedKey::new(chain, signing).into()))
     }
 
-    /// Dials; the endpoint must live as long as the connection is used.
-    pub async fn dial(self, addr: SocketAddr) -> (Endpoint, Result<Connection, quinn::ConnectionError>) {
+    fn client(self, version: &'static rustls::SupportedProtocolVersion) -> ClientConfig {
         let alpn = self.alpn.clone();
         let builder = ClientConfig::builder_with_provider(provider())
-            .with_protocol_versions(&[&rustls::version::TLS13])
+            .with_protocol_versions(&[version])
             .unwrap()
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(Gullible));
@@ -58,7 +60,24 @@ impl Rogue {
             Some(key) => builder.with_client_cert_resolver(key),
             None => builder.with_no_client_auth(),
         };
-        tls.alpn_protocols = vec![alpn];
+        tls.alpn_protocols.extend(Some(alpn).filter(|alpn| !alpn.is_empty()));
+        tls
+    }
+
+    pub async fn dial_tcp(
+        self,
+        addr: SocketAddr,
+        version: &'static rustls::SupportedProtocolVersion,
+    ) -> std::io::Result<tokio_rustls::client::TlsStream<tokio::net::TcpStream>> {
+        let stream = tokio::net::TcpStream::connect(addr).await?;
+        tokio_rustls::TlsConnector::from(Arc::new(self.client(version)))
+            .connect(addr.ip().into(), stream)
+            .await
+    }
+
+    /// Dials; the endpoint must live as long as the connection is used.
+    pub async fn dial(self, addr: SocketAddr) -> (Endpoint, Result<Connection, quinn::ConnectionError>) {
+        let tls = self.client(&rustls::version::TLS13);
         let config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls).unwrap()));
         let endpoint = Endpoint::client(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         let connection = endpoint.connect_with(config, addr, "anybody.invalid").unwrap().await;

@@ -8,7 +8,8 @@ use std::{
 
 use numax_crdt::NodeId;
 use numax_net::{
-    Credentials, Net, NetConfig, NetEvent, NetEvents, NetHandle, NodeKey, PeerAddr, Report, Timing, TlsFiles,
+    Credentials, Net, NetConfig, NetEvent, NetEvents, NetHandle, NodeKey, PeerAddr, Protocol, Report,
+    TlsFiles,
     ca::{self, CaOptions, IssueOptions},
 };
 use rcgen::{CertificateParams, Issuer, KeyPair};
@@ -17,15 +18,39 @@ use tempfile::TempDir;
 /// Longer than anything takes; only a failing test waits so long.
 pub const LONG: Duration = Duration::from_secs(60);
 
+/// Makes two tests of each function that takes a [`Cluster`]: over QUIC and over TCP.
+macro_rules! over_both {
+    ($($name:ident),+ $(,)?) => {$(
+        mod $name {
+            #[tokio::test]
+            async fn quic() {
+                super::$name(super::Cluster::over(numax_net::Protocol::Quic)).await;
+            }
+
+            #[tokio::test]
+            async fn tcp() {
+                super::$name(super::Cluster::over(numax_net::Protocol::Tcp)).await;
+            }
+        }
+    )+};
+}
+pub(crate) use over_both;
+
 pub struct Cluster {
     pub dir: TempDir,
+    protocol: Protocol,
 }
 
 impl Cluster {
     pub fn new() -> Self {
+        Self::over(Protocol::Quic)
+    }
+
+    /// Its nodes use one protocol, so that no test depends on who wins a race.
+    pub fn over(protocol: Protocol) -> Self {
         let dir = TempDir::new().unwrap();
         ca::init(&dir.path().join("ca"), &CaOptions::default()).unwrap();
-        Self { dir }
+        Self { dir, protocol }
     }
 
     pub fn ca(&self) -> PathBuf {
@@ -45,11 +70,8 @@ impl Cluster {
     pub fn config(&self, name: &str) -> NetConfig {
         let mut config = NetConfig::new(self.credentials(name));
         config.listen = Some(SocketAddr::from(([127, 0, 0, 1], 0)));
-        config.timing = Timing {
-            backoff_first: Duration::from_millis(20),
-            backoff_limit: Duration::from_millis(200),
-            ..Timing::default()
-        };
+        config.transport.only = Some(self.protocol);
+        config.timing.upkeep = Duration::from_millis(50);
         config
     }
 
@@ -59,7 +81,7 @@ impl Cluster {
 
     /// A node that dials these.
     pub fn dialer(&self, name: &str, peers: &[PeerAddr]) -> Node {
-        Node::start(NetConfig { peers: peers.to_vec(), listen: None, ..self.config(name) })
+        Node::start(NetConfig { listen: None, ..self.config(name) }).dialling(peers)
     }
 }
 
@@ -73,6 +95,39 @@ impl Node {
     pub fn start(config: NetConfig) -> Self {
         let (net, events) = Net::start(config).unwrap();
         Self { net, events }
+    }
+
+    /// Dials an address whenever there is no link with who is there, as membership does in a node.
+    pub fn keep(&self, address: PeerAddr) {
+        let net = self.net.clone();
+        tokio::spawn(async move {
+            let mut there = None;
+            loop {
+                if !net.links().iter().any(|link| Some(link.peer) == there) {
+                    there = net.dial(&address).await;
+                }
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        });
+    }
+
+    pub fn dialling(self, peers: &[PeerAddr]) -> Self {
+        peers.iter().for_each(|peer| self.keep(peer.clone()));
+        self
+    }
+
+    /// Waits for a report that contains a text.
+    pub async fn says(&mut self, text: &str) -> String {
+        let said = async {
+            loop {
+                let report = self.report().await.to_string();
+                eprintln!("{report}");
+                if report.contains(text) {
+                    return report;
+                }
+            }
+        };
+        tokio::time::timeout(LONG, said).await.expect(text)
     }
 
     pub fn id(&self) -> NodeId {
@@ -143,15 +198,20 @@ impl Node {
 
 /// Puts a certificate that ended yesterday beside a datastore's key.
 pub fn issue_expired(ca_dir: &Path, datastore: &Path) {
+    issue_for_a_day(ca_dir, datastore, SystemTime::now() - DAY * 2);
+}
+
+pub const DAY: Duration = Duration::from_secs(86_400);
+
+pub fn issue_for_a_day(ca_dir: &Path, datastore: &Path, from: SystemTime) {
     let key = NodeKey::load_or_create(datastore).unwrap();
     let pair = KeyPair::from_pem(&std::fs::read_to_string(key.path()).unwrap()).unwrap();
     let authority = KeyPair::from_pem(&std::fs::read_to_string(ca_dir.join(ca::CA_KEY)).unwrap()).unwrap();
     let certificate = std::fs::read_to_string(ca_dir.join(ca::CA_CERTIFICATE)).unwrap();
     let issuer = Issuer::from_ca_cert_pem(&certificate, authority).unwrap();
-    let day = Duration::from_secs(86_400);
     let mut params = CertificateParams::default();
-    params.not_before = (SystemTime::now() - day * 2).into();
-    params.not_after = (SystemTime::now() - day).into();
+    params.not_before = from.into();
+    params.not_after = (from + DAY).into();
     let identity = datastore.join(numax_net::identity::FOLDER);
     std::fs::write(
         identity.join(numax_net::CERTIFICATE_FILE),

@@ -10,13 +10,12 @@ mod members;
 mod net;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use numax_cluster::{Cluster, Config, Identity};
 use numax_crdt::NodeId;
-use numax_net::{Net, NetConfig};
+use numax_net::NetHandle;
 use numax_runtime::PeerView;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
@@ -24,7 +23,7 @@ use tokio::task::JoinHandle;
 use crate::NodeError;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
-use crate::identity::{Others, credentials};
+use crate::identity::Others;
 use crate::node::ClusterAddress;
 use driver::Driver;
 use members::Members;
@@ -35,6 +34,7 @@ pub(super) type Peers = Arc<Mutex<BTreeMap<NodeId, PeerView>>>;
 /// A running cluster.
 pub(crate) struct ClusterHandle {
     address: ClusterAddress,
+    pub(crate) net: NetHandle,
     peers: Peers,
     caught_up: watch::Receiver<bool>,
     stop: Mutex<Option<oneshot::Sender<()>>>,
@@ -46,26 +46,8 @@ impl ClusterHandle {
     pub(crate) async fn start(config: &NodeConfig, datastore: &Arc<Datastore>) -> Result<Self, NodeError> {
         let others = Others::parse(config)?;
         let open = datastore.open().await?.clone();
-        let (config_of_task, path) = (config.clone(), datastore.path().clone());
-        let choosing = tokio::task::spawn_blocking(move || {
-            let credentials = credentials(&config_of_task, &path, &others)?;
-            Ok::<_, NodeError>((credentials, others))
-        });
-        let (credentials, others) = match choosing.await {
-            Ok(chosen) => chosen?,
-            Err(error) => {
-                return Err(NodeError::Internal(format!("choosing certificates did not end: {error}")));
-            }
-        };
-        let cluster_id = credentials.cluster_id();
-        let listen: Option<SocketAddr> = config.listen.value.map(Into::into);
-        let has_peers = !others.peers.is_empty();
-        let (net, events) = Net::start(NetConfig {
-            listen,
-            peers: others.peers,
-            allowed: others.allowed,
-            ..NetConfig::new(credentials)
-        })?;
+        let (net, events, has_peers) = crate::network::start(config, others).await?;
+        let cluster_id = net.cluster_id();
         let listen = net.local_addr();
         let name = config.node_name.value.clone().unwrap_or_default();
         let reached_at = net.reached_at().map(|address| address.to_string());
@@ -77,10 +59,11 @@ impl ClusterHandle {
         let (stop, stopped) = oneshot::channel();
         let (joined, caught_up) = watch::channel(false);
         let members = Members::new(peers.clone());
-        let driver = Driver::new(cluster, members, open.replica, net, joined);
+        let driver = Driver::new(cluster, members, open.replica, net.clone(), joined);
         let task = tokio::spawn(driver.run(has_peers, events, stopped));
         Ok(Self {
             address: ClusterAddress { listen, node: open.node },
+            net,
             peers,
             caught_up,
             stop: Mutex::new(Some(stop)),

@@ -26,6 +26,12 @@ pub(super) fn event(event: NetEvent) -> Option<Event> {
                 }
             })
         }
+        NetEvent::Contacts(all) => Some(Event::Contacts(all.iter().map(ToString::to_string).collect())),
+        NetEvent::Found { address, peer } => Some(Event::Found { address: address.to_string(), peer }),
+        NetEvent::Moved(address) => {
+            tracing::info!(%address, "other nodes reach this one at a new address");
+            Some(Event::Addresses(vec![address.to_string()]))
+        }
         NetEvent::Report(report) => {
             tracing::warn!("{report}");
             None

@@ -61,7 +61,7 @@ pub(crate) fn read(root: &Section<'_>, path: &Path) -> FileLayer {
 }
 
 fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {
-    if key.many {
+    if key.many && !value.is_string() {
         return Some(value.strings()?.into_iter().map(|word| word.text).collect());
     }
     let text = value.scalar()?;

@@ -100,7 +100,7 @@ fn read_file(inputs: &Inputs) -> Result<(PathBuf, String), ConfigError> {
 pub(super) struct Resolver<'a> {
     inputs: &'a Inputs,
     layer: &'a FileLayer,
-    path: &'a Path,
+    pub(super) path: &'a Path,
     text: &'a str,
     issues: Vec<Issue>,
 }

@@ -18,7 +18,8 @@ use numax_policy::{Policy, PolicyError, path_for};
 pub use layers::{Inputs, Layers, Said, explain, load, own_variables, unknown_variables};
 pub use settings::{KEYS, Key, NodeConfig};
 pub use values::{
-    Address, ByteSize, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel, Timeout,
+    Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel,
+    Timeout, Transport,
 };
 pub use written::{in_force, template};
 

@@ -7,11 +7,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use numax_crdt::NodeId;
+use numax_net::{ClusterName, PeerAddr};
 use numax_snapshots::{AwsVariables, Location};
 
 use super::layers::Resolver;
 use super::values::{
-    Address, ByteSize, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel, Shape, Timeout,
+    Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel, Shape,
+    Timeout, Transport,
 };
 use super::{ConfigError, ModuleConfig, Setting};
 
@@ -57,6 +59,8 @@ macro_rules! settings {
             pub aws: AwsVariables,
             /// Clients are told why a module failed. No setting: only `numax dev` does that.
             pub show_errors: bool,
+            /// The file that was read, or would have been if it were there.
+            pub file: PathBuf,
             /// Modules of the file.
             pub modules: Vec<ModuleConfig>,
         }
@@ -81,6 +85,7 @@ macro_rules! settings {
                     $($field: resolver.setting(&key::<$type>($names, "", &[$($default)?]))?,)+
                     aws,
                     show_errors: false,
+                    file: resolver.path.to_owned(),
                     modules,
                 })
             }
@@ -89,14 +94,30 @@ macro_rules! settings {
 }
 
 settings! {
-    /// Address for other nodes, over UDP; without it and --peer the node is alone
+    /// Address for other nodes, over UDP and TCP; without it the node only dials, or is alone
     listen: Option<Address>, ["network", "listen", "NX_LISTEN", "--listen", "ADDR"];
+    /// Address at which others reach this node; without it where it listens
+    advertise: Option<PeerAddr>, ["network", "advertise", "NX_ADVERTISE", "--advertise", "HOST:PORT"];
+    /// Name of the cluster, which the datastore keeps; nodes with another are refused; without it the datastore's
+    cluster: Option<ClusterName>, ["network", "cluster", "NX_CLUSTER", "--cluster", "NAME"];
+    /// What carries links: both, quic, tcp
+    transport: Transport = "both", ["network", "transport", "NX_TRANSPORT", "--transport", "WHICH"];
     /// Node to connect to (repeat)
     peers: Vec<String>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];
     /// Node ids that are let in, separated by commas; without it all that the authority vouches for
     allowed_peers: Option<Vec<String>>, ["network", "allowed_peers", "NX_ALLOWED_PEERS", "--allowed-peers", "IDS"];
     /// What the node calls itself to others
     node_name: Option<String>, ["network", "node_name", "NX_NODE_NAME", "--node-name", "NAME"];
+
+    /// How other nodes are found (repeat): static, bootstrap, mdns, dns-srv, file
+    discovery: Vec<DiscoveryMode> = "static", ["discovery", "mode", "NX_DISCOVERY", "--discovery", "MODE"];
+    /// For `dns-srv`: the name of the SRV records
+    discovery_name: Option<String>, ["discovery", "name", "NX_DISCOVERY_NAME", "--discovery-name", "NAME"];
+    /// For `dns-srv`: the DNS server; without it the system's
+    discovery_server: Option<SocketAddr>,
+        ["discovery", "server", "NX_DISCOVERY_SERVER", "--discovery-server", "IP:PORT"];
+    /// For `file`: a file with one address a line, which may change at any time
+    discovery_file: Option<PathBuf>, ["discovery", "file", "NX_DISCOVERY_FILE", "--discovery-file", "FILE"];
 
     /// Certificate of this node, PEM; without it the datastore's
     tls_cert: Option<PathBuf>, ["tls", "cert", "NX_TLS_CERT", "--tls-cert", "FILE"];

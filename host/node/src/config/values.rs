@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use numax_net::{ClusterName, PeerAddr};
 use numax_policy::text;
 use numax_snapshots::{Location, LocationError};
 
@@ -80,6 +81,18 @@ impl FromText for Location {
 
     fn from_text(text: &str) -> Result<Self, String> {
         text.parse().map_err(|error: LocationError| error.to_string())
+    }
+}
+
+impl FromText for ClusterName {
+    fn from_text(text: &str) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl FromText for PeerAddr {
+    fn from_text(text: &str) -> Result<Self, String> {
+        text.parse::<Self>().map_err(|error| error.to_string())
     }
 }
 
@@ -261,6 +274,34 @@ fn unknown_word(word: &str, words: &[&str]) -> String {
     match text::suggest(word, words) {
         Some(near) => format!("`{word}` is not known; did you mean `{near}`?"),
         None => format!("`{word}` is not known; write one of: {}", words.join(", ")),
+    }
+}
+
+words! {
+    /// A way to find other nodes.
+    DiscoveryMode {
+        /// The configured peers, which should all be there. The default.
+        Static = "static",
+        /// The configured peers, of which one is enough.
+        Bootstrap = "bootstrap",
+        /// Multicast DNS.
+        Mdns = "mdns",
+        /// SRV records.
+        DnsSrv = "dns-srv",
+        /// A file.
+        File = "file",
+    }
+}
+
+words! {
+    /// What carries links.
+    Transport {
+        /// QUIC, and TCP where that gets no answer. The default.
+        Both = "both",
+        /// QUIC only.
+        Quic = "quic",
+        /// TCP only.
+        Tcp = "tcp",
     }
 }
 

@@ -122,8 +122,8 @@ async fn a_garbage_frame_ends_only_its_link() {
     let intruder = world.path("intruder");
     ca::issue(&world.path("ca"), &intruder, &IssueOptions::default(), None).unwrap();
     let credentials = Credentials::from_files(&intruder, &TlsFiles::default()).unwrap();
-    let peers = vec![a.address().parse().unwrap()];
-    let (net, mut events) = Net::start(NetConfig { peers, ..NetConfig::new(credentials) }).unwrap();
+    let (net, mut events) = Net::start(NetConfig::new(credentials)).unwrap();
+    net.dial(&a.address().parse().unwrap()).await.unwrap();
     let link = loop {
         if let NetEvent::LinkUp { link, .. } = events.recv().await.unwrap() {
             break link;

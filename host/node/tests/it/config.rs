@@ -15,6 +15,9 @@ listen        = "127.0.0.1:9000"
 peers         = ["10.0.0.1:9000", "10.0.0.2:9000"]
 allowed_peers = []
 node_name     = "one"
+advertise = "a.example:9000"
+cluster = "shop"
+transport = "tcp"
 [tls]
 cert = "node.pem"
 key  = "/abs/key.pem"
@@ -29,6 +32,11 @@ op_log_budget = "64MiB"
 snapshot_dir = "snapshots"
 snapshot_interval = "1h"
 snapshot_keep = 3
+[discovery]
+mode = ["mdns", "file"]
+name = "_numax._udp.example"
+server = "10.0.0.1:53"
+file = "peers"
 [http]
 listen = "127.0.0.1:8081"
 cert = "site.pem"
@@ -95,7 +103,7 @@ fn the_file_knows_every_setting() {
     assert_eq!(config.tls_cert.value, Some(folder.path().join("node.pem")));
     assert_eq!(config.tls_key.value, Some(PathBuf::from("/abs/key.pem")));
     assert_eq!(config.datastore.value, folder.path().join("data"));
-    assert_eq!(config.datastore.source, Source::File { path: file, line: 12 });
+    assert_eq!(config.datastore.source, Source::File { path: file, line: 15 });
     assert_eq!(config.durability.value, Durability::Fsync);
     assert_eq!(config.snapshot_dir.value, Some(Location::Folder(folder.path().join("snapshots"))));
     assert_eq!(config.allowed_peers.value, Some(Vec::new()));
@@ -112,7 +120,10 @@ fn the_file_knows_every_setting() {
 /// Three values that a setting may have.
 fn samples(key: &Key) -> [&'static str; 3] {
     match key.value {
-        "ADDR" => ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],
+        "NAME" => ["a", "b", "c"],
+        "WHICH" => ["quic", "tcp", "both"],
+        "MODE" => ["mdns", "file", "bootstrap"],
+        "ADDR" | "HOST:PORT" | "IP:PORT" => ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],
         "DURATION" => ["1s", "2s", "3s"],
         "SIZE" => ["1MiB", "2MiB", "3MiB"],
         "N" => ["1", "2", "3"],
@@ -161,7 +172,7 @@ fn what_is_in_force_is_a_file_that_says_why() {
     std::fs::write(&file, ALL).unwrap();
     let inputs = inputs(&[], &[("NX_DURABILITY", "none")], Some(file.clone()));
     let shown = in_force(&inputs, false).unwrap();
-    let line = format!("durability = \"none\"  # NX_DURABILITY; {}:14 says \"fsync\"\n", file.display());
+    let line = format!("durability = \"none\"  # NX_DURABILITY; {}:17 says \"fsync\"\n", file.display());
     assert!(shown.contains(&line) && shown.contains("cache_rows = 10  #"), "{shown}");
 
     let values = |config: NodeConfig| (config.peers.value, config.cache_rows.value, config.modules);
@@ -216,7 +227,7 @@ fn no_name_is_used_twice() {
             assert_ne!((key.section, key.name), (other.section, other.name));
         }
         assert!(key.variable.starts_with("NX_") && key.flag.starts_with("--"));
-        assert_eq!(key.many, ["peers", "allowed_peers", "trusted_keys"].contains(&key.name));
+        assert_eq!(key.many, ["peers", "allowed_peers", "mode", "trusted_keys"].contains(&key.name));
     }
 }
 
@@ -242,7 +253,13 @@ fn wrong_files_say_where() {
         ("[storage]\ndurability = \"fsinc\"\n", "`storage.durability`: `fsinc` is not known", ":2:14"),
         ("[http]\nmax_head = \"1KiB\"\n", "`http.max_head`: `1KiB`: a head may have from 8KiB", ":2:12"),
         ("[storage]\ncache_rows = \"many\"\n", "`many` is not a whole number", ":2:14"),
-        ("[network]\npeers = \"a:1\"\n", "`network.peers` must be a list of strings", "this is a string"),
+        ("[network]\npeers = 1\n", "`network.peers` must be a list of strings", "this is a"),
+        (
+            "[discovery]\nmode = \"zookeeper\"\n",
+            "`discovery.mode`",
+            "one of: static, bootstrap, mdns, dns-srv, file",
+        ),
+        ("[network]\ncluster = \"a b\"\n", "`network.cluster`", "1 to 63 letters"),
         ("[[module]]\nname = \"x\"\n", "missing key `module[0].path`", "the component"),
         ("[[module]]\npath = \"a\"\nenv = { A = 1 }\n", "`module[0].env.A` must be a string", ":3:13"),
         ("[run\n", "not valid TOML", ":1:"),

@@ -102,7 +102,7 @@ impl<'a> Session<'a> {
             screen,
             project,
             env,
-            sites: node::sites(&config, nodes)?,
+            sites: node::sites(&config, nodes),
             runs: None,
             changed: Vec::new(),
             doing: String::new(),

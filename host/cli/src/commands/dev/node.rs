@@ -1,10 +1,10 @@
 //! The nodes that a module runs on while it is developed.
 
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use numax_node::config::{Address, ModuleConfig, NodeConfig};
+use numax_node::config::{Address, DiscoveryMode, ModuleConfig, NodeConfig};
 use numax_node::{ModuleError, Modules, Node};
 use numax_runtime::Module;
 use tokio::sync::{mpsc, watch};
@@ -19,15 +19,15 @@ use crate::exit::Failure;
 /// not see.
 pub(super) struct Site {
     config: NodeConfig,
-    /// Where others reach it, if there are any.
-    address: Option<SocketAddr>,
+    /// Whether there are others.
+    several: bool,
     running: Option<(Node, Modules, JoinHandle<()>)>,
     pub joined: bool,
     pub state: watch::Sender<State>,
 }
 
 /// Sites with datastores beside that of the configuration, which know each other.
-pub(super) fn sites(config: &NodeConfig, count: usize) -> Result<Vec<Site>, Failure> {
+pub(super) fn sites(config: &NodeConfig, count: usize) -> Vec<Site> {
     let site = |number: usize| {
         let mut config = config.clone();
         config.http.value = (Ipv4Addr::LOCALHOST, 0).into();
@@ -37,24 +37,30 @@ pub(super) fn sites(config: &NodeConfig, count: usize) -> Result<Vec<Site>, Fail
             config.datastore.value = beside.into();
             config.observability_listen.value = None;
         }
-        // Free now, and nobody else is given it soon.
-        let free = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|socket| socket.local_addr());
-        let address = if count > 1 { Some(free.map_err(Failure::failed)?) } else { None };
-        Ok(Site { config, address, running: None, joined: true, state: watch::channel(State::default()).0 })
+        Site {
+            config,
+            several: count > 1,
+            running: None,
+            joined: true,
+            state: watch::channel(State::default()).0,
+        }
     };
     (0..count).map(site).collect()
 }
 
 impl Site {
+    /// Where others reach it now: each start takes a new port.
     pub(super) fn address(&self) -> Option<SocketAddr> {
-        self.address
+        self.running.as_ref()?.0.cluster_address()?.listen
     }
 
     /// Starts the node; those at `others` are its cluster.
     pub(super) async fn start(&mut self, others: &[SocketAddr]) -> Result<(), Failure> {
         let mut config = self.config.clone();
-        if let Some(address) = self.address {
-            let listen = Address { ip: address.ip(), port: address.port() };
+        if self.several {
+            let listen = Address { ip: Ipv4Addr::LOCALHOST.into(), port: 0 };
+            config.advertise.value = None;
+            config.discovery.value = Vec::from_iter(self.joined.then_some(DiscoveryMode::Bootstrap));
             config.listen.value = Some(listen).filter(|_| self.joined);
             config.peers.value = others.iter().filter(|_| self.joined).map(ToString::to_string).collect();
         }

@@ -53,6 +53,9 @@ fn refuse_listeners(config: &NodeConfig) -> Result<(), Failure> {
     if !config.peers.value.is_empty() {
         return refuse(&config.peers.source);
     }
+    if config.seeks_peers() {
+        return refuse(&config.discovery.source);
+    }
     if config.http.explicit() {
         return refuse(&config.http.source);
     }

@@ -20,8 +20,7 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     logging::start(level(&args, &config), config.log_format.value);
     let modules = modules::wanted(&args, &config)?;
     warn_of_unknown(&inputs, &modules);
-    let alone = config.listen.value.is_none() && config.peers.value.is_empty();
-    if modules.is_empty() && alone && args.print.is_empty() {
+    if modules.is_empty() && !config.clustered() && args.print.is_empty() {
         return Err(Failure::usage(
             "nothing to run: name a component, or list [[module]] in numax.toml; \
              `numax build DIR` makes one, `numax run --help` shows examples",

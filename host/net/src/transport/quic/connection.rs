@@ -12,8 +12,8 @@ use super::canonical;
 use crate::{
     ca,
     close::{CloseCode, Closed},
-    tls::{Refusal, alert_text},
-    transport::{Connection, RecvStream, SendStream},
+    tls::{NO_PROTOCOL, Refusal, alert_text},
+    transport::{Connection, Protocol, RecvStream, SendStream},
 };
 
 /// How much is taken from a stream at a time.
@@ -43,6 +43,10 @@ impl QuicConnection {
 impl Connection for QuicConnection {
     fn peer(&self) -> NodeId {
         self.peer
+    }
+
+    fn protocol(&self) -> Protocol {
+        Protocol::Quic
     }
 
     fn valid_until(&self) -> Option<SystemTime> {
@@ -155,9 +159,9 @@ pub(super) fn refusal_from(error: &ConnectionError, slot: &OnceLock<Refusal>) ->
             None => Refusal::Handshake(format!("the peer's QUIC gave up: {}", close.error_code)),
         },
         ConnectionError::TransportError(e) if alert(e.code) == Some(116) => Refusal::NoCertificate,
-        ConnectionError::TransportError(e) if alert(e.code) == Some(120) => Refusal::Handshake(
-            "it speaks no protocol of ours: it is no numax node, or of an incompatible version".into(),
-        ),
+        ConnectionError::TransportError(e) if alert(e.code) == Some(120) => {
+            Refusal::Handshake(NO_PROTOCOL.into())
+        }
         ConnectionError::TimedOut => Refusal::Timeout,
         other => Refusal::Handshake(closed_by(other).to_string()),
     }

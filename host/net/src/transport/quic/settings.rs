@@ -1,25 +1,10 @@
 //! How QUIC is run, with the reasons for the numbers.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use quinn::{IdleTimeout, ServerConfig, TransportConfig, VarInt};
 
-/// What can be chosen about QUIC.
-#[derive(Debug, Clone)]
-pub struct QuicSettings {
-    /// A packet is sent after this long without one, so that a living peer is never taken for dead. 5 s.
-    pub keep_alive: Duration,
-    /// A peer that is silent for this long is gone: three keep-alives, so that a lost one or two do not matter. 15 s.
-    pub idle: Duration,
-    /// How many incoming handshakes may be unfinished at a time; half of them for one address. 64.
-    pub half_open: usize,
-}
-
-impl Default for QuicSettings {
-    fn default() -> Self {
-        Self { keep_alive: Duration::from_secs(5), idle: Duration::from_secs(15), half_open: 64 }
-    }
-}
+use crate::TransportSettings;
 
 /// What one stream may have under way: 2 MiB is a gigabit at 16 ms, and fills a frame of the usual size in one round trip.
 const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
@@ -33,7 +18,7 @@ const STREAMS: u32 = 16;
 const STRANGER_BYTES: u64 = 16 * 1024;
 const STRANGERS: usize = 1024;
 
-impl QuicSettings {
+impl TransportSettings {
     pub(super) fn limit_strangers(&self, config: &mut ServerConfig) {
         config.max_incoming(STRANGERS.max(self.half_open));
         config.incoming_buffer_size(STRANGER_BYTES);

@@ -51,7 +51,7 @@ impl Pair {
         let options = IssueOptions { names: vec!["localhost".into()], ..IssueOptions::default() };
         ca::issue(&world.path("ca"), &datastore, &options, None).unwrap();
         let way = wire.address().to_string();
-        let b = Running::start(&datastore, &[], &[("--peer", &way)]).await.unwrap();
+        let b = Running::start(&datastore, &[], &[("--peer", &way), ("--transport", "quic")]).await.unwrap();
         Self { a: Site::on(a).await, b: Site::on(b).await, wire, _world: world }
     }
 

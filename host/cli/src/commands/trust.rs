@@ -1,0 +1,190 @@
+//! Who belongs to a cluster, after its first node: `numax ca invite`, `numax join`, `numax ca renew`, `numax ca revoke`.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use numax_crdt::NodeId;
+use numax_net::ca::{self, Authority, IssueOptions};
+use numax_net::identity::FOLDER;
+use numax_net::join::{Invitation, InviteOptions, Token};
+use numax_net::{CERTIFICATE_FILE, ClusterName, PeerAddr};
+use numax_node::config::load;
+use serde_json::json;
+
+use super::ca::validity;
+use super::{print, print_json};
+use crate::exit::Failure;
+use crate::settings::{self, DataArgs};
+
+/// How long a token is valid: enough to walk to the other machine, too short to be found in a shell's history.
+const TOKEN_LIFETIME: Duration = Duration::from_secs(600);
+
+#[derive(Debug, Args)]
+pub(crate) struct InviteArgs {
+    /// Folder of the authority
+    #[arg(long, value_name = "DIR", default_value = "ca")]
+    ca: PathBuf,
+    /// Where to wait, over TCP
+    #[arg(long, value_name = "ADDR", default_value = "0.0.0.0:9009")]
+    listen: SocketAddr,
+    /// Node at which the new ones find the cluster (repeat)
+    #[arg(long = "peer", value_name = "[NODEID@]ADDR")]
+    peers: Vec<PeerAddr>,
+    /// Name of the cluster [default: that of a node started here]
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<ClusterName>,
+    /// How many nodes may join, each with a token of its own
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    nodes: u16,
+    /// How long their certificates are valid
+    #[arg(long, value_name = "DURATION", default_value = "397d")]
+    valid_for: String,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct JoinArgs {
+    /// Where `numax ca invite` waits
+    #[arg(value_name = "ADDRESS")]
+    address: PeerAddr,
+    /// The token that it printed
+    #[arg(long, value_name = "TOKEN")]
+    token: String,
+    #[command(flatten)]
+    data: DataArgs,
+    /// Prints the node and its cluster as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RenewArgs {
+    /// Folder of the authority
+    #[arg(long, value_name = "DIR", default_value = "ca")]
+    ca: PathBuf,
+    #[command(flatten)]
+    data: DataArgs,
+    /// Certificate to replace, instead of a datastore's: a copy from another machine, or that of --tls-cert
+    #[arg(long, value_name = "FILE", conflicts_with = "datastore_path")]
+    cert: Option<PathBuf>,
+    /// How long the new one is valid
+    #[arg(long, value_name = "DURATION", default_value = "397d")]
+    valid_for: String,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RevokeArgs {
+    /// Its id, as `numax peers` lists it
+    #[arg(value_name = "NODE")]
+    node: String,
+    /// Folder of the authority
+    #[arg(long, value_name = "DIR", default_value = "ca")]
+    ca: PathBuf,
+    /// Datastore of another node, which gets the list and passes it on
+    #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR")]
+    datastore: Option<PathBuf>,
+}
+
+pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
+    let options = InviteOptions {
+        listen: args.listen,
+        nodes: args.nodes.into(),
+        lifetime: TOKEN_LIFETIME,
+        cluster: if args.cluster.is_some() { args.cluster.clone() } else { cluster_here()? },
+        peers: args.peers.clone(),
+        certificate: IssueOptions { validity: validity(&args.valid_for)?, ..IssueOptions::default() },
+    };
+    let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
+    block_on(async {
+        let mut invitation = Invitation::new(authority, options).await.map_err(Failure::failed)?;
+        eprintln!("within ten minutes, run one of these lines on each new machine; each works once:");
+        for token in invitation.unused() {
+            print(&format!("numax join {} --token {token}", invitation.address()));
+        }
+        if invitation.address().ip().is_unspecified() {
+            eprintln!("with this machine's address in the place of {}", invitation.address().ip());
+        }
+        while let Some((from, result)) = invitation.serve().await {
+            match result {
+                Ok(node) => eprintln!("node {node} has joined from {}", from.ip()),
+                Err(error) => eprintln!("{} has not joined: {error}", from.ip()),
+            }
+        }
+        match invitation.unused().len() {
+            0 => Ok(()),
+            left => Err(Failure::failed(format!("{left} of {} tokens have expired unused", args.nodes))),
+        }
+    })
+}
+
+/// The cluster's name that a node would have if it were started here.
+fn cluster_here() -> Result<Option<ClusterName>, Failure> {
+    let config = load(&settings::inputs(None, BTreeMap::new())).map_err(settings::failure)?;
+    Ok(config.cluster.value.or(ClusterName::of(&config.datastore.value).map_err(Failure::failed)?))
+}
+
+pub(crate) fn join(args: &JoinArgs) -> Result<(), Failure> {
+    let (token, datastore) = (args.token.parse::<Token>().map_err(Failure::usage)?, args.data.dir()?);
+    let joined = block_on(async {
+        let joined = numax_net::join::join(&args.address, &token, &datastore).await;
+        joined.map_err(|error| Failure::failed(format!("cannot join at {}: {error}", args.address)))
+    })?;
+    if args.json {
+        print_json(&json!({ "node": joined.node.to_string(), "cluster": joined.cluster.to_string() }));
+        return Ok(());
+    }
+    print(&format!("node {}\ncluster {}", joined.node, joined.cluster));
+    let peer = if joined.peers.is_empty() { " --peer ADDR" } else { "" };
+    eprintln!("next:  numax run APP.wasm --data {} --listen 0.0.0.0:9000{peer}", datastore.display());
+    Ok(())
+}
+
+pub(crate) fn renew(args: &RenewArgs) -> Result<(), Failure> {
+    let validity = validity(&args.valid_for)?;
+    let file = match &args.cert {
+        Some(file) => file.clone(),
+        None => args.data.dir()?.join(FOLDER).join(CERTIFICATE_FILE),
+    };
+    Authority::open(&args.ca)
+        .and_then(|authority| authority.renew(&file, validity))
+        .map_err(Failure::failed)?;
+    let new = ca::inspect(&file).map_err(Failure::failed)?;
+    print(&format!("node {}\nexpires {}", new.node, new.expires));
+    eprintln!("wrote {}; a node that runs with this file takes it by itself", file.display());
+    Ok(())
+}
+
+pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
+    let node: NodeId = args.node.parse().map_err(|_| {
+        Failure::usage(format!(
+            "{:?} is not a node id; `numax peers` lists them: 64 hexadecimal digits",
+            args.node
+        ))
+    })?;
+    let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
+    let list = authority.revoke(node).map_err(Failure::failed)?;
+    print(&format!("revoked {node}"));
+    match &args.datastore {
+        Some(datastore) => {
+            authority
+                .hand_revoked_to(datastore)
+                .map_err(|error| Failure::failed(format!("no node knows it yet: {error}")))?;
+            eprintln!("the node of {} passes it on to all others while it runs", datastore.display());
+        }
+        None => eprintln!(
+            "no node knows it yet: copy {} into the folder identity of one node's datastore, or name one here with --data",
+            list.display()
+        ),
+    }
+    Ok(())
+}
+
+fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(Failure::failed)?
+        .block_on(work)
+}

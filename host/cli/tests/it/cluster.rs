@@ -1,0 +1,105 @@
+//! Nodes that find each other, are let in, and are shut out while they run.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::program::{Ended, Running, run};
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+fn node_of(ended: Ended) -> String {
+    ended.expect(0, &[]).out.split_whitespace().nth(1).unwrap().to_owned()
+}
+
+/// Runs a command until it prints a text; all that it printed then.
+fn prints(folder: &Path, command: &str, text: &str) -> String {
+    let start = Instant::now();
+    loop {
+        let Ended { out, err, .. } = run(folder, &words(command));
+        if out.contains(text) {
+            return out;
+        }
+        assert!(start.elapsed() < Duration::from_secs(120), "{text:?} is not in:\n{out}{err}");
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+fn address(folder: &Path, data: &str) -> String {
+    let status = prints(folder, &format!("status --json --data {data}"), "127.0.0.1:");
+    status.split('"').find(|word| word.starts_with("127.0.0.1:")).unwrap().to_owned()
+}
+
+#[test]
+fn a_node_is_invited_renewed_and_revoked_without_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let numax = |line: &str| run(folder, &words(line));
+    numax("ca init").expect(0, &[]);
+    numax("ca issue --data a").expect(0, &[]);
+    let _a = Running::start(folder, "a", &words("run --data a --listen 127.0.0.1:0 --cluster shop"));
+    let invite = format!(
+        "ca invite --listen 127.0.0.1:0 --cluster shop --valid-for 9d --peer {}",
+        address(folder, "a")
+    );
+    let mut invite = Running::start(folder, "invite", &words(&invite));
+    let node = node_of(numax(&format!("{} --data b", invite.first_line().strip_prefix("numax ").unwrap())));
+    invite.end().expect(0, &[&format!("node {node} has joined")]);
+
+    numax("run --data b --listen 127.0.0.1:0 --cluster blog").expect(1, &["cluster `shop`, not to `blog`"]);
+    let mut b = Running::start(folder, "b", &words("run --data b --listen 127.0.0.1:0 --transport tcp"));
+    b.line("its certificate ends in 8 days");
+    prints(folder, "status --data b", "its certificate ends within 9 days");
+    assert!(prints(folder, "peers --data a", "certificate ends within 9d").contains("tcp"));
+
+    assert_eq!(node_of(numax("ca renew --data b --valid-for 20d")), node);
+    prints(folder, "peers --data a", "certificate ends within 20d");
+
+    numax("ca revoke b").expect(2, &["is not a node id"]);
+    numax(&format!("ca revoke {node}")).expect(0, &["no node knows it yet"]);
+    numax(&format!("ca revoke {node} --data a")).expect(0, &["passes it on"]);
+    b.line("is revoked");
+    prints(folder, "peers --data a", "revoked");
+}
+
+#[test]
+fn peers_and_allowed_peers_follow_their_files() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let replace = |name: &str, text: &str| {
+        fs::write(folder.join("new"), text).unwrap();
+        fs::rename(folder.join("new"), folder.join(name)).unwrap();
+    };
+    replace("a.toml", "");
+    replace("b.toml", "[discovery]\nmode = \"file\"\nfile = \"peers\"\n");
+    let mut a = Running::start(
+        folder,
+        "a",
+        &words("run --data a --config a.toml --listen 127.0.0.1:0 --advertise localhost:9"),
+    );
+    let mut b = Running::start(folder, "b", &words("run --data b --config b.toml"));
+    b.line("peers does not exist");
+    replace("peers", &address(folder, "a"));
+    prints(folder, "peers --data b", "localhost:9");
+
+    replace("a.toml", "[network]\nallowed_peers = []\n");
+    b.line("list of allowed peers");
+    replace("a.toml", "[network]\nallowed_peers = [\"b\"]\n");
+    a.line("the allowed peers stay as they are: a.toml:2");
+    replace("a.toml", "");
+    a.line("the last list stays");
+}
+
+#[test]
+fn what_a_mode_or_a_token_lacks_is_said() {
+    let folder = tempfile::tempdir().unwrap();
+    for (line, text) in [
+        ("run --discovery dns-srv", "`dns-srv` needs a name"),
+        ("run --discovery static,file", "`file` needs a path"),
+        ("join 127.0.0.1:9 --token abc", "the token is wrong"),
+    ] {
+        run(folder.path(), &words(line)).expect(2, &[text]);
+    }
+}

@@ -1,0 +1,49 @@
+//! What a running node shows and whom it lets in. All of it may change while it runs, and links follow at once.
+
+mod reload;
+mod revocations;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use numax_crdt::NodeId;
+
+pub(crate) use reload::Reloader;
+pub use revocations::{REVOKED_FILE, Revocations};
+
+use crate::{Credentials, Refusal};
+
+/// The trust of one moment. Cheap to clone.
+#[derive(Debug, Clone)]
+pub(crate) struct Trust {
+    pub(crate) credentials: Credentials,
+    pub(crate) allowed: Option<Arc<BTreeSet<NodeId>>>,
+    pub(crate) revoked: Arc<Revocations>,
+}
+
+/// The trust in force, and the way to hear of changes.
+pub(crate) type LiveTrust = tokio::sync::watch::Sender<Trust>;
+
+impl Trust {
+    /// Whether a certified node may be linked with.
+    pub(crate) fn lets_in(&self, node: NodeId) -> Result<(), Refusal> {
+        // Our own key needs no place on the list: whether that is this process or a copy of its datastore is seen on the link.
+        let listed =
+            node == self.credentials.node_id() || self.allowed.as_ref().is_none_or(|all| all.contains(&node));
+        match (self.revoked.contains(node), listed) {
+            (true, _) => Err(Refusal::Revoked(node)),
+            (false, false) => Err(Refusal::NotAllowed(node)),
+            (false, true) => Ok(()),
+        }
+    }
+}
+
+/// Puts the revocations of a text in force. An error names the first line that is none; all others count.
+pub(crate) fn revoke(trust: &LiveTrust, text: &str) -> Result<(), (usize, String)> {
+    // Signatures are verified on a copy, so that handshakes do not wait for them.
+    let before = trust.borrow().clone();
+    let (news, result) = before.revoked.news_in(text, before.credentials.authority_key());
+    if !news.is_empty() {
+        trust.send_modify(|trust| Arc::make_mut(&mut trust.revoked).extend(news));
+    }
+    result
+}

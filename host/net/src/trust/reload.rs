@@ -1,0 +1,81 @@
+//! Keeping the trust in force and the files of a datastore in step.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use super::{LiveTrust, REVOKED_FILE, Revocations, revoke};
+use crate::{Credentials, IdentityError, TlsFiles, files, identity::FOLDER};
+
+/// Every revocation that the node has heard of. Apart from [`REVOKED_FILE`], which operators overwrite when they like.
+const KNOWN_FILE: &str = "revoked-known.txt";
+
+/// Reads what operators changed, and saves what peers told. Its calls block.
+pub(crate) struct Reloader {
+    trust: LiveTrust,
+    datastore: PathBuf,
+    tls: TlsFiles,
+    /// The text of the certificate's file when it was last taken.
+    certificate: Option<String>,
+    saved: Arc<Revocations>,
+}
+
+impl Reloader {
+    /// None for credentials that come from no files.
+    pub(crate) fn new(trust: &LiveTrust) -> Option<Self> {
+        let (datastore, tls) = trust.borrow().credentials.source()?.clone();
+        Some(Self { trust: trust.clone(), datastore, tls, certificate: None, saved: Arc::default() })
+    }
+
+    /// Puts the known revocations in force, before anybody is let in. What is wrong with the operator's list is left to
+    /// [`Self::reload`] to tell.
+    pub(crate) fn start(&mut self) -> Result<(), IdentityError> {
+        self.read_list(&self.file(KNOWN_FILE))?;
+        self.saved = Arc::clone(&self.trust.borrow().revoked);
+        let _ = self.read_list(&self.file(REVOKED_FILE));
+        Ok(())
+    }
+
+    /// Looks at the files once. What is wrong with one leaves the trust in force as it is.
+    pub(crate) fn reload(&mut self) -> Vec<IdentityError> {
+        let results = [self.read_list(&self.file(REVOKED_FILE)), self.save(), self.renew()];
+        results.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.datastore.join(FOLDER).join(name)
+    }
+
+    fn read_list(&self, path: &Path) -> Result<(), IdentityError> {
+        revoke(&self.trust, &files::read(path)?.unwrap_or_default())
+            .map_err(|(line, detail)| IdentityError::BadLine { path: path.to_owned(), line, detail })
+    }
+
+    fn save(&mut self) -> Result<(), IdentityError> {
+        let revoked = Arc::clone(&self.trust.borrow().revoked);
+        if revoked != self.saved {
+            let _lock = files::lock(&self.datastore.join(FOLDER))?;
+            files::write(&self.file(KNOWN_FILE), revoked.to_string().as_bytes(), false)?;
+            self.saved = revoked;
+        }
+        Ok(())
+    }
+
+    fn renew(&mut self) -> Result<(), IdentityError> {
+        let path = self.tls.certificate_in(&self.datastore);
+        let text = files::read(&path)?;
+        if text.is_none() || text == self.certificate {
+            return Ok(());
+        }
+        let (old, new) =
+            (self.trust.borrow().credentials.clone(), Credentials::from_files(&self.datastore, &self.tls)?);
+        if (new.node_id(), new.authority_id()) != (old.node_id(), old.authority_id()) {
+            let detail = "it is of another key or authority than the node started with".into();
+            return Err(IdentityError::BadCertificate { path, detail });
+        }
+        self.trust.send_modify(|trust| trust.credentials = new);
+        self.certificate = text;
+        Ok(())
+    }
+}

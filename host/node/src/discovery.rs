@@ -1,0 +1,75 @@
+//! From the settings to the sources of addresses.
+
+use numax_net::PeerAddr;
+use numax_net::discovery::{BootstrapGossipDiscovery, FileWatchDiscovery, PeerDiscovery, StaticDiscovery};
+
+use crate::NodeError;
+use crate::config::{DiscoveryMode, NodeConfig};
+
+impl NodeConfig {
+    /// Whether the node is told to look for others.
+    #[must_use]
+    pub fn seeks_peers(&self) -> bool {
+        !self.peers.value.is_empty() || self.discovery.value.iter().any(|mode| *mode != DiscoveryMode::Static)
+    }
+
+    /// Whether the node is part of a cluster: it listens for others, or looks for them.
+    #[must_use]
+    pub fn clustered(&self) -> bool {
+        self.listen.value.is_some() || self.seeks_peers()
+    }
+}
+
+/// The sources that have something to look at. `peers` are those of the settings, which count whatever the modes are;
+/// `invited` came with `numax join`.
+pub(crate) fn sources(
+    config: &NodeConfig,
+    mut peers: Vec<PeerAddr>,
+    mut invited: Vec<PeerAddr>,
+) -> Result<Vec<Box<dyn PeerDiscovery>>, NodeError> {
+    let asked = |mode| config.discovery.value.contains(&mode);
+    if asked(DiscoveryMode::Bootstrap) {
+        invited.append(&mut peers);
+    }
+    let mut sources: Vec<Box<dyn PeerDiscovery>> = Vec::new();
+    if !peers.is_empty() {
+        sources.push(Box::new(StaticDiscovery(peers)));
+    }
+    if !invited.is_empty() {
+        sources.push(Box::new(BootstrapGossipDiscovery(invited)));
+    }
+    if asked(DiscoveryMode::File) {
+        let missing =
+            || wrong(config, "`file` needs a path: give --discovery-file, or `file` under [discovery]");
+        sources.push(Box::new(FileWatchDiscovery(config.discovery_file.value.clone().ok_or_else(missing)?)));
+    }
+    if asked(DiscoveryMode::DnsSrv) {
+        let missing =
+            || wrong(config, "`dns-srv` needs a name: give --discovery-name, or `name` under [discovery]");
+        sources.push(dns_srv(config, config.discovery_name.value.as_ref().ok_or_else(missing)?)?);
+    }
+    if asked(DiscoveryMode::Mdns) {
+        #[cfg(feature = "mdns")]
+        sources.push(Box::new(numax_net::discovery::MdnsDiscovery::default()));
+        #[cfg(not(feature = "mdns"))]
+        return Err(wrong(config, "this program was built without the Cargo feature `mdns`"));
+    }
+    Ok(sources)
+}
+
+#[cfg(feature = "dns-srv")]
+fn dns_srv(config: &NodeConfig, name: &str) -> Result<Box<dyn PeerDiscovery>, NodeError> {
+    match numax_net::discovery::DnsSrvDiscovery::new(name, config.discovery_server.value) {
+        Ok(source) => Ok(Box::new(source)),
+        Err(error) => Err(NodeError::Setting(format!("{}: {error}", config.discovery_name.source))),
+    }
+}
+
+#[cfg(not(feature = "dns-srv"))]
+fn dns_srv(config: &NodeConfig, _: &str) -> Result<Box<dyn PeerDiscovery>, NodeError> {
+    Err(wrong(config, "this program was built without the Cargo feature `dns-srv`"))
+}
+
+fn wrong(config: &NodeConfig, what: &str) -> NodeError {
+    NodeError::Setting(format!("{}: {what}", config.discovery.source))
+}
