@@ -10,6 +10,8 @@ mod dependencies;
 mod dist;
 mod foreground;
 mod guests;
+mod lan;
+mod others;
 mod product;
 mod setup;
 mod shell;
@@ -35,6 +37,8 @@ enum Command {
     Test(test::Options),
     /// Real nodes under faults, with clients that check what they are told.
     Chaos(chaos::Options),
+    /// Real nodes in network namespaces, under loss, delay and cuts: figures beside their bars. Needs root.
+    Lan(lan::Options),
     /// Whole-product tests alone: real processes, real guests (part of `test`).
     Product(product::Options),
     /// Licences, origins and known holes of what comes in with dependencies (part of `test`).
@@ -63,6 +67,7 @@ fn main() -> ExitCode {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test::run(&options),
         Command::Chaos(options) => chaos::run(&options),
+        Command::Lan(options) => lan::run(&options),
         Command::Product(options) => product::run(&options),
         Command::Dependencies => dependencies::check(),
         Command::Dist(options) => dist::run(&options),

@@ -1,7 +1,7 @@
 //! `cargo xtask test`: the gate in front of every change.
 
 use crate::setup::{self, Language};
-use crate::{dependencies, product, shell};
+use crate::{dependencies, others, product, shell};
 use anyhow::Result;
 
 /// Options of `cargo xtask test`.
@@ -10,10 +10,15 @@ pub struct Options {
     /// Stop before the whole-product tests.
     #[arg(long)]
     no_product: bool,
+    #[command(flatten)]
+    others: others::Options,
 }
 
 /// Runs all of it; the first step that fails ends it.
 pub fn run(options: &Options) -> Result<()> {
+    if let Some(filter) = &options.others.others {
+        return others::run(filter, &options.others);
+    }
     shell::step("toolchain", setup::toolchain)?;
     shell::step("format", || shell::run(shell::cargo().args(["fmt", "--all", "--check"])))?;
     shell::step("clippy", || {

@@ -1,0 +1,96 @@
+//! `cargo xtask test --others`: tests against programs of others, and those that need root.
+//!
+//! What a machine cannot do is said and skipped. Each case runs in a process with namespaces of its own, in which it may
+//! build a [`Lan`](crate::lan::hosts::Lan), and with which all that it started ends.
+
+mod discovery;
+mod guide;
+mod transport;
+
+use crate::lan::hosts::Process;
+use crate::lan::network::{self, CURL, DNSMASQ, Tool};
+use crate::{lan, shell};
+use anyhow::{Context, Result, ensure};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+/// Name, the programs of others that it needs, and the test.
+type Case = (&'static str, &'static [Tool], fn() -> Result<()>);
+
+const CASES: &[Case] = &[
+    ("guide_to_a_cluster", &[CURL], guide::cluster),
+    ("udp_blocked", &[], transport::udp_blocked),
+    ("ipv6", &[], transport::ipv6),
+    ("address_changes", &[], transport::address_changes),
+    ("file_of_kubernetes", &[], discovery::file),
+    ("dns_srv", &[DNSMASQ], discovery::dns_srv),
+    ("mdns_example", &[CURL], guide::discovery_lan),
+    ("mdns_on_one_machine", &[], discovery::mdns_on_one_machine),
+    ("mdns_without_interface", &[], discovery::mdns_without_interface),
+];
+
+/// Options of `cargo xtask test --others`.
+#[derive(clap::Args)]
+#[group(skip)]
+pub struct Options {
+    /// Runs instead the tests against programs of others and those that need root, or the ones whose name contains NAME.
+    #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "")]
+    pub others: Option<String>,
+    /// Ends after so many seconds, and names the tests that were not reached.
+    #[arg(long, value_name = "SECONDS", requires = "others")]
+    within: Option<u64>,
+    /// The program to test, instead of building it.
+    #[arg(long, value_name = "PATH", requires = "others")]
+    program: Option<PathBuf>,
+}
+
+/// Runs the cases whose name contains `filter`.
+pub fn run(filter: &str, options: &Options) -> Result<()> {
+    if network::given().is_some() {
+        return CASES.iter().find(|(name, ..)| *name == filter).context("no such test")?.2();
+    }
+    let start = Instant::now();
+    let is_late = || options.within.is_some_and(|seconds| start.elapsed().as_secs() >= seconds);
+    let names: Vec<_> = CASES.iter().map(|(name, ..)| *name).collect();
+    ensure!(
+        names.iter().any(|name| name.contains(filter)),
+        "no test is called so; there are: {}",
+        names.join(", ")
+    );
+    let (mut passed, mut skipped, mut failed, mut not_reached) = (0, 0, Vec::new(), Vec::new());
+    let mut programs = None;
+    for (name, tools, _) in CASES.iter().filter(|(name, ..)| name.contains(filter)) {
+        if is_late() {
+            not_reached.push(*name);
+            continue;
+        }
+        if let Some(why) = network::obstacle(tools) {
+            eprintln!("   skipped: {name} ({why})");
+            skipped += 1;
+            continue;
+        }
+        let (numax, guest) = match &mut programs {
+            Some(built) => built,
+            none => none.insert(lan::programs(options.program.as_deref())?),
+        };
+        let ended = shell::step(&format!("others: {name}"), || {
+            let mut case =
+                Process(network::isolated(numax, guest)?.args(["test", "--others", name]).spawn()?);
+            while case.0.try_wait()?.is_none() && !is_late() {
+                std::thread::sleep(Duration::from_millis(50));
+            }
+            Ok(case.0.try_wait()?)
+        })?;
+        match ended {
+            Some(status) if status.success() => passed += 1,
+            Some(_) => failed.push(*name),
+            None => not_reached.push(*name),
+        }
+    }
+    println!("others: {passed} passed, {} failed, {skipped} skipped", failed.len());
+    if !not_reached.is_empty() {
+        println!("others: not reached in time: {}", not_reached.join(", "));
+    }
+    ensure!(failed.is_empty(), "failed: {}", failed.join(", "));
+    Ok(())
+}

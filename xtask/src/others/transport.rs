@@ -1,0 +1,63 @@
+//! Links across networks that are not loopback.
+
+use crate::lan::hosts::{Lan, Process};
+use crate::lan::network;
+use anyhow::Result;
+
+/// Starts a node with each of these flags, from host 1 on.
+pub fn nodes(lan: &Lan, flags: &[&str]) -> Result<Vec<Process>> {
+    (1..).zip(flags).map(|(host, flags)| lan.certify(host).and_then(|_| lan.node(host, flags))).collect()
+}
+
+/// The first hosts meet, and each gets what the others write.
+pub fn share(lan: &Lan, hosts: u8) -> Result<()> {
+    lan.met(hosts)?;
+    lan.agree(1..=hosts, 0)?;
+    (1..=hosts).try_for_each(|host| lan.visit(host))?;
+    lan.agree(1..=hosts, hosts.into()).map(drop)
+}
+
+/// A firewall that drops UDP: from the start for one node, and later under the link of the other two.
+pub fn udp_blocked() -> Result<()> {
+    let lan = Lan::new(3)?;
+    network::block_udp(3)?;
+    let _nodes = nodes(&lan, &["", "--peer 10.0.0.1:9000", "--peer 10.0.0.1:9000"])?;
+    share(&lan, 3)?;
+    network::block_udp(2)?;
+    lan.until("links over TCP", 1..=3, |host| {
+        Ok(lan.peers(host)?.iter().all(|peer| peer["transport"] == "tcp"))
+    })?;
+    lan.visit(2)?;
+    lan.agree(1..=3, 4).map(drop)
+}
+
+/// Both transports between hosts that know each other by IPv6 only.
+pub fn ipv6() -> Result<()> {
+    let lan = Lan::new(3)?;
+    if let Err(error) = (1..=3)
+        .try_for_each(|host| lan.run(host, &format!("ip addr add fd00::{host}/64 dev eth0 nodad")).map(drop))
+    {
+        eprintln!("   not checked: this kernel has no IPv6 ({error})");
+        return Ok(());
+    }
+    let other = |transport| format!("--listen '[::]:9000' --peer '[fd00::1]:9000' --transport {transport}");
+    let mut all = nodes(&lan, &["--listen '[::]:9000'", &other("quic")])?;
+    share(&lan, 2)?;
+    all.pop();
+    lan.certify(3)?;
+    all.push(lan.node(3, &other("tcp"))?);
+    lan.agree([3], 2).map(drop)
+}
+
+/// The one node whose address the others were given gets another while it runs.
+pub fn address_changes() -> Result<()> {
+    let lan = Lan::new(3)?;
+    let _nodes = nodes(&lan, &["", "--peer 10.0.0.1:9000", "--peer 10.0.0.1:9000"])?;
+    share(&lan, 3)?;
+    let is_at = |host, address: &str| Ok(lan.peers(host)?.iter().any(|peer| peer["address"] == address));
+    lan.until("the address of another", [1], |host| is_at(host, "10.0.0.2:9000"))?;
+    lan.run(1, "ip addr del 10.0.0.1/24 dev eth0 && ip addr add 10.0.0.77/24 dev eth0")?;
+    lan.visit(2)?;
+    lan.agree([77], 4)?;
+    lan.until("the new address", 2..=3, |host| is_at(host, "10.0.0.77:9000")).map(drop)
+}
