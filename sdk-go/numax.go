@@ -179,7 +179,7 @@ func PeerOf(p numax_runtime_cluster.Peer) Peer {
 	return Peer{p.Id, p.Name, p.Addresses, state, time.Duration(p.RttMicros.SomeOr(0)) * time.Microsecond}
 }
 
-// Publish sends a message when the turn is committed, to the members reachable now. Not in this version of the host.
+// Publish sends a message when the turn is committed, to the members reachable now.
 func Publish(topic string, payload any) error {
 	return keep(payload, func(b []byte) (types.Unit, error) { return call.Two(numax_runtime_messaging.Publish, topic, b) })
 }

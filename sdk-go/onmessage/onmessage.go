@@ -1,4 +1,4 @@
-// Package onmessage has functions called with messages of modules. Not in this version of the host.
+// Package onmessage has functions called with messages of modules.
 package onmessage
 
 import (

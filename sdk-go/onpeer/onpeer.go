@@ -1,4 +1,4 @@
-// Package onpeer has functions called when members of the cluster come and go. Not in this version of the host.
+// Package onpeer has functions called when members of the cluster come and go.
 package onpeer
 
 import (

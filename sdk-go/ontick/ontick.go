@@ -20,7 +20,7 @@ func Every(period time.Duration, f func() error) {
 	})
 }
 
-// Cron has f called by a cron expression of five fields, in UTC, on one node of the cluster. Not in this version of the host.
+// Cron has f called by a cron expression of five fields, in UTC, on one node of the cluster.
 func Cron(expression string, f func() error) { cron(expression, f, numax_runtime_timers.ScopeOneNode) }
 
 // CronEverywhere is Cron on every node.

@@ -231,7 +231,7 @@ export function docs(prefix?: string): Keys;
 
 /** Calls `f` on every node that runs the module, so many milliseconds after its last call has ended. */
 export function every(milliseconds: number, f: () => unknown): void;
-/** Calls `f` by a cron expression of five fields, in UTC. Not in this version of the host. */
+/** Calls `f` by a cron expression of five fields, in UTC. */
 export function cron(expression: string, f: () => unknown, options?: { scope?: 'one-node' | 'every-node' }): void;
 
 /** A value has changed. */
@@ -256,9 +256,9 @@ export interface Message {
   payload: Value;
   node: string;
 }
-/** Calls `f` for messages on these topics: `*` stands for one segment, a last `>` for the rest. Not in this version of the host. */
+/** Calls `f` for messages on these topics: `*` stands for one segment, a last `>` for the rest. */
 export function subscribe(topics: string, f: (message: Message) => unknown): void;
-/** Sends a message when the turn is committed, to the members reachable now. Not in this version of the host. */
+/** Sends a message when the turn is committed, to the members reachable now. */
 export function publish(topic: string, payload: Data): void;
 
 /** Another member of the cluster, as this node sees it. */
@@ -270,7 +270,7 @@ export interface Peer {
   rttMicros?: number;
 }
 export function peers(): Peer[];
-/** Calls `f` when a member comes or goes. Not in this version of the host. */
+/** Calls `f` when a member comes or goes. */
 export function onPeer(f: (peer: Peer) => unknown): void;
 
 export const turn: {

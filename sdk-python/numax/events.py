@@ -52,7 +52,7 @@ def every(seconds: float, f: Callable[[], Any]) -> None:
 
 
 def cron(expression: str, f: Callable[[], Any], scope: str = "one-node") -> None:
-    """Calls `f` by a cron expression of five fields, in UTC, on "one-node" or "every-node". Not in this version of the host."""
+    """Calls `f` by a cron expression of five fields, in UTC, on "one-node" or "every-node"."""
     when = text(expression, "a cron expression")
     if scope not in ("one-node", "every-node"):
         raise ValueError(f"scope must be 'one-node' or 'every-node', not {scope!r}")
@@ -69,12 +69,12 @@ def watch(values: Named, f: Callable[[list[Change]], Any]) -> None:
 
 
 def subscribe(topics: str, f: Callable[[Message], Any]) -> None:
-    """Calls `f` for messages on these topics: `*` stands for one segment, a last `>` for the rest. Not in this version of the host."""
+    """Calls `f` for messages on these topics: `*` stands for one segment, a last `>` for the rest."""
     _subscribed.append((text(topics, "a pattern of topics"), f))
 
 
 def on_peer(f: Callable[[Peer], Any]) -> None:
-    """Calls `f` when a member comes or goes. Not in this version of the host."""
+    """Calls `f` when a member comes or goes."""
     _peers.append(f)
 
 

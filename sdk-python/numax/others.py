@@ -74,7 +74,7 @@ class live:  # noqa: N801
 
 
 def publish(topic: str, payload: Data) -> None:
-    """Sends a message when the turn is committed, to the members reachable now. Not in this version of the host."""
+    """Sends a message when the turn is committed, to the members reachable now."""
     call(_host.messaging.publish, text(topic, "a topic"), data(payload, "the payload"))
 
 

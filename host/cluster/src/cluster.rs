@@ -1,25 +1,32 @@
 //! The state machine: events to effects.
 
-use crate::event::{Effect, Event, LinkId, Millis, PeerView, Report};
+use crate::close::Failures;
+use crate::event::{Effect, Event, LinkId, Millis, PeerView};
+use crate::fleeting::Publishers;
 use crate::join::Joining;
 use crate::link::Link;
 use crate::members::profile;
-use crate::push::Ingest;
+use crate::missing::Missing;
+use crate::news::Recent;
+use crate::push::{Ingest, Source};
+use crate::routes::Routes;
 use crate::serve::Wanted;
 use crate::state::Transfer;
-use crate::sync::Pull;
 use crate::{Config, Identity};
 use bytes::Bytes;
-use numax_crdt::{NodeId, Read, Told, VersionVector};
+use numax_crdt::{NodeId, Origin, Read, Told, VersionVector};
 use numax_swim::{self as swim, Swim};
-use numax_wire::{Answer, Message, WireError};
+use numax_wire::{Aliases, Answer, Message, WireError};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 
-/// The same reason for which links with a peer end is reported once in so many milliseconds: configured peers are dialled
-/// again after seconds, for as long as the reason lasts.
-const REPORT_AGAIN_MS: u64 = 60_000;
+/// Digests, pings and impatient pulls that a link may bring in one round. The protocol sends some three, and a few hundred
+/// may have queued up behind a stall; each digest costs its receiver a pass over a vector.
+const MAX_REQUESTS: u32 = 1_000;
+
+/// How long a peer that sent more is to stay away, in milliseconds.
+const RETRY_AFTER_MS: u64 = 5_000;
 
 /// The protocol of one node.
 #[derive(Debug)]
@@ -31,12 +38,20 @@ pub struct Cluster {
     pub(crate) now: Millis,
     /// This node's version vector, as of the end of the state transfer that it receives, if any.
     pub(crate) own: VersionVector,
+    /// Batches that follow on `own` without a gap and were handed to the datastore, where they may wait for others.
+    pub(crate) received: VersionVector,
+    /// Batches that came in bulk. They are not pushed on: neighbours have them, or are pulling them too.
+    pub(crate) caught_up: VersionVector,
+    pub(crate) routes: Routes,
+    pub(crate) recent: Recent,
+    pub(crate) missing: Missing,
+    pub(crate) aliases: Aliases,
+    pub(crate) publishers: Publishers,
     pub(crate) links: BTreeMap<LinkId, Link>,
     next_round: Millis,
+    pub(crate) next_tick: Millis,
     /// Under which number the datastore was asked how far it is, for a round.
     looking: Option<u64>,
-    /// The page of batches that we asked for.
-    pub(crate) pull: Option<Pull>,
     /// The state transfer that this node receives.
     pub(crate) transfer: Option<Transfer>,
     /// Batches that are on their way into the log, by request.
@@ -44,8 +59,7 @@ pub struct Cluster {
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     pub(crate) reads: BTreeMap<u64, (LinkId, u64, Answer)>,
     pub(crate) joining: Option<Joining>,
-    /// Why links ended, as was reported lately.
-    reported: Vec<(Millis, Report)>,
+    pub(crate) failures: BTreeMap<NodeId, Failures>,
     /// The last number given to a request, ours to peers included.
     pub(crate) last_request: u64,
 }
@@ -58,6 +72,7 @@ impl Cluster {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         Self {
             swim: Swim::new(identity.node, identity.began, profile, rng.random()),
+            publishers: Publishers::new(Origin { node: identity.node, start: rng.random() }),
             config,
             identity,
             rng,
@@ -66,12 +81,18 @@ impl Cluster {
             links: BTreeMap::new(),
             next_round: Millis(0),
             looking: None,
-            pull: None,
+            next_tick: Millis::NEVER,
+            received: VersionVector::default(),
+            caught_up: VersionVector::default(),
+            routes: Routes::default(),
+            recent: Recent::default(),
+            missing: Missing::default(),
+            aliases: Aliases::default(),
             transfer: None,
             ingests: BTreeMap::new(),
             reads: BTreeMap::new(),
             joining: None,
-            reported: vec![],
+            failures: BTreeMap::new(),
             last_request: 0,
         }
     }
@@ -85,7 +106,7 @@ impl Cluster {
                 let rows = transfer.as_ref().map_or(&vector, |transfer| &transfer.knows);
                 self.joining = Some(Joining::new(has_peers && rows.is_empty(), self.now));
                 self.own = vector;
-                self.transfer = transfer.map(|state| Transfer::new(state, true, self.now));
+                self.transfer = transfer.map(|state| Transfer::new(state, true));
                 self.schedule_round();
                 self.tell_members(swim::Event::Timer, fx);
                 self.go_on(fx);
@@ -107,19 +128,20 @@ impl Cluster {
                 }
             }
             Event::Applied(batches) => {
-                batches.iter().for_each(|(dot, _)| self.own.set_max(dot.origin, dot.seq));
+                batches.iter().for_each(|(dot, _)| self.advanced(*dot));
                 self.push(&batches, fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),
-            Event::Stop => self.stop(fx),
+            Event::Publish { topic, payload } => self.publish(topic, payload, fx),
+            Event::Stop(why) => self.stop(&why, fx),
         }
     }
 
     /// When [`Event::Timer`] is wanted. May change with every event.
     #[must_use]
     pub fn wake(&self) -> Millis {
-        self.next_round.min(self.swim.wake())
+        self.next_round.min(self.next_tick).min(self.swim.wake())
     }
 
     /// The members of the cluster, as this node sees them.
@@ -143,8 +165,12 @@ impl Cluster {
 
     fn timer(&mut self, fx: &mut Vec<Effect>) {
         self.tell_members(swim::Event::Timer, fx);
+        if self.next_tick <= self.now {
+            self.tick(fx);
+        }
         if self.next_round <= self.now {
             self.schedule_round();
+            self.links.values_mut().for_each(|link| link.requests = 0);
             let request = self.next_request();
             self.looking = Some(request);
             fx.push(Effect::Read { request, read: Read::Progress });
@@ -174,14 +200,24 @@ impl Cluster {
     }
 
     fn message(&mut self, link: LinkId, message: Message, fx: &mut Vec<Effect>) {
-        let Some(state) = self.links.get(&link) else { return };
+        let Some(state) = self.links.get_mut(&link) else { return };
         let peer = state.peer;
+        state.requests += u32::from(match message {
+            Message::Digest(_) | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => {
+                true
+            }
+            Message::Pull { .. } | Message::PullState { .. } => state.serving.is_busy(),
+            _ => false,
+        });
+        if state.requests > MAX_REQUESTS {
+            return self.refuse(link, WireError::RateLimited { retry_after_ms: RETRY_AFTER_MS }, fx);
+        }
         match message {
             Message::Hello(hello) if state.hello.is_none() => self.hello(link, hello, fx),
             Message::Error(error) => self.peer_error(link, error, fx),
             Message::Skipped { .. } => {}
-            // These have streams of their own, so they may overtake the hello. Anti-entropy brings them again.
-            Message::Push(_) | Message::Piece { .. } if !state.ready() => {}
+            // These have streams of their own, so they may overtake the hello. Anti-entropy brings batches again.
+            Message::Push(_) | Message::Piece { .. } | Message::Fleeting(_) if !state.ready() => {}
             _ if !state.ready() => self.refuse(link, WireError::NoHello, fx),
             Message::Hello(hello) => {
                 if state.hello.as_ref() != Some(&hello) {
@@ -191,7 +227,15 @@ impl Cluster {
             Message::Members(message) => self.tell_members(swim::Event::Message { peer, message }, fx),
             Message::Digest(parts) => self.peer_digest(link, &parts, fx),
             Message::Vector(vector) => self.peer_vector(link, &vector, fx),
-            Message::Push(batches) => self.pushed(link, batches, fx),
+            Message::News(news) => self.peer_news(link, news, fx),
+            Message::Aliases { first, origins } => self.peer_aliases(link, first, origins, fx),
+            Message::AliasesKnown(count) => {
+                state.aliases_known = count.clamp(state.aliases_known, state.aliases_told)
+            }
+            Message::Prune(writers) => self.set_child(link, &writers, false),
+            Message::Graft(writers) => self.set_child(link, &writers, true),
+            Message::Fleeting(message) => self.fleeting(link, message, fx),
+            Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
             Message::Pull { id, from } => self.asked(link, id, Wanted::Log(from), fx),
             Message::PullState { id, from, vectors } => {
                 self.asked(link, id, Wanted::State { from, vectors }, fx);
@@ -201,59 +245,15 @@ impl Cluster {
         self.tell_members(swim::Event::Heard { peer }, fx);
     }
 
-    /// Whatever it is, the peer ends the link.
-    fn peer_error(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
-        let Some(state) = self.links.get(&link) else { return };
-        self.report_end(Report::RefusedBy { peer: state.peer, error }, fx);
-        fx.push(Effect::Close { link, error: None });
-        self.forget(link, fx);
-    }
-
-    /// Ends a link because of what its peer did.
-    pub(crate) fn refuse(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
-        let Some(state) = self.links.get(&link) else { return };
-        self.report_end(Report::Refused { peer: state.peer, error: error.clone() }, fx);
-        fx.push(Effect::Send { link, message: Message::Error(error.clone()) });
-        fx.push(Effect::Close { link, error: Some(error) });
-        self.forget(link, fx);
-    }
-
-    fn report_end(&mut self, report: Report, fx: &mut Vec<Effect>) {
-        self.reported.retain(|(at, _)| at.plus(REPORT_AGAIN_MS) > self.now);
-        if !self.reported.iter().any(|(_, before)| *before == report) {
-            self.reported.push((self.now, report.clone()));
-            fx.push(Effect::Report(report));
-        }
-    }
-
-    pub(crate) fn malformed(&mut self, link: LinkId, detail: String, fx: &mut Vec<Effect>) {
-        self.refuse(link, WireError::Malformed { detail }, fx);
-    }
-
     /// Forgets a link, and goes on without it.
     pub(crate) fn forget(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(gone) = self.links.remove(&link) else { return };
         if gone.ready() && self.links_with(gone.peer).next().is_none() {
             self.tell_members(swim::Event::LinkDown { peer: gone.peer }, fx);
         }
-        self.pull.take_if(|pull| pull.link == link);
+        self.routes.link_down(link);
         self.joining.iter_mut().for_each(|joining| joining.lost(link));
         self.go_on(fx);
-    }
-
-    fn stop(&mut self, fx: &mut Vec<Effect>) {
-        self.tell_members(swim::Event::Leave, fx);
-        for link in std::mem::take(&mut self.links).into_keys() {
-            fx.push(Effect::Send { link, message: Message::Error(WireError::Shutdown) });
-            fx.push(Effect::Close { link, error: Some(WireError::Shutdown) });
-        }
-    }
-
-    /// The nodes that can be talked to, each by its newest link.
-    pub(crate) fn ready_links(&self) -> Vec<LinkId> {
-        let newest: BTreeMap<NodeId, LinkId> =
-            self.links.iter().filter(|(_, link)| link.ready()).map(|(id, link)| (link.peer, *id)).collect();
-        newest.into_values().collect()
     }
 
     pub(crate) fn next_request(&mut self) -> u64 {
@@ -283,6 +283,8 @@ impl Cluster {
                 transfer.for_each(|transfer| (transfer.sender, transfer.informed) = (None, None));
             }
         }
+        self.missing.adapt();
+        self.publishers.forget_silent(self.now);
         self.ask_somebody(fx);
         self.go_on(fx);
     }

@@ -51,8 +51,8 @@ pub struct Config {
     pub transfer_patience_ms: u64,
     /// How long a node that began empty waits for a first peer, in milliseconds.
     pub join_patience_ms: u64,
-    /// Added to the fanout: how many peers beyond the logarithm of the cluster's size get a push.
-    pub fanout_extra: usize,
+    /// To how many links a batch is pushed at most. None: max(3, ceil(log2 N) + 1) for N members.
+    pub fanout: Option<usize>,
 }
 
 impl Default for Config {
@@ -70,7 +70,7 @@ impl Default for Config {
             backlog_bytes: 8 * 1024 * 1024,
             transfer_patience_ms: 60_000,
             join_patience_ms: 10_000,
-            fanout_extra: 1,
+            fanout: None,
         }
     }
 }

@@ -77,8 +77,15 @@ pub enum Event {
     },
     /// The time that [`Cluster::wake`](crate::Cluster::wake) gave has come. Early, late and extra ones do no harm.
     Timer,
-    /// The node shuts down.
-    Stop,
+    /// Send this to all nodes that are reachable now. What is beyond the limits of [`numax_wire::Fleeting`] is dropped.
+    Publish {
+        /// What it is about.
+        topic: String,
+        /// What it says.
+        payload: Bytes,
+    },
+    /// The node ends, and tells its peers why.
+    Stop(WireError),
 }
 
 /// Something to be done.
@@ -127,6 +134,15 @@ pub enum Effect {
         link: LinkId,
         /// What it said.
         hello: Hello,
+    },
+    /// Another node has published this.
+    Deliver {
+        /// Which node.
+        node: NodeId,
+        /// What it is about.
+        topic: String,
+        /// What it says.
+        payload: Bytes,
     },
     /// Modules may start. At once, unless the datastore is empty and there are to be peers: then the node has what its first
     /// peer had, or there was nobody for a while.
@@ -190,8 +206,6 @@ pub struct PeerView {
     pub node: NodeId,
     /// Its name.
     pub name: String,
-    /// Where it can be dialled.
-    pub listen: Option<String>,
     /// Whether we opened the link.
     pub dialed: bool,
     /// The protocol version of the link.

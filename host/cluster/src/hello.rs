@@ -17,7 +17,6 @@ impl Cluster {
             cluster_id: self.identity.cluster_id,
             node: self.identity.node,
             name: self.identity.name.clone(),
-            listen: self.identity.listen.clone(),
         };
         fx.push(Effect::Send { link, message: Message::Hello(hello) });
     }
@@ -31,6 +30,12 @@ impl Cluster {
                     state.hello = Some(hello.clone());
                 }
                 fx.push(Effect::PeerReady { link, hello });
+                // Before the digest, which lets the peer begin to push.
+                let pruned = self.routes.link_up(link, peer);
+                if !pruned.is_empty() {
+                    fx.push(Effect::Send { link, message: Message::Prune(pruned) });
+                }
+                self.tell_aliases(link, fx);
                 self.send_digest(link, fx);
                 self.tell_members(numax_swim::Event::LinkUp { peer, dialed }, fx);
             }

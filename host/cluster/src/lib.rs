@@ -9,15 +9,14 @@
 //! links there are.
 //!
 //! # How batches spread
-//! 1. **Push.** A batch that was applied here for the first time, written here or received, goes to K ready peers that
-//!    are not known to have it ([`fanout`]). It is pushed once and then forgotten. Push makes operations fast; it is
-//!    allowed to fail, and under load it is dropped.
-//! 2. **At once.** A batch that has to wait names what it depends on, which its sender must have: the receiver
-//!    requests it there.
+//! 1. **Push.** A batch that was applied here for the first time, written here or received, goes down its writer's tree
+//!    (`routes`), to K links at most. Push makes operations fast; it is allowed to fail, and under load it is dropped.
+//! 2. **Repair.** Links tell each other what advanced (`news`), and a batch names what it depends on. What does not come
+//!    by itself in time (`missing`) is pulled, which also mends the tree.
 //! 3. **Anti-entropy** (`sync`). About once a second a random ready peer gets a digest of our version vector, and at
-//!    once when it becomes ready. Where its own differs it sends its vector, and we request what we lack.
+//!    once when it becomes ready. Where its own differs it sends its vector.
 //!
-//! A node requests what it lacks from one peer at a time, as pages of its log; and when no log reaches back so far,
+//! A node requests what it lacks as pages of logs, each origin from one peer at a time; and when no log reaches back so far,
 //! as state (`state`): rows, page by page, each from any peer that has them.
 //!
 //! Version vectors suffice because batches are numbered without gaps per origin and applied in causal order: a vector
@@ -32,16 +31,20 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
+mod close;
 mod cluster;
 mod config;
 mod digest;
 mod event;
-pub mod fanout;
+mod fleeting;
 mod hello;
 mod join;
 mod link;
 mod members;
+mod missing;
+mod news;
 mod push;
+mod routes;
 mod serve;
 mod state;
 mod sync;

@@ -2,8 +2,9 @@
 
 use crate::event::{LinkId, Millis, PeerView};
 use crate::serve::Serving;
+use crate::sync::Pull;
 use bytes::Bytes;
-use numax_crdt::{NodeId, VersionVector};
+use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_wire::{Assembly, Hello};
 
 /// State of one link.
@@ -21,7 +22,22 @@ pub(crate) struct Link {
     /// Whether the peer has compared its vector with ours. Before that nothing is pushed to it: much of what it would get
     /// it may have, and anti-entropy, which starts at once, finds out.
     pub(crate) compared: bool,
-    /// What the peer has and we lacked when we heard of it.
+    /// Whether we have answered a digest of the peer. From then on news is enough.
+    pub(crate) answered: bool,
+    /// What the peer was pushed or told as news.
+    pub(crate) told: VersionVector,
+    /// The peer's aliases.
+    pub(crate) aliases: Vec<Origin>,
+    /// How many of our aliases the peer was told, and how many it has confirmed.
+    pub(crate) aliases_told: usize,
+    pub(crate) aliases_known: usize,
+    /// Requests of the peer in this round that did not wait for an answer to the one before.
+    pub(crate) requests: u32,
+    /// The page of its log that is on its way or being applied.
+    pub(crate) pull: Option<Pull>,
+    /// The origins that its log was asked for last.
+    pub(crate) pulling: VersionVector,
+    /// What the peer has and is to be pulled.
     pub(crate) ahead: VersionVector,
     /// The peer's log does not reach back to that.
     pub(crate) behind: bool,
@@ -62,6 +78,14 @@ impl Link {
             known: VersionVector::default(),
             compared: false,
             ahead: VersionVector::default(),
+            answered: false,
+            told: VersionVector::default(),
+            aliases: Vec::new(),
+            aliases_told: 0,
+            aliases_known: 0,
+            requests: 0,
+            pull: None,
+            pulling: VersionVector::default(),
             behind: false,
             more: false,
             asked: None,
@@ -82,14 +106,14 @@ impl Link {
         self.ready() && self.asked.is_none()
     }
 
-    /// Of each origin of which the peer has more than `own`, the number of the first batch that is lacking.
-    pub(crate) fn lacking(&mut self, own: &VersionVector) -> VersionVector {
-        let lacks = |(origin, seq): &(&_, u64)| *seq > own.get(origin);
+    /// Of each origin of which the peer has more than we have, the number of the first batch that is lacking.
+    pub(crate) fn lacking(&mut self, have: impl Fn(&Origin) -> u64) -> VersionVector {
+        let lacks = |(origin, seq): &(&_, u64)| *seq > have(origin);
         let from: VersionVector =
-            self.ahead.iter().filter(lacks).map(|(origin, _)| (*origin, own.get(origin) + 1)).collect();
+            self.ahead.iter().filter(lacks).map(|(origin, _)| (*origin, have(origin) + 1)).collect();
         if from.is_empty() {
             self.ahead = VersionVector::default();
-            self.behind = false;
+            (self.behind, self.more) = (false, false);
         }
         from
     }
@@ -100,7 +124,6 @@ impl Link {
             link,
             node: self.peer,
             name: hello.name.clone(),
-            listen: hello.listen.clone(),
             dialed: self.dialed,
             protocol: self.protocol,
         })

@@ -2,14 +2,27 @@
 
 use crate::Cluster;
 use crate::event::{Effect, LinkId, Report};
-use crate::fanout;
+use crate::routes::Arrival;
 use bytes::Bytes;
-use numax_crdt::{Ask, BatchHeader, Dot, Ingested, VersionVector};
-use numax_wire::{End, MAX_BATCHES, Message, WireError};
+use numax_crdt::{Ask, BatchHeader, Dot, Ingested, NodeId, Origin, VersionVector};
+use numax_wire::{End, MAX_BATCHES, MAX_FRAME, Message, WireError, unpack};
 use std::collections::BTreeMap;
 
 /// Bytes after which a push is split into several messages.
 const PUSH_BYTES: usize = 1024 * 1024;
+
+/// A page with more batches than this is catching up, and no repair of a few lost pushes.
+const FEW: usize = 32;
+
+/// How batches came.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    Push,
+    /// As the page that we wait for, with what comes after it.
+    Page(End),
+    /// As the answer to a request that was given up.
+    LatePage,
+}
 
 /// Batches on their way into the log.
 #[derive(Debug)]
@@ -25,63 +38,63 @@ pub(crate) struct Ingest {
 }
 
 impl Cluster {
-    /// Sends batches that were just applied to K peers each.
-    pub(crate) fn push(&mut self, batches: &[(Dot, Bytes)], fx: &mut Vec<Effect>) {
-        let mut targets = self.ready_links();
-        if targets.is_empty() || batches.is_empty() {
-            return;
-        }
-        fanout::shuffle(&mut targets, &mut self.rng);
-        let fanout = fanout::count(targets.len() + 1, self.config.fanout_extra);
-        let mut chosen: BTreeMap<LinkId, Vec<Bytes>> = BTreeMap::new();
-        for (dot, bytes) in batches {
-            let mut left = fanout;
-            for target in &targets {
-                let Some(link) = self.links.get(target) else { continue };
-                if left == 0 {
-                    break;
-                }
-                // What a node has written it has, unless it lost it; then it asks for it.
-                let has = link.peer == dot.origin.node || link.known.covers(*dot);
-                if link.compared && !has {
-                    chosen.entry(*target).or_default().push(bytes.clone());
-                    left -= 1;
-                }
-            }
-        }
-        for (link, batches) in chosen {
-            self.push_to(link, batches, fx);
+    /// To how many links a batch is pushed at most. A little above the logarithm of the cluster's size, the first batch
+    /// of a writer reaches nearly every node in a few hops.
+    fn fanout(&self) -> usize {
+        let nodes = self.swim.count_living().max(self.routes.links()) + 1;
+        self.config.fanout.unwrap_or((nodes.next_power_of_two().trailing_zeros() as usize + 1).max(3))
+    }
+
+    /// A peer grafts or prunes its link for these writers.
+    pub(crate) fn set_child(&mut self, link: LinkId, writers: &[NodeId], wanted: bool) {
+        for writer in writers {
+            self.routes.of(*writer, &mut self.rng).set_child(link, wanted);
         }
     }
 
-    fn push_to(&mut self, link: LinkId, batches: Vec<Bytes>, fx: &mut Vec<Effect>) {
-        let Some(state) = self.links.get(&link) else { return };
+    /// Sends batches that were just applied down their writers' trees.
+    pub(crate) fn push(&mut self, batches: &[(Dot, Bytes)], fx: &mut Vec<Effect>) {
+        let fanout = self.fanout();
+        let mut chosen: BTreeMap<LinkId, Vec<&(Dot, Bytes)>> = BTreeMap::new();
+        for batch @ (dot, _) in batches.iter().filter(|(dot, _)| !self.caught_up.covers(*dot)) {
+            // What a node has written it has, unless it lost it; then it asks for it.
+            let lacks = |child: &&LinkId| {
+                let link = self.links.get(*child);
+                link.is_some_and(|link| {
+                    link.compared && link.peer != dot.origin.node && !link.known.covers(*dot)
+                })
+            };
+            for child in
+                self.routes.of(dot.origin.node, &mut self.rng).children.iter().filter(lacks).take(fanout)
+            {
+                chosen.entry(*child).or_default().push(batch);
+            }
+        }
+        for (link, batches) in chosen {
+            self.push_to(link, &batches, fx);
+        }
+    }
+
+    fn push_to(&mut self, link: LinkId, batches: &[&(Dot, Bytes)], fx: &mut Vec<Effect>) {
+        let Some(state) = self.links.get_mut(&link) else { return };
         if state.backlog > self.config.backlog_bytes {
             let batches = batches.len() as u64;
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }
         let mut message = Vec::new();
         let mut size = 0;
-        for batch in batches {
+        for (dot, batch) in batches {
             let full = size + batch.len() > PUSH_BYTES || message.len() == MAX_BATCHES;
             if full && !message.is_empty() {
                 fx.push(Effect::Send { link, message: Message::Push(std::mem::take(&mut message)) });
                 size = 0;
             }
             size += batch.len();
-            message.push(batch);
+            state.told.set(dot.origin, dot.seq);
+            message.push(self.aliases.pack(batch, state.aliases_known));
         }
         fx.push(Effect::Send { link, message: Message::Push(message) });
-    }
-
-    pub(crate) fn pushed(&mut self, link: LinkId, batches: Vec<Bytes>, fx: &mut Vec<Effect>) {
-        let Some(state) = self.links.get(&link) else { return };
-        let size: usize = batches.iter().map(Bytes::len).sum();
-        if state.ingesting > 0 && state.ingesting + size > self.config.ingest_bytes {
-            let batches = batches.len() as u64;
-            return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
-        }
-        self.ingest(link, batches, None, fx);
+        self.tell_aliases(link, fx);
     }
 
     /// Hands batches to the replica and notes that the peer has them. They are handed over even if we have them: the
@@ -89,29 +102,52 @@ impl Cluster {
     pub(crate) fn ingest(
         &mut self,
         link: LinkId,
-        batches: Vec<Bytes>,
-        page: Option<End>,
+        mut batches: Vec<Bytes>,
+        source: Source,
         fx: &mut Vec<Effect>,
     ) {
         let request = self.next_request();
-        let Some(state) = self.links.get_mut(&link) else { return };
+        let Some(state) = self.links.get_mut(&link).filter(|_| !batches.is_empty()) else { return };
+        let (headers, bytes) = match unpack_all(&mut batches, &state.aliases) {
+            Ok(read) => read,
+            Err(detail) => return self.malformed(link, detail, fx),
+        };
+        let page = if let Source::Page(end) = source { Some(end) } else { None };
+        if page.is_none() && state.ingesting > 0 && state.ingesting + bytes > self.config.ingest_bytes {
+            let batches = batches.len() as u64;
+            return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
+        }
         let (mut last, mut needs) = (VersionVector::default(), VersionVector::default());
-        for batch in &batches {
-            let header = match BatchHeader::peek(batch) {
-                Ok(header) => header,
-                Err(error) => return self.malformed(link, format!("a batch: {error}"), fx),
-            };
+        let mut pruned = Vec::new();
+        for header in headers {
+            let dot @ Dot { origin, seq } = header.dot();
+            let (own, before) = (self.own.get(&origin), seq.saturating_sub(1));
+            let have = own.max(self.received.get(&origin));
+            if have == before {
+                self.received.set(origin, seq);
+            }
+            if source == Source::Push {
+                match self.routes.of(origin.node, &mut self.rng).pushed(link, state.peer, dot) {
+                    Arrival::First => self.missing.count_push(seq <= have),
+                    Arrival::Prune => pruned.push(origin.node),
+                    Arrival::Again => {}
+                }
+            }
             // Who has a batch has all batches before it of the same origin, and all that its writer had.
-            let Dot { origin, seq } = header.dot();
-            let before = header.heads.into_iter().chain([Dot { origin, seq: seq.saturating_sub(1) }]);
-            for dot in before.filter(|dot| !self.own.covers(*dot)) {
+            let lacking = header.heads.into_iter().filter(|head| !self.own.covers(*head));
+            for dot in lacking.chain((own < before).then_some(Dot { origin, seq: before })) {
                 needs.set_max(dot.origin, dot.seq);
             }
             last.set_max(origin, seq);
         }
+        if !pruned.is_empty() {
+            fx.push(Effect::Send { link, message: Message::Prune(pruned) });
+        }
+        if source != Source::Push && (batches.len() > FEW || page == Some(End::More)) {
+            self.caught_up.merge(&last);
+        }
         state.known.merge(&last);
         state.known.merge(&needs);
-        let bytes = batches.iter().map(Bytes::len).sum();
         state.ingesting += bytes;
         self.ingests.insert(request, Ingest { link, bytes, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
@@ -119,6 +155,9 @@ impl Cluster {
 
     pub(crate) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
         let Some(Ingest { link, bytes, last, needs, page }) = self.ingests.remove(&request) else { return };
+        if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
+            last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));
+        }
         let Some(state) = self.links.get_mut(&link) else { return };
         state.ingesting = state.ingesting.saturating_sub(bytes);
         let (gained, waits) = match outcome {
@@ -135,8 +174,12 @@ impl Cluster {
         match waits {
             true => {
                 // What they wait for comes with a later page if it was asked for.
-                state.more = page == Some(End::More) && state.ahead.covers_vector(&needs);
-                state.ahead.merge(&needs);
+                let asked_for = |(origin, _)| state.pulling.get(origin) > 0;
+                if page == Some(End::More) {
+                    state.more = state.ahead.covers_vector(&needs) && needs.iter().all(asked_for);
+                    state.ahead.merge(&needs);
+                }
+                self.expect(link, &needs);
             }
             false => self.own.merge(&last),
         }
@@ -145,4 +188,18 @@ impl Cluster {
             page => self.page_done(link, page, gained, fx),
         }
     }
+}
+
+/// Unpacks batches in place, and gives their headers and their bytes together; or what is wrong with them.
+fn unpack_all(batches: &mut [Bytes], aliases: &[Origin]) -> Result<(Vec<BatchHeader>, usize), String> {
+    let (mut headers, mut bytes) = (Vec::with_capacity(batches.len()), 0);
+    for batch in batches {
+        *batch = unpack(std::mem::take(batch), aliases).map_err(|error| format!("a batch: {error}"))?;
+        bytes += batch.len();
+        if bytes > MAX_FRAME {
+            return Err(format!("batches of more than {MAX_FRAME} bytes at once"));
+        }
+        headers.push(BatchHeader::peek(batch).map_err(|error| format!("a batch: {error}"))?);
+    }
+    Ok((headers, bytes))
 }

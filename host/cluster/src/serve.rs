@@ -5,6 +5,7 @@ use crate::event::{Effect, LinkId, Report};
 use bytes::Bytes;
 use numax_crdt::{LogPage, PageRequest, Read, VersionVector};
 use numax_wire::{Answer, End, Vectors};
+use rand::seq::SliceRandom;
 
 /// What a peer asks for.
 #[derive(Debug)]
@@ -32,6 +33,13 @@ pub(crate) struct Serving {
     after: VersionVector,
     cursor: Option<u64>,
     vectors: Vectors,
+}
+
+impl Serving {
+    /// Whether a request waits for its turn, or an answer for room.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.waiting.is_some() || self.sending.is_some()
+    }
 }
 
 impl Cluster {
@@ -90,6 +98,8 @@ impl Cluster {
                 // A long stretch of log that the peer has. It waits for batches, so read on.
                 state.serving.waiting.get_or_insert((id, Wanted::Log(None)));
             } else {
+                let batches =
+                    batches.iter().map(|batch| self.aliases.pack(batch, state.aliases_known)).collect();
                 self.answer(link, id, &Answer::Batches { batches, end }, fx);
             }
         }
@@ -112,10 +122,12 @@ impl Cluster {
         self.serve_waiting(fx);
     }
 
-    /// Serves those that had to wait for their turn, those with the oldest links first.
+    /// Serves those that had to wait for their turn, in an order that starves nobody.
     fn serve_waiting(&mut self, fx: &mut Vec<Effect>) {
         let waiting = self.links.iter().filter(|(_, link)| link.serving.waiting.is_some());
-        for link in waiting.map(|(id, _)| *id).collect::<Vec<_>>() {
+        let mut waiting: Vec<LinkId> = waiting.map(|(id, _)| *id).collect();
+        waiting.shuffle(&mut self.rng);
+        for link in waiting {
             self.serve(link, fx);
         }
     }

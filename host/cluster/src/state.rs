@@ -9,11 +9,11 @@
 
 use crate::Cluster;
 use crate::event::{Effect, LinkId, Millis, Report};
-use crate::fanout;
 use crate::link::{Asked, Link};
 use bytes::Bytes;
 use numax_crdt::{Ask, TransferState, VersionVector};
 use numax_wire::{Message, Vectors};
+use rand::seq::SliceRandom;
 
 /// The transfer that this node receives.
 #[derive(Debug)]
@@ -29,14 +29,14 @@ pub(crate) struct Transfer {
     pub(crate) informed: Option<LinkId>,
     /// The request under which a page is being taken, or the transfer finished.
     taking: Option<u64>,
-    /// When there was progress last.
-    moved: Millis,
+    /// Since when attempts have failed, with no progress between. Time without anybody to ask begins no such count.
+    failing_since: Option<Millis>,
     /// The replica is to forget it.
     abandoned: bool,
 }
 
 impl Transfer {
-    pub(crate) fn new(state: TransferState, has_begun: bool, now: Millis) -> Self {
+    pub(crate) fn new(state: TransferState, has_begun: bool) -> Self {
         Self {
             state,
             has_begun,
@@ -44,7 +44,7 @@ impl Transfer {
             sender: None,
             informed: None,
             taking: None,
-            moved: now,
+            failing_since: None,
             abandoned: false,
         }
     }
@@ -58,7 +58,7 @@ impl Cluster {
             // What comes by the transfer is a part of what is lacking, and may lead to where the logs begin.
             Some(_) => {}
             None => {
-                self.transfer = Some(Transfer::new(TransferState::default(), false, self.now));
+                self.transfer = Some(Transfer::new(TransferState::default(), false));
                 fx.push(Effect::Report(Report::TransferBegins));
                 self.ask_for_state(fx);
             }
@@ -80,7 +80,7 @@ impl Cluster {
         match (&self.transfer, state) {
             (Some(transfer), _) if transfer.taking.is_some() => {}
             (Some(transfer), Some(state)) if transfer.has_begun && transfer.state == state => {}
-            (_, Some(state)) => self.transfer = Some(Transfer::new(state, true, self.now)),
+            (_, Some(state)) => self.transfer = Some(Transfer::new(state, true)),
             (Some(transfer), None) if transfer.has_begun => self.transfer = None,
             _ => {}
         }
@@ -120,7 +120,7 @@ impl Cluster {
         let able =
             |(_, link): &(&LinkId, &Link)| link.free() && link.no_state_until <= self.now && of_use(link);
         let mut able: Vec<(&LinkId, &Link)> = self.links.iter().filter(able).collect();
-        fanout::shuffle(&mut able, &mut self.rng);
+        able.shuffle(&mut self.rng);
         let sum = |vector: &VersionVector| vector.iter().map(|(_, seq)| u128::from(seq)).sum::<u128>();
         // The first page decides what there is to know, and comes from who has most.
         let best = if is_first {
@@ -177,7 +177,7 @@ impl Cluster {
         let patience = self.config.transfer_patience_ms;
         let Some(transfer) = &mut self.transfer else { return };
         (transfer.sender, transfer.informed) = (None, None);
-        if transfer.has_begun && transfer.moved.plus(patience) <= self.now {
+        if transfer.has_begun && transfer.failing_since.get_or_insert(self.now).plus(patience) <= self.now {
             self.abandon(fx);
         }
     }
@@ -192,12 +192,14 @@ impl Cluster {
         let taken = |transfer: &&mut Transfer| transfer.taking == Some(request);
         let Some(transfer) = self.transfer.as_mut().filter(taken) else { return };
         transfer.taking = None;
+        // The datastore drops what waits when it turns to other rows.
+        self.received = VersionVector::default();
         match outcome {
             Ok(Some(state)) => {
                 let (first, moved) = (!transfer.has_begun, transfer.state != state);
                 (transfer.state, transfer.has_begun) = (state, true);
                 if moved {
-                    transfer.moved = self.now;
+                    transfer.failing_since = None;
                 }
                 if first {
                     self.nobody_is_behind();

@@ -3,18 +3,25 @@
 use crate::Cluster;
 use crate::digest::{digest, in_parts, part};
 use crate::event::{Effect, LinkId, Millis};
-use crate::fanout;
 use crate::link::{Asked, Link};
+use crate::push::Source;
 use bytes::Bytes;
-use numax_crdt::VersionVector;
+use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_wire::{Answer, End, Message};
 use rand::RngExt;
+use rand::seq::SliceRandom;
 
-/// The page of batches that we wait for. One at a time over all links: with more, a node that comes back after a long
-/// absence would get everything from everybody.
+/// Peers whose logs are read at once.
+const PULLS_AT_ONCE: usize = 4;
+
+/// While batches flow, digests always differ, and are answered with news. One in so many gets the vector all the same,
+/// for what is no longer news.
+const VECTOR_EVERY: u32 = 8;
+
+/// A page of batches that we wait for. No other peer is asked for its origins meanwhile: a node that comes back after a
+/// long absence would get everything from everybody.
 #[derive(Debug)]
 pub(crate) struct Pull {
-    pub(crate) link: LinkId,
     /// When another is asked as well. None once the page is here and being applied, which ends by itself.
     until: Option<Millis>,
 }
@@ -38,11 +45,19 @@ impl Cluster {
 
     pub(crate) fn peer_digest(&mut self, link: LinkId, theirs: &[u64], fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
+        let first = !std::mem::replace(&mut state.answered, true);
         let ours = in_parts(&self.own, theirs.len());
         if ours == theirs {
             state.known.merge(&self.own);
             return self.compared(link, fx);
         }
+        let busy = self.recent.within(self.config.sync_interval_ms, self.now);
+        if busy && !first && !self.rng.random_ratio(1, VECTOR_EVERY) {
+            self.tell_news(link, fx);
+            return;
+        }
+        // The peer may have found our first digest equal to its own, and said nothing.
+        state.compared = true;
         let differ: Vec<bool> = ours.iter().zip(theirs).map(|(ours, theirs)| ours != theirs).collect();
         let of_those = self
             .own
@@ -55,8 +70,7 @@ impl Cluster {
     pub(crate) fn peer_vector(&mut self, link: LinkId, vector: &VersionVector, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         state.known.merge(vector);
-        let ahead = vector.iter().filter(|(origin, seq)| *seq > self.own.get(origin));
-        ahead.for_each(|(origin, seq)| state.ahead.set_max(*origin, seq));
+        self.expect(link, vector);
         self.compared(link, fx);
     }
 
@@ -72,29 +86,48 @@ impl Cluster {
         self.look_whether_joined(fx);
     }
 
-    /// Asks a peer that has what we lack for batches, unless a page is on its way. If no log reaches back so far, state has
-    /// to be transferred.
+    /// Asks peers that have what we lack for batches, unless these are on their way. If no log reaches back so far, state
+    /// has to be transferred.
     pub(crate) fn pull(&mut self, fx: &mut Vec<Effect>) {
-        if self.pull.as_ref().is_some_and(|pull| pull.until.is_none_or(|until| until > self.now)) {
-            return;
+        let (mut busy, mut links) = (Vec::new(), Vec::new());
+        for (id, link) in &self.links {
+            if link.pull.as_ref().is_some_and(|pull| pull.until.is_none_or(|until| until > self.now)) {
+                busy.push(*id);
+            } else if !link.ahead.is_empty() || link.behind {
+                links.push(*id);
+            }
         }
-        let ready = self.links.iter().filter(|(_, link)| link.ready());
-        let mut links: Vec<LinkId> = ready.map(|(id, _)| *id).collect();
-        fanout::shuffle(&mut links, &mut self.rng);
+        links.shuffle(&mut self.rng);
         // Whose log was being read goes on.
         links.sort_by_key(|link| self.links.get(link).is_none_or(|link| !link.more));
+        // A transfer needs peers that are free to give state.
+        let most = if self.transfer.is_some() { 1 } else { PULLS_AT_ONCE };
         let (mut lacking, mut hope) = (false, false);
         for link in links {
-            let Some(state) = self.links.get_mut(&link) else { continue };
-            let from = state.lacking(&self.own);
-            if from.is_empty() {
+            let Some(state) = self.links.get_mut(&link).filter(|_| busy.len() < most) else { continue };
+            let from = state.lacking(|origin| self.own.get(origin).max(self.received.get(origin)));
+            lacking |= !from.is_empty();
+            hope |= !from.is_empty() && !state.behind;
+            if state.behind || !state.free() {
                 continue;
             }
-            if !state.behind && state.free() {
-                return self.ask_for_batches(link, from, fx);
+            let taken = |origin: &Origin| {
+                busy.iter()
+                    .filter_map(|other| self.links.get(other))
+                    .any(|other| other.pulling.get(origin) > 0)
+            };
+            let from: VersionVector = from
+                .iter()
+                .filter(|(origin, _)| !taken(origin))
+                .map(|(origin, seq)| (*origin, seq))
+                .collect();
+            if !from.is_empty() {
+                self.ask_for_batches(link, from, fx);
+                busy.push(link);
             }
-            lacking = true;
-            hope |= !state.behind;
+        }
+        if !busy.is_empty() {
+            return;
         }
         match (lacking, hope) {
             (true, false) => self.begin_transfer(fx),
@@ -109,9 +142,18 @@ impl Cluster {
         let until = Some(self.now.plus(self.config.pull_patience_ms));
         let Some(state) = self.links.get_mut(&link) else { return };
         state.asked = Some(Asked { id, heard: self.now, state_from: None });
-        self.pull = Some(Pull { link, until });
+        state.pull = Some(Pull { until });
         self.transfer.iter_mut().for_each(|transfer| transfer.is_next = true);
         let from = (!std::mem::take(&mut state.more)).then_some(from);
+        if let Some(from) = &from {
+            state.pulling.clone_from(from);
+            let mut writers: Vec<NodeId> = from.iter().map(|(origin, _)| origin.node).collect();
+            writers.dedup();
+            writers.retain(|writer| self.routes.pulled(*writer, link));
+            if !writers.is_empty() {
+                fx.push(Effect::Send { link, message: Message::Graft(writers) });
+            }
+        }
         fx.push(Effect::Send { link, message: Message::Pull { id, from } });
     }
 
@@ -136,16 +178,14 @@ impl Cluster {
         match (Answer::decode(answer), asked) {
             (Err(error), _) => self.refuse(link, error.into(), fx),
             (Ok(Answer::Batches { batches, end }), Some(Asked { state_from: None, .. })) => {
-                let ours = self.pull.as_mut().filter(|pull| pull.link == link);
-                ours.into_iter().for_each(|pull| pull.until = None);
+                state.pull = Some(Pull { until: None });
                 if batches.is_empty() {
                     self.page_done(link, Some(end), false, fx);
                 } else {
-                    self.ingest(link, batches, Some(end), fx);
+                    self.ingest(link, batches, Source::Page(end), fx);
                 }
             }
-            // The answer to a request that was given up: as good as a push.
-            (Ok(Answer::Batches { batches, .. }), _) => self.pushed(link, batches, fx),
+            (Ok(Answer::Batches { batches, .. }), _) => self.ingest(link, batches, Source::LatePage, fx),
             (Ok(Answer::State(page)), Some(Asked { state_from: Some(from), .. })) => {
                 self.state_page(link, &from, page, fx);
             }
@@ -157,8 +197,8 @@ impl Cluster {
     /// this round: asking again at once would bring the same.
     pub(crate) fn page_done(&mut self, link: LinkId, page: Option<End>, gained: bool, fx: &mut Vec<Effect>) {
         let Some(end) = page else { return };
-        self.pull.take_if(|pull| pull.link == link);
         if let Some(state) = self.links.get_mut(&link) {
+            state.pull = None;
             match end {
                 End::Behind => state.behind = true,
                 _ if !gained && !state.more => state.ahead = VersionVector::default(),

@@ -95,7 +95,7 @@ impl RuntimeIntrospection for Modules {
         let member = |peer: numax_runtime::PeerView| MemberFacts {
             id: peer.id.to_string(),
             name: peer.name,
-            address: peer.address,
+            address: peer.addresses.into_iter().next().unwrap_or_default(),
             state: match peer.state {
                 PeerState::Alive => "alive",
                 PeerState::Suspect => "suspect",

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use numax_crdt::NodeId;
 use numax_os::ports::{OwnPort, Protocol};
 use numax_replica::Replica;
-use numax_runtime::{Backend, Deterministic, PeerView};
+use numax_runtime::{Backend, Bus, Deterministic};
 use numax_snapshots::Manifest;
 
 use crate::NodeError;
@@ -22,6 +22,7 @@ pub struct Node {
     pub(crate) datastore: Arc<Datastore>,
     cluster: Option<Arc<ClusterHandle>>,
     snapshots: Arc<Snapshots>,
+    bus: Bus,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
 }
 
@@ -43,13 +44,14 @@ impl Node {
     pub async fn start(config: &NodeConfig) -> Result<Self, NodeError> {
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
+        let bus = Bus::default();
         let cluster = match config.clustered() {
-            true => Some(Arc::new(ClusterHandle::start(config, &datastore).await?)),
+            true => Some(Arc::new(ClusterHandle::start(config, &datastore, &bus).await?)),
             false => None,
         };
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
-        Ok(Self { datastore, cluster, snapshots, _cluster_ports: bound.map(own) })
+        Ok(Self { datastore, cluster, snapshots, bus, _cluster_ports: bound.map(own) })
     }
 
     /// A node for a run that repeats: alone, with the identity, clock and ids of a seed. Of the configuration only the
@@ -60,7 +62,7 @@ impl Node {
     pub fn deterministic(config: &NodeConfig, world: Arc<Deterministic>) -> Result<Self, NodeError> {
         let datastore = Datastore::new(config, Some(world));
         let snapshots = Snapshots::start(config, datastore.clone())?;
-        Ok(Self { datastore, cluster: None, snapshots, _cluster_ports: None })
+        Ok(Self { datastore, cluster: None, snapshots, bus: Bus::default(), _cluster_ports: None })
     }
 
     /// Opens the datastore now, for who cannot do without it.
@@ -140,7 +142,7 @@ impl Backend for Node {
         self.datastore.open_for_module().await.map(|open| open.node)
     }
 
-    fn peers(&self) -> Vec<PeerView> {
-        self.cluster.as_ref().map(|cluster| cluster.peers()).unwrap_or_default()
+    fn bus(&self) -> &Bus {
+        &self.bus
     }
 }

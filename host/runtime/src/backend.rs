@@ -1,10 +1,12 @@
 //! What the runtime needs of the node around it.
 
+use crate::Bus;
+use bytes::Bytes;
 use numax_crdt::NodeId;
 use numax_replica::Replica;
 use rustls::pki_types::CertificateDer;
 use std::net::{IpAddr, ToSocketAddrs};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// The node, as modules see it. Implemented by the node; tests have a small one of their own.
 #[async_trait::async_trait]
@@ -34,8 +36,18 @@ pub trait Backend: Send + Sync + 'static {
         rustls_native_certs::load_native_certs().certs
     }
 
+    /// Where its modules meet each other and the cluster.
+    fn bus(&self) -> &Bus;
+
+    /// The wall clock by which timers go off.
+    fn now(&self) -> SystemTime {
+        SystemTime::now()
+    }
+
     /// The members of the cluster that this node knows, itself left out.
-    fn peers(&self) -> Vec<PeerView>;
+    fn peers(&self) -> Vec<PeerView> {
+        self.bus().peers()
+    }
 }
 
 /// A member of the cluster.
@@ -45,8 +57,10 @@ pub struct PeerView {
     pub id: NodeId,
     /// Its configured name; empty if it has none.
     pub name: String,
-    /// Where it is reached.
-    pub address: String,
+    /// Where it is reached, the best first; nowhere if it only dials.
+    pub addresses: Vec<String>,
+    /// What its [`Bus::facts`] says.
+    pub facts: Bytes,
     /// How it seems to be.
     pub state: PeerState,
     /// Round trip to it, if it was measured.

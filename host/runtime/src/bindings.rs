@@ -71,6 +71,34 @@ pub(crate) mod change {
     });
 }
 
+/// `message-handler`.
+pub(crate) mod message {
+    wasmtime::component::bindgen!({
+        path: "../../wit",
+        world: "numax:runtime/with-message",
+        exports: { default: async },
+        require_store_data_send: true,
+        with: {
+            "numax:runtime/common": crate::bindings::host::common,
+            "numax:runtime/messaging": crate::bindings::host::messaging,
+        },
+    });
+}
+
+/// `peer-handler`.
+pub(crate) mod peer {
+    wasmtime::component::bindgen!({
+        path: "../../wit",
+        world: "numax:runtime/with-peer",
+        exports: { default: async },
+        require_store_data_send: true,
+        with: {
+            "numax:runtime/common": crate::bindings::host::common,
+            "numax:runtime/cluster": crate::bindings::host::cluster,
+        },
+    });
+}
+
 /// `wasi:cli/run` and `wasi:http/incoming-handler`, as wasmtime generates them.
 pub(crate) use wasmtime_wasi::p2::bindings::CommandPre;
 pub(crate) use wasmtime_wasi_http::p2::bindings::ProxyPre;

@@ -286,6 +286,11 @@ pub enum RunError {
         "the guest had {0:?} to begin its answer, and as long again after the end of it, and was stopped"
     )]
     Late(Duration),
+    /// A handler did not return when its instance was to end.
+    #[error(
+        "a handler did not return within {0:?} (shutdown_timeout) when its instance was to end, and was stopped"
+    )]
+    Lingers(Duration),
     /// The node, or the module's share of it, is used up.
     #[error("the node has room for {0}, of which a module gets a share, and it is taken; try again")]
     Busy(String),

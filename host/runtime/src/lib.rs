@@ -12,6 +12,8 @@ mod api;
 mod audit;
 mod backend;
 mod bindings;
+mod bus;
+mod cron;
 mod deterministic;
 mod engine;
 mod error;
@@ -30,6 +32,7 @@ mod wasi;
 
 pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};
+pub use bus::{Bus, Message};
 pub use deterministic::Deterministic;
 pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};

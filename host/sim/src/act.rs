@@ -9,7 +9,7 @@ use crate::trace::fingerprint;
 use crate::world::{What, World};
 use bytes::Bytes;
 use numax_cluster::{Effect, Event, LinkId, Millis, Report};
-use numax_crdt::{Key, NodeId, Read};
+use numax_crdt::{Ask, Key, NodeId, Read, Told};
 use numax_replica::core::machine::{self as store, Done, Effects, Task};
 use numax_replica::{Draft, DraftError, Durability, Health, Request, Response};
 use numax_wire::{Message, WireError, decode, encode};
@@ -43,6 +43,10 @@ impl World<'_> {
 
     fn effect(&mut self, node: usize, effect: Effect) {
         let Some(life) = self.life_number(node) else { return };
+        if let Effect::Ask { ask: Ask::Ingest(batches), .. } = &effect {
+            self.stats.received += batches.len() as u64;
+            self.largest_ingest = self.largest_ingest.max(batches.iter().map(Bytes::len).sum());
+        }
         match effect {
             Effect::Send { link, message } => self.send(node, link, &message),
             Effect::Close { link, .. } => self.cut(link, None),
@@ -53,7 +57,10 @@ impl World<'_> {
                     self.schedule.put(self.now, What::Dial { node, life, to, expected, tries: 0 });
                 }
             }
-            Effect::MemberChanged(_) | Effect::PeerReady { .. } | Effect::CaughtUp => {}
+            Effect::MemberChanged(_)
+            | Effect::Deliver { .. }
+            | Effect::PeerReady { .. }
+            | Effect::CaughtUp => {}
             Effect::Report(report) => self.report(node, &report),
         }
     }
@@ -71,7 +78,6 @@ impl World<'_> {
     fn send(&mut self, node: usize, link: LinkId, message: &Message) {
         let frame = encode(message);
         self.stats.frames += 1;
-        self.largest_frame = self.largest_frame.max(frame.len());
         self.transmit(node, link, &frame);
         let waits = matches!(message, Message::Piece { .. });
         if waits || self.net.backlog(self.now, node, link) > TOLD {
@@ -300,8 +306,7 @@ impl World<'_> {
             self.schedule.put(at, What::Task { node, life: number, task });
         }
         if let Some(job) = effects.job {
-            // Much can happen meanwhile, now and then.
-            let most = if self.soon(node, 0, 3) == self.now { 1_000 } else { 30 };
+            let most = if self.slow_jobs && self.soon(node, 0, 3) == self.now { 1_000 } else { 30 };
             let slow = self.nodes.get(node).map_or(0, |node| node.sync_delay(self.now));
             let at = self.soon(node, 0, most) + slow;
             let Some(life) = self.life(node, number) else { return };
@@ -370,7 +375,11 @@ impl World<'_> {
             self.oracle.synced(node, &began);
         }
         self.carry_out(node, number, None, effects);
-        if let (Some((request, of_log)), Some(outcome)) = (read, told) {
+        if let (Some((request, of_log)), Some(mut outcome)) = (read, told) {
+            // As a node does: the protocol has heard of what was applied since.
+            if let (Ok(Told::Progress { vector, .. }), Some(life)) = (&mut outcome, self.life(node, number)) {
+                *vector = life.store.core.vector();
+            }
             self.inspect_read(node, &outcome, of_log);
             self.step(node, Event::Told { request, outcome });
         }

@@ -48,7 +48,7 @@ impl World<'_> {
             return;
         };
         let (vector, sick) = (core.rows_vector().clone(), core.health() != Health::Ok);
-        self.trace.note((self.now, "commit", node, applied.len(), vector.digest()));
+        self.trace.note((self.now, "commit", node, applied.len(), applied.last().map(|last| last.dot)));
         self.stats.applied += applied.len() as u64;
         let replaced = applied.iter().any(|applied| applied.dot.is_none());
         for applied in applied {

@@ -25,6 +25,7 @@ pub mod node;
 pub mod oracle;
 pub mod outcome;
 pub mod plan;
+pub mod scale;
 pub mod schedule;
 pub mod shrink;
 pub mod suite;

@@ -70,7 +70,7 @@ impl World<'_> {
             return self.oracle.violation("bounds", detail);
         }
         // A message is taken whole if nothing waits before it, and so is a page.
-        let most = self.protocol.ingest_bytes + 2 * self.largest_frame;
+        let most = self.protocol.ingest_bytes + 2 * self.largest_ingest;
         let ingests = life.cluster.ingesting();
         if ingests > most {
             let detail = format!("node {node} takes in {ingests} bytes at once, its limit is {most}");

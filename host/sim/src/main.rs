@@ -2,6 +2,7 @@
 
 use clap::Parser;
 use numax_sim::plan::{FORMAT, Header};
+use numax_sim::scale::{Figures, Scale};
 use numax_sim::shrink::{Budget, shrink};
 use numax_sim::suite::{self, PLANTED, PlantedBug, Seeds, run_all};
 use numax_sim::{Bug, Outcome, Plan, Scenario, Stats, members, run, run_with};
@@ -23,8 +24,8 @@ struct Arguments {
     /// 50.
     #[arg(long, value_parser = clap::value_parser!(u64).range(2..=1000))]
     nodes: Option<u64>,
-    /// What to favour: mix, calm, crash, network, clock, disk, restore, churn, join, twins or week; or `members` for
-    /// membership alone.
+    /// What to favour: mix, calm, crash, network, clock, disk, restore, churn, join, twins or week; `members` for
+    /// membership alone; rolling, partition50 or partition200 to measure a large cluster.
     #[arg(long, default_value = "mix", value_parser = wanted)]
     scenario: Wanted,
     /// How long `members` watches each cluster without a crash.
@@ -63,16 +64,18 @@ enum Wanted {
     Nodes(Scenario),
     /// Membership alone.
     Members,
+    /// A large cluster, measured.
+    Scale(Scale),
 }
 
 fn wanted(name: &str) -> Result<Wanted, String> {
-    let names = || Scenario::ALL.map(|(known, _)| known).join(", ");
-    let found = Scenario::ALL.into_iter().find(|(known, _)| *known == name);
-    match found {
-        Some((_, scenario)) => Ok(Wanted::Nodes(scenario)),
-        None if name == "members" => Ok(Wanted::Members),
-        None => Err(format!("there is no such scenario; there are {}, members", names())),
-    }
+    let nodes = Scenario::ALL.map(|(name, scenario)| (name, Wanted::Nodes(scenario)));
+    let scales = Scale::ALL.map(|(name, scale)| (name, Wanted::Scale(scale)));
+    let all = [&nodes[..], &[("members", Wanted::Members)], &scales].concat();
+    all.iter().find(|(known, _)| *known == name).map(|(_, wanted)| *wanted).ok_or_else(|| {
+        let names: Vec<&str> = all.iter().map(|(name, _)| *name).collect();
+        format!("there is no such scenario; there are {}", names.join(", "))
+    })
 }
 
 fn bug(name: &str) -> Result<PlantedBug, String> {
@@ -90,6 +93,13 @@ fn main() -> ExitCode {
         every_operation(arguments.first_seed)
     } else {
         match arguments.scenario {
+            Wanted::Nodes(_) | Wanted::Scale(_) if arguments.nodes.is_some_and(|nodes| nodes > 200) => {
+                println!(
+                    "whole nodes are simulated up to 200 at once: leave --nodes out, or say --scenario members"
+                );
+                false
+            }
+            Wanted::Scale(scale) => measure(&arguments, scale),
             Wanted::Nodes(scenario) => seeds(&arguments, scenario),
             Wanted::Members => {
                 let nodes = arguments.nodes.and_then(|nodes| usize::try_from(nodes).ok()).unwrap_or(50);
@@ -108,13 +118,39 @@ impl Arguments {
     }
 }
 
+/// Measures a large cluster, and says whether the worst figures are within their limits.
+fn measure(arguments: &Arguments, scale: Scale) -> bool {
+    let scale = Scale { nodes: arguments.nodes.map_or(scale.nodes, |nodes| nodes as usize), ..scale };
+    println!(
+        "{} nodes, each writes every {} ms; bytes are per node, with headers",
+        scale.nodes, scale.period_ms
+    );
+    let (mut worst, mut violations) = (Figures::default(), 0);
+    let done = |(figures, outcome): (Figures, Outcome)| {
+        println!("seed {}: {figures}", outcome.seed);
+        tell(&outcome);
+        (worst, violations) = (worst.worst(figures), violations + outcome.violations.len());
+        true
+    };
+    suite::each_seed(
+        arguments.first_seed,
+        arguments.seeds,
+        arguments.threads(),
+        |seed| scale.run(seed),
+        done,
+    );
+    let good = violations == 0 && worst.worst(scale.limits()) == scale.limits();
+    println!("worst:  {worst}\nlimits: {}", scale.limits());
+    println!(
+        "{violations} violations; {}",
+        if good { "all within their limits" } else { "NOT within the limits" }
+    );
+    good
+}
+
 /// Runs seeds.
 fn seeds(arguments: &Arguments, scenario: Scenario) -> bool {
     let nodes = arguments.nodes.and_then(|nodes| usize::try_from(nodes).ok());
-    if nodes.is_some_and(|nodes| nodes > 200) {
-        println!("whole nodes are simulated up to 200 at once: leave --nodes out, or say --scenario members");
-        return false;
-    }
     let (first, count) = (arguments.first_seed, arguments.seeds);
     let bug = arguments.plant.map(|planted| planted.bug);
     let seeds = Seeds { first, count, nodes, scenario, bug };

@@ -13,32 +13,19 @@ pub use figures::Figures;
 pub use lines::Weather;
 pub use world::run;
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc;
+use crate::suite::each_seed;
 
 /// Runs each sort of weather with each seed and prints the worst of each, and says whether the bars hold.
 #[must_use]
 pub fn run_all(nodes: usize, first_seed: u64, seeds: u64, minutes: u64, threads: usize) -> bool {
-    let jobs: Vec<(usize, u64)> = (0..Weather::ALL.len())
-        .flat_map(|weather| (0..seeds).map(move |seed| (weather, first_seed + seed)))
-        .collect();
-    let mut totals = vec![Figures::default(); Weather::ALL.len()];
-    let next = AtomicUsize::new(0);
-    std::thread::scope(|scope| {
-        let (send, done) = mpsc::channel();
-        for _ in 0..threads.max(1) {
-            let (send, next, jobs) = (send.clone(), &next, &jobs);
-            scope.spawn(move || {
-                while let Some((weather, seed)) = jobs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let Some((_, sort)) = Weather::ALL.get(*weather) else { return };
-                    let _ = send.send((*weather, run(nodes, *sort, *seed, minutes)));
-                }
-            });
-        }
-        drop(send);
-        for (weather, figures) in done {
-            totals.get_mut(weather).into_iter().for_each(|total| total.add(&figures));
-        }
+    let totals = Weather::ALL.map(|(_, weather)| {
+        let mut total = Figures::default();
+        let add = |figures| {
+            total.add(&figures);
+            true
+        };
+        each_seed(first_seed, seeds, threads, |seed| run(nodes, weather, seed, minutes), add);
+        total
     });
     println!("{nodes} nodes, {seeds} seeds, {minutes} minutes each; times are the worst, in seconds");
     println!(

@@ -39,6 +39,15 @@ pub struct NetFaults {
 /// Bytes of a packet.
 const PACKET: u64 = 1_200;
 
+/// Bytes of a packet around a message: IPv4, UDP, QUIC's header and seal, a stream frame's header, and our frame's.
+pub(crate) const AROUND: u64 = 20 + 8 + 11 + 16 + 4 + 7;
+/// Bytes of a packet that acknowledges one, or keeps a link alive.
+pub(crate) const EMPTY: u64 = 20 + 8 + 11 + 16 + 5;
+/// Bytes a second of a link that nobody uses, for each end.
+pub(crate) const KEEPS_ALIVE: u64 = EMPTY / 5;
+/// Bytes of a handshake with both certificates.
+const HANDSHAKE: u64 = 5_000;
+
 /// After how many milliseconds a lost packet is sent again; each time after twice as many, up to the second.
 const AGAIN_MS: (u64, u64) = (200, 3_000);
 
@@ -144,6 +153,8 @@ pub struct Net {
     pub faults: NetFaults,
     /// Frames lost, doubled, out of order and connections broken.
     pub hurt: u64,
+    /// Bytes of all packets so far, but for those that only keep links alive.
+    pub bytes: u64,
 }
 
 impl Net {
@@ -159,6 +170,7 @@ impl Net {
             seed,
             faults,
             hurt: 0,
+            bytes: 0,
         }
     }
 
@@ -192,6 +204,7 @@ impl Net {
             return None;
         }
         self.made += 1;
+        self.bytes += HANDSHAKE;
         let line = self.line(ends);
         line.link = Some(link);
         let takes = 3 * line.latency;
@@ -211,6 +224,12 @@ impl Net {
             self.links.entry(node).or_default().remove(&link);
         }
         Some(ends)
+    }
+
+    /// Bytes a second that keep all connections alive, if none is used.
+    #[must_use]
+    pub fn keep_alive_bytes(&self) -> u64 {
+        2 * KEEPS_ALIVE * self.connections.len() as u64
     }
 
     /// The connections of a node.
@@ -284,6 +303,10 @@ impl Net {
             return LOST;
         }
         let loss = line.loss(now, &self.faults);
+        // No two frames share a packet here, and every second packet of a frame is acknowledged by one of its own.
+        let packets = (frame.len() as u64).div_ceil(PACKET);
+        let sent = (frame.len() as u64 + packets * AROUND) * 1_000 / u64::from(1_000 - loss.min(999));
+        self.bytes += sent + packets.div_ceil(2) * EMPTY;
         let late = line.late(frame.len() as u64, loss);
         let speed = line.speed(loss);
         let rng = &mut line.rng;

@@ -128,15 +128,21 @@ impl Oracle {
 
     /// A node applied a batch for the first time, it says.
     pub fn applied(&mut self, node: usize, dot: Dot, bytes: &[u8], remote: bool) {
-        let past = self.facts(node).applied;
+        // Taken and put back, not copied: it is as long as the cluster is large.
+        let Some(mut past) = self.nodes.get_mut(node).map(|facts| std::mem::take(&mut facts.applied)) else {
+            return;
+        };
         self.payload(node, dot, bytes, (!remote).then_some(&past));
-        if self.twins {
-            return self
-                .nodes
-                .get_mut(node)
-                .into_iter()
-                .for_each(|facts| facts.applied.set_max(dot.origin, dot.seq));
+        if !self.twins {
+            self.comes_in_order(node, dot, &past);
         }
+        past.set_max(dot.origin, dot.seq);
+        if let Some(facts) = self.nodes.get_mut(node) {
+            facts.applied = past;
+        }
+    }
+
+    fn comes_in_order(&mut self, node: usize, dot: Dot, past: &VersionVector) {
         if past.covers(dot) {
             return self.violation("once", format!("node {node} applied {dot} twice"));
         }
@@ -150,9 +156,6 @@ impl Oracle {
             let detail =
                 format!("node {node} applied {dot} without what its writer had: {}", show(&known.past));
             self.violation("order", detail);
-        }
-        if let Some(facts) = self.nodes.get_mut(node) {
-            facts.applied.set_max(dot.origin, dot.seq);
         }
     }
 

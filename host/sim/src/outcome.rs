@@ -16,6 +16,8 @@ pub struct Stats {
     pub acknowledged: u64,
     /// Batches applied, on all nodes.
     pub applied: u64,
+    /// Batches that nodes received, with all copies.
+    pub received: u64,
     /// Frames sent.
     pub frames: u64,
     /// Processes started.
@@ -42,6 +44,7 @@ impl Stats {
         self.turns += other.turns;
         self.acknowledged += other.acknowledged;
         self.applied += other.applied;
+        self.received += other.received;
         self.frames += other.frames;
         self.starts += other.starts;
         self.crashes += other.crashes;

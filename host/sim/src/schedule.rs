@@ -49,6 +49,12 @@ impl<T> Schedule<T> {
         self.heap.push(Entry { at, number: self.made, what });
     }
 
+    /// The next event and its time, if that is not after `last`.
+    pub fn pop_until(&mut self, last: u64) -> Option<(u64, T)> {
+        self.heap.peek().filter(|entry| entry.at <= last)?;
+        self.pop()
+    }
+
     /// The next event and its time.
     pub fn pop(&mut self) -> Option<(u64, T)> {
         self.heap.pop().map(|entry| (entry.at, entry.what))

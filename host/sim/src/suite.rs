@@ -24,17 +24,28 @@ pub struct Seeds {
 
 /// Runs all seeds and gives what came of each to `done`, in no particular order; stops early if that answers `false`.
 pub fn run_all(seeds: Seeds, threads: usize, done: impl FnMut(Outcome) -> bool + Send) {
+    let run = |seed| run_with(&Plan::new(seed, seeds.scenario, seeds.nodes), seeds.bug);
+    each_seed(seeds.first, seeds.count, threads, run, done);
+}
+
+/// The same for any sort of run.
+pub fn each_seed<T>(
+    first: u64,
+    count: u64,
+    threads: usize,
+    run: impl Fn(u64) -> T + Sync,
+    done: impl FnMut(T) -> bool + Send,
+) {
     let next = AtomicU64::new(0);
     let stop = AtomicBool::new(false);
     let done = Mutex::new(done);
     let work = || {
         while !stop.load(Ordering::Relaxed) {
             let index = next.fetch_add(1, Ordering::Relaxed);
-            if index >= seeds.count {
+            if index >= count {
                 return;
             }
-            let plan = Plan::new(seeds.first.wrapping_add(index), seeds.scenario, seeds.nodes);
-            let outcome = run_with(&plan, seeds.bug);
+            let outcome = run(first.wrapping_add(index));
             let mut done = done.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
             if !done(outcome) {
                 stop.store(true, Ordering::Relaxed);

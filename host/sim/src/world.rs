@@ -80,8 +80,10 @@ pub(crate) struct World<'a> {
     /// Faults are over.
     pub(crate) quiet: bool,
     pub(crate) turns: u64,
-    /// Bytes of the largest frame that was sent.
-    pub(crate) largest_frame: usize,
+    /// Bytes of the most batches that one message brought.
+    pub(crate) largest_ingest: usize,
+    /// Jobs of datastores now and then take up to a second, so that much happens meanwhile.
+    pub(crate) slow_jobs: bool,
     /// A bug: the right to go on under an origin is given away more than once.
     pub(crate) continued_twice: bool,
     /// How often all were asked to write once more, in a run in which dots are doubled.
@@ -125,8 +127,9 @@ impl<'a> World<'a> {
             stats: Stats::default(),
             quiet: false,
             turns: 0,
-            largest_frame: 0,
+            largest_ingest: 0,
             continued_twice: false,
+            slow_jobs: true,
             rounds: 0,
             done: false,
         };
@@ -142,25 +145,38 @@ impl<'a> World<'a> {
         world
     }
 
-    /// Runs to the end: until all agree, something is broken, or they had their time.
-    pub(crate) fn run(mut self) -> Outcome {
-        let quiet = QUIET_MS * self.plan.slower;
-        let last = self.plan.active_ms + quiet;
-        while !self.done && self.oracle.violations.is_empty() {
-            let Some((at, what)) = self.schedule.pop() else { break };
-            self.now = at;
-            self.oracle.now = at;
-            if at > last {
-                let state = self.disagreement();
-                self.oracle.violation("convergence", format!("after {quiet} ms without faults: {state}"));
-                break;
-            }
+    /// Lets time pass, unless all agree in the end. Nothing more happens once something is broken.
+    pub(crate) fn run_until(&mut self, last: u64) {
+        while self.oracle.violations.is_empty()
+            && let Some((at, what)) = self.schedule.pop_until(last)
+        {
+            (self.now, self.oracle.now) = (at, at);
             self.happen(what);
+            if self.done {
+                return;
+            }
+        }
+        self.now = last;
+    }
+
+    /// Runs the whole plan.
+    pub(crate) fn run(mut self) -> Outcome {
+        self.run_until(self.plan.active_ms);
+        self.finish()
+    }
+
+    /// Faults are over: runs until all agree, something is broken, or they had their time.
+    pub(crate) fn finish(mut self) -> Outcome {
+        let quiet = QUIET_MS * self.plan.slower;
+        self.run_until(self.now + quiet);
+        if !self.done && self.oracle.violations.is_empty() {
+            let state = self.disagreement();
+            self.oracle.violation("convergence", format!("after {quiet} ms without faults: {state}"));
         }
         if self.oracle.violations.is_empty() {
             self.inspect_all();
         }
-        self.stats.simulated_ms = self.now;
+        self.stats.simulated_ms = self.oracle.now;
         self.stats.net_faults = self.net.hurt;
         self.trace.note((self.stats.turns, self.stats.frames, self.oracle.violations.len()));
         Outcome {
@@ -248,6 +264,11 @@ impl<'a> World<'a> {
     /// The process of a node, if it is still this one.
     pub(crate) fn life(&mut self, node: usize, number: u64) -> Option<&mut Life> {
         self.nodes.get_mut(node)?.life.as_mut().filter(|life| life.number == number)
+    }
+
+    /// The processes that run.
+    pub(crate) fn lives(&self) -> impl Iterator<Item = &Life> {
+        self.nodes.iter().filter_map(|node| node.life.as_ref())
     }
 
     pub(crate) fn alive(&mut self, node: usize, number: u64) -> bool {
@@ -339,7 +360,7 @@ impl<'a> World<'a> {
         dead
     }
 
-    fn calm_down(&mut self) {
+    pub(crate) fn calm_down(&mut self) {
         self.quiet = true;
         self.net.faults = crate::net::NetFaults::default();
         self.heal();

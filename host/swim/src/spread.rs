@@ -77,7 +77,10 @@ impl Swim {
         let mut claims = Vec::new();
         for (node, new_life) in owed {
             if node == self.node {
-                claims.push(self.own_claim());
+                // A goodbye counts only for a life that is known.
+                let alive = (new_life || !self.leaving).then(|| Says::Alive(self.profile.clone()));
+                let says = alive.into_iter().chain(self.leaving.then_some(Says::Left));
+                claims.extend(says.map(|says| Claim { node, life: self.life, says }));
             } else {
                 claims.extend(self.table.claims(self.now, own, node, new_life));
             }
@@ -85,11 +88,6 @@ impl Swim {
         for some in claims.chunks(MAX_CLAIMS) {
             fx.push(Effect::Send { peer, message: Message::Claims(some.to_vec()) });
         }
-    }
-
-    fn own_claim(&self) -> Claim {
-        let says = if self.leaving { Says::Left } else { Says::Alive(self.profile.clone()) };
-        Claim { node: self.node, life: self.life, says }
     }
 
     /// Says whom we take for living, so that the peer can tell us what differs.

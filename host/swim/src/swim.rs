@@ -117,6 +117,12 @@ impl Swim {
         self.table.get(node)
     }
 
+    /// Whether there are links with exactly the living members.
+    #[must_use]
+    pub fn is_linked_with_all(&self) -> bool {
+        self.table.living().map(|(node, _)| node).eq(self.links.keys().copied())
+    }
+
     /// With whom there should be links.
     pub fn neighbours(&self) -> impl Iterator<Item = NodeId> {
         self.neighbours.keys().copied()
@@ -181,6 +187,7 @@ impl Swim {
     fn link_up(&mut self, peer: NodeId, dialed: bool, fx: &mut Vec<Effect>) {
         self.links.insert(peer, Link::new(self.now, dialed));
         self.asked.remove(&peer);
+        self.backed_off.remove(&peer);
         self.table.reached(peer);
         if dialed {
             self.compare_all(peer, fx);

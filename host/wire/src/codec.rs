@@ -2,11 +2,11 @@
 
 use crate::answer::MAX_ANSWER;
 use crate::frame::{HEADER_BYTES, MAX_FRAME};
-use crate::message::{self, Class, Hello, Message, Vectors};
-use crate::{ProtocolRange, WireError};
+use crate::message::{self, Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, Vectors};
+use crate::{MAX_ALIASES, ProtocolRange, WireError};
 use bytes::Bytes;
-use numax_crdt::codec::{Reader, put_bytes, put_varint};
-use numax_crdt::{CodecError, NodeId, VersionVector};
+use numax_crdt::codec::{Reader, put_bytes, put_origin, put_varint};
+use numax_crdt::{CodecError, NodeId, Origin, VersionVector};
 use thiserror::Error;
 
 /// The most batches that a push or an answer may hold. The smallest batch has some 60 bytes, so a page of ordinary size
@@ -92,6 +92,18 @@ pub fn encode(message: &Message) -> Bytes {
             put_bytes(&mut out, bytes);
         }
         Message::Members(message) => message.encode_into(&mut out),
+        Message::Aliases { first, origins } => {
+            put_varint(&mut out, *first as u64);
+            put_varint(&mut out, origins.len() as u64);
+            origins.iter().for_each(|origin| put_origin(&mut out, origin));
+        }
+        Message::AliasesKnown(count) => put_varint(&mut out, *count as u64),
+        Message::News(news) => put_news(&mut out, news),
+        Message::Prune(writers) | Message::Graft(writers) => {
+            put_varint(&mut out, writers.len() as u64);
+            writers.iter().for_each(|writer| out.extend_from_slice(&writer.0));
+        }
+        Message::Fleeting(message) => put_fleeting(&mut out, message),
         Message::Skipped { .. } => {}
     }
     out.into()
@@ -141,6 +153,16 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::MEMBERS => {
             Message::Members(numax_swim::Message::decode(body.take(body.remaining(), WHAT)?)?)
         }
+        message::ALIASES => {
+            let first = alias(&mut body)?;
+            let count = body.count("number of aliases", MAX_ALIASES - first, size_of::<Origin>())?;
+            Message::Aliases { first, origins: (0..count).map(|_| body.origin()).collect::<Result<_, _>>()? }
+        }
+        message::ALIASES_KNOWN => Message::AliasesKnown(alias(&mut body)?),
+        message::NEWS => Message::News(news(&mut body)?),
+        message::PRUNE => Message::Prune(writers(&mut body)?),
+        message::GRAFT => Message::Graft(writers(&mut body)?),
+        message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         _ => return Err(DecodeError::UnknownType(kind)),
     };
     if message.class() as u8 != class {
@@ -207,8 +229,6 @@ fn put_hello(out: &mut Vec<u8>, hello: &Hello) {
     out.extend_from_slice(&hello.cluster_id);
     out.extend_from_slice(&hello.node.0);
     put_text(out, &hello.name);
-    out.push(u8::from(hello.listen.is_some()));
-    hello.listen.iter().for_each(|listen| put_text(out, listen));
 }
 
 fn hello(body: &mut Reader) -> Result<Hello, CodecError> {
@@ -217,7 +237,53 @@ fn hello(body: &mut Reader) -> Result<Hello, CodecError> {
         cluster_id: body.array("cluster id")?,
         node: NodeId(body.array("node id")?),
         name: text(body)?,
-        listen: if flag(body)? { Some(text(body)?) } else { None },
+    })
+}
+
+fn alias(body: &mut Reader) -> Result<usize, CodecError> {
+    const WHAT: &str = "alias";
+    usize::try_from(body.varint(WHAT)?).ok().filter(|alias| *alias <= MAX_ALIASES).ok_or(malformed(WHAT))
+}
+
+fn put_news(out: &mut Vec<u8>, news: &News) {
+    put_varint(out, news.aliased.len() as u64);
+    for (alias, seq) in &news.aliased {
+        put_varint(out, *alias as u64);
+        put_varint(out, *seq);
+    }
+    news.others.encode_into(out);
+}
+
+fn news(body: &mut Reader) -> Result<News, CodecError> {
+    const WHAT: &str = "news";
+    let count = body.count(WHAT, MAX_ALIASES, 2)?;
+    let aliased =
+        (0..count).map(|_| Ok((alias(body)?, body.varint(WHAT)?))).collect::<Result<_, CodecError>>()?;
+    Ok(News { aliased, others: VersionVector::read(body)? })
+}
+
+fn writers(body: &mut Reader) -> Result<Vec<NodeId>, CodecError> {
+    const WHAT: &str = "list of writers";
+    let count = body.count(WHAT, numax_swim::MAX_MEMBERS, size_of::<NodeId>())?;
+    (0..count).map(|_| body.array(WHAT).map(NodeId)).collect()
+}
+
+fn put_fleeting(out: &mut Vec<u8>, message: &Fleeting) {
+    put_origin(out, &message.publisher);
+    put_varint(out, message.number);
+    out.push(message.relay.into());
+    put_text(out, &message.topic);
+    put_bytes(out, &message.payload);
+}
+
+fn fleeting(body: &mut Reader) -> Result<Fleeting, CodecError> {
+    const WHAT: &str = "fleeting message";
+    Ok(Fleeting {
+        publisher: body.origin()?,
+        number: body.varint(WHAT)?,
+        relay: flag(body)?,
+        topic: text(body)?,
+        payload: body.bytes(WHAT, MAX_PAYLOAD)?,
     })
 }
 
@@ -262,7 +328,8 @@ pub(crate) fn batches(body: &mut Reader) -> Result<Vec<Bytes>, CodecError> {
     Ok(batches)
 }
 
-/// One layout for all kinds, so that a kind from the future can be read: `code, our range, their range, text`.
+/// One layout for all kinds, so that a kind from the future can be read: `code, our range, their range, text`. What a
+/// kind has beside follows.
 fn put_error(out: &mut Vec<u8>, error: &WireError) {
     const NONE: ProtocolRange = ProtocolRange { min: 0, max: 0 };
     let (ours, theirs, detail) = match error {
@@ -270,15 +337,21 @@ fn put_error(out: &mut Vec<u8>, error: &WireError) {
         WireError::OpRejected { detail }
         | WireError::NotAuthorized { detail }
         | WireError::Malformed { detail }
+        | WireError::Internal { detail }
         | WireError::Unknown { detail, .. } => (NONE, NONE, detail.as_str()),
-        WireError::ClusterMismatch | WireError::SameNode | WireError::Shutdown | WireError::NoHello => {
-            (NONE, NONE, "")
-        }
+        WireError::ClusterMismatch
+        | WireError::SameNode
+        | WireError::Shutdown
+        | WireError::NoHello
+        | WireError::RateLimited { .. } => (NONE, NONE, ""),
     };
     out.push(error.code());
     put_range(out, ours);
     put_range(out, theirs);
     put_text(out, detail);
+    if let WireError::RateLimited { retry_after_ms } = error {
+        put_varint(out, *retry_after_ms);
+    }
 }
 
 fn error(body: &mut Reader) -> Result<WireError, CodecError> {
@@ -294,6 +367,8 @@ fn error(body: &mut Reader) -> Result<WireError, CodecError> {
         6 => WireError::Malformed { detail },
         7 => WireError::Shutdown,
         8 => WireError::NoHello,
+        9 => WireError::RateLimited { retry_after_ms: body.varint("error")? },
+        10 => WireError::Internal { detail },
         _ => WireError::Unknown { code, detail },
     })
 }

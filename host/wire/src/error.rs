@@ -52,6 +52,18 @@ pub enum WireError {
     /// The peer said nothing for a while, or something else before its hello.
     #[error("the peer did not say hello")]
     NoHello,
+    /// The peer asks far more often than the protocol ever does.
+    #[error("too many requests; come back in {retry_after_ms} ms")]
+    RateLimited {
+        /// How long the peer is to stay away, in milliseconds.
+        retry_after_ms: u64,
+    },
+    /// The node cannot go on, through no fault of its peer.
+    #[error("an internal failure: {detail}; see that node's log")]
+    Internal {
+        /// What failed.
+        detail: String,
+    },
 
     /// An error that this build does not know.
     #[error("error {code} of a newer version: {detail}")]
@@ -63,7 +75,43 @@ pub enum WireError {
     },
 }
 
+/// How long two nodes do not dial each other after an error, in milliseconds. The wait doubles with each error in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backoff {
+    /// The wait after the first.
+    pub first_ms: u64,
+    /// Where doubling ends.
+    pub limit_ms: u64,
+}
+
 impl WireError {
+    /// Whether trying again is in vain until an operator has changed something. It is tried all the same, seldom: nobody
+    /// tells the other node of that change.
+    #[must_use]
+    pub fn is_fatal(&self) -> bool {
+        matches!(
+            self,
+            Self::ProtocolMismatch { .. }
+                | Self::ClusterMismatch
+                | Self::SameNode
+                | Self::NotAuthorized { .. }
+        )
+    }
+
+    /// How long to wait before the next attempt.
+    #[must_use]
+    pub fn backoff(&self) -> Backoff {
+        let (first_ms, limit_ms) = match self {
+            Self::ProtocolMismatch { .. } | Self::ClusterMismatch | Self::SameNode => (30_000, 300_000),
+            Self::NotAuthorized { .. } => (10_000, 300_000),
+            Self::OpRejected { .. } | Self::Malformed { .. } | Self::Unknown { .. } => (2_000, 60_000),
+            Self::RateLimited { retry_after_ms } => ((*retry_after_ms).clamp(100, 60_000), 60_000),
+            Self::Internal { .. } => (1_000, 30_000),
+            Self::Shutdown | Self::NoHello => (200, 1_000),
+        };
+        Backoff { first_ms, limit_ms }
+    }
+
     /// The stable number of the error's kind, from 1.
     #[must_use]
     pub fn code(&self) -> u8 {
@@ -76,6 +124,8 @@ impl WireError {
             Self::Malformed { .. } => 6,
             Self::Shutdown => 7,
             Self::NoHello => 8,
+            Self::RateLimited { .. } => 9,
+            Self::Internal { .. } => 10,
             Self::Unknown { code, .. } => *code,
         }
     }

@@ -20,6 +20,7 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
+mod aliases;
 mod answer;
 mod codec;
 mod error;
@@ -27,9 +28,10 @@ pub mod frame;
 mod message;
 mod protocol;
 
+pub use aliases::{Aliases, MAX_ALIASES, unpack};
 pub use answer::{Answer, Assembly, End, MAX_ANSWER};
 pub use codec::{DecodeError, MAX_BATCHES, MAX_LABEL, MAX_PARTS, decode, encode};
-pub use error::WireError;
+pub use error::{Backoff, WireError};
 pub use frame::MAX_FRAME;
-pub use message::{Class, Hello, Message, Vectors};
+pub use message::{Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, Vectors};
 pub use protocol::{PROTOCOL_VERSION, ProtocolRange, SUPPORTED, negotiate};

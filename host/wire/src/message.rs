@@ -2,7 +2,7 @@
 
 use crate::{ProtocolRange, WireError};
 use bytes::Bytes;
-use numax_crdt::{NodeId, VersionVector};
+use numax_crdt::{NodeId, Origin, VersionVector};
 
 /// Which of a connection's streams a message takes. Order holds within a class only, so a big page on `Bulk` never
 /// delays a small message on `Control`.
@@ -41,8 +41,6 @@ pub struct Hello {
     pub node: NodeId,
     /// A name for people; not unique.
     pub name: String,
-    /// Where others can dial the sender, if anywhere, as `host:port`.
-    pub listen: Option<String>,
 }
 
 /// What the receiver of a page of state covers, and what its sender must cover.
@@ -54,6 +52,33 @@ pub struct Vectors {
     pub needs: VersionVector,
 }
 
+/// How far the sender is with the origins that advanced since it last told this link.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct News {
+    /// Origins by the sender's aliases, each with its last batch.
+    pub aliased: Vec<(usize, u64)>,
+    /// Origins without an alias that the receiver knows.
+    pub others: VersionVector,
+}
+
+/// Bytes of a fleeting message's payload.
+pub const MAX_PAYLOAD: usize = 64 * 1024;
+
+/// A message to all nodes that are reachable now. It is never stored, and never sent again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fleeting {
+    /// The node that published it, with a number that its process drew.
+    pub publisher: Origin,
+    /// Counts the publisher's messages, from 1.
+    pub number: u64,
+    /// Whether receivers pass it on, because the publisher has no link with some members.
+    pub relay: bool,
+    /// At most [`MAX_LABEL`](crate::MAX_LABEL) bytes.
+    pub topic: String,
+    /// At most [`MAX_PAYLOAD`] bytes.
+    pub payload: Bytes,
+}
+
 /// One message between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
@@ -63,7 +88,7 @@ pub enum Message {
     Digest(Vec<u64>),
     /// The sender's version vector, of the parts whose digests differed.
     Vector(VersionVector),
-    /// Batches that the sender has just applied, encoded, in the order it applied them.
+    /// Batches that the sender has just applied, [packed](crate::Aliases::pack), in the order it applied them.
     Push(Vec<Bytes>),
     /// "Send me a page of batches from your log."
     Pull {
@@ -94,6 +119,23 @@ pub enum Message {
     },
     /// About who is there; in bytes that the crate swim defines.
     Members(numax_swim::Message),
+    /// The sender's next [aliases](crate::Aliases).
+    Aliases {
+        /// The alias of the first origin.
+        first: usize,
+        /// In the order of their aliases.
+        origins: Vec<Origin>,
+    },
+    /// "I know so many of your aliases."
+    AliasesKnown(usize),
+    /// What the sender has got lately.
+    News(News),
+    /// "Push me nothing that these nodes write: it comes another way."
+    Prune(Vec<NodeId>),
+    /// "Push me again what these nodes write."
+    Graft(Vec<NodeId>),
+    /// Something that a module has published.
+    Fleeting(Fleeting),
     /// Why the sender ends the link.
     Error(WireError),
     /// An optional message that this build does not know. To be ignored.
@@ -112,6 +154,12 @@ pub(crate) const PULL: u16 = 6;
 pub(crate) const PULL_STATE: u16 = 7;
 pub(crate) const PIECE: u16 = 8;
 pub(crate) const MEMBERS: u16 = 9;
+pub(crate) const ALIASES: u16 = 10;
+pub(crate) const ALIASES_KNOWN: u16 = 11;
+pub(crate) const NEWS: u16 = 12;
+pub(crate) const PRUNE: u16 = 13;
+pub(crate) const GRAFT: u16 = 14;
+pub(crate) const FLEETING: u16 = 15;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
 
@@ -120,7 +168,7 @@ impl Message {
     #[must_use]
     pub fn class(&self) -> Class {
         match self {
-            Self::Push(_) => Class::Ops,
+            Self::Push(_) | Self::Fleeting(_) => Class::Ops,
             Self::Piece { .. } => Class::Bulk,
             _ => Class::Control,
         }
@@ -139,24 +187,13 @@ impl Message {
             Self::PullState { .. } => PULL_STATE,
             Self::Piece { .. } => PIECE,
             Self::Members(_) => MEMBERS,
+            Self::Aliases { .. } => ALIASES,
+            Self::AliasesKnown(_) => ALIASES_KNOWN,
+            Self::News(_) => NEWS,
+            Self::Prune(_) => PRUNE,
+            Self::Graft(_) => GRAFT,
+            Self::Fleeting(_) => FLEETING,
             Self::Skipped { kind } => *kind,
-        }
-    }
-
-    /// The type's name, for logs.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Hello(_) => "hello",
-            Self::Error(_) => "error",
-            Self::Digest(_) => "digest",
-            Self::Vector(_) => "vector",
-            Self::Push(_) => "push",
-            Self::Pull { .. } => "pull",
-            Self::PullState { .. } => "pull state",
-            Self::Piece { .. } => "piece",
-            Self::Members(_) => "members",
-            Self::Skipped { .. } => "skipped",
         }
     }
 }

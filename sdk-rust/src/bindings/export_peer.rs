@@ -15,7 +15,7 @@ use crate::bindings::imports::numax::runtime::cluster as __with_name1;
 pub mod exports {
     pub mod numax {
         pub mod runtime {
-            /// Called when members come and go. Not in this version.
+            /// Called when members come and go.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod peer_handler {
                 #[used]

@@ -11907,7 +11907,7 @@ pub mod numax {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// The same by a cron expression of five fields, in UTC. Not in this version: `unavailable`.
+            /// The same by a cron expression of five fields, in UTC.
             #[allow(async_fn_in_trait)]
             pub fn cron(
                 name: &str,
@@ -12063,7 +12063,7 @@ pub mod numax {
             }
         }
         /// Messages between the modules of a cluster: at most once, to the members reachable now. What must arrive is a replicated
-        /// value. Not in this version: `unavailable`.
+        /// value.
         ///
         /// A topic is made of segments between dots.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]

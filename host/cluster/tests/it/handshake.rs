@@ -45,6 +45,17 @@ fn disjoint_protocol_versions_are_refused_on_both_sides_with_both_named() {
     assert_eq!(node.core.peers()[0].protocol, 3);
 }
 
+/// The table of docs/design/wire-versioning.md: release N speaks N-1 and N.
+#[test]
+fn a_release_talks_with_the_one_before_and_the_one_after() {
+    let release = |max| ProtocolRange { min: max - 1, max };
+    for (theirs, spoken) in [(3, None), (4, Some(4)), (5, Some(5)), (6, Some(5)), (7, None)] {
+        let config = Config { protocol: release(5), ..Config::default() };
+        let (node, _) = greeted(config, Hello { protocol: release(theirs), ..hello(2) }, 2);
+        assert_eq!(node.core.peers().first().map(|peer| peer.protocol), spoken, "5 with {theirs}");
+    }
+}
+
 #[test]
 fn strangers_and_impostors_are_refused() {
     assert_eq!(refused(Hello { cluster_id: [1; 32], ..hello(2) }, 2), WireError::ClusterMismatch);
@@ -123,7 +134,22 @@ fn a_peers_error_ends_the_link() {
 #[test]
 fn stopping_says_goodbye() {
     let (mut node, _) = greeted(Config::default(), hello(2), 2);
-    let effects = node.step(Event::Stop);
+    let effects = node.step(Event::Stop(WireError::Shutdown));
     assert_eq!(closed(&effects), Some(WireError::Shutdown));
     assert!(node.core.peers().is_empty());
+}
+
+#[test]
+fn a_goodbye_right_after_new_facts_is_heard() {
+    let (mut leaving, mut staying) = (Node::new(1, Config::default()), Node::new(2, Config::default()));
+    leaving.ready(7, 2, &[]);
+    staying.ready(7, 1, &[]);
+    leaving.step(Event::Facts("a module".into()));
+    leaving.pass(500);
+    leaving.step(Event::Facts("none".into()));
+    leaving.step(Event::Stop(WireError::Shutdown));
+    for (link, message) in sent(&leaving.aside) {
+        staying.frame(link, message.clone());
+    }
+    assert_eq!(staying.core.membership().member(NodeId([1; 32])).unwrap().state(), numax_swim::State::Left);
 }

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
+mod errors;
+mod fleeting;
 mod handshake;
 mod join;
 mod mesh;
@@ -9,4 +11,5 @@ mod node;
 mod pages;
 mod pushes;
 mod rounds;
+mod routes;
 mod state;

@@ -74,7 +74,10 @@ impl Mesh {
     }
 
     fn run(&mut self, at: u8, effects: Vec<Effect>) {
-        for effect in effects {
+        // Each node has a clock of its own here, which membership would not bear.
+        let mut aside = std::mem::take(&mut self.node(at).aside);
+        aside.retain(|effect| !matches!(effect, Effect::Send { message: Message::Members(_), .. }));
+        for effect in effects.into_iter().chain(aside) {
             self.trace.push(format!("{at} {effect:?}"));
             let ends = matches!(effect, Effect::Report(numax_cluster::Report::TransferEnds));
             self.transfers += usize::from(ends);

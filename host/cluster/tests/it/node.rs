@@ -28,13 +28,7 @@ pub fn identity(node: u8) -> Identity {
 }
 
 pub fn hello(node: u8) -> Hello {
-    Hello {
-        protocol: SUPPORTED,
-        cluster_id: CLUSTER,
-        node: NodeId([node; 32]),
-        name: format!("n{node}"),
-        listen: None,
-    }
+    Hello { protocol: SUPPORTED, cluster_id: CLUSTER, node: NodeId([node; 32]), name: format!("n{node}") }
 }
 
 /// A batch that was written after `heads`, with so many bytes in it.
@@ -77,7 +71,7 @@ pub struct Transfer {
 pub struct Node {
     pub core: Cluster,
     pub now: Millis,
-    /// What was asked for beside data: membership's messages, dials and changes.
+    /// What was asked for beside data: what concerns members, routes and aliases.
     pub aside: Vec<Effect>,
     pub log: Vec<(Dot, Bytes)>,
     /// What was applied before the log begins.
@@ -115,7 +109,15 @@ impl Node {
         let mut effects = Vec::new();
         self.core.step(self.now, event, &mut effects);
         self.aside.extend(effects.extract_if(.., |effect| match effect {
-            Effect::Send { message, .. } => matches!(message, Message::Members(_)),
+            Effect::Send { message, .. } => matches!(
+                message,
+                Message::Members(_)
+                    | Message::News(_)
+                    | Message::Prune(_)
+                    | Message::Graft(_)
+                    | Message::Aliases { .. }
+                    | Message::AliasesKnown(_)
+            ),
             other => matches!(other, Effect::Dial { .. } | Effect::MemberChanged(_)),
         }));
         effects
@@ -138,6 +140,18 @@ impl Node {
                 return effects;
             }
         }
+    }
+
+    /// Lets so many milliseconds pass, and gives what else than rounds was asked for.
+    pub fn pass(&mut self, ms: u64) -> Vec<Effect> {
+        let (end, mut effects) = (self.now.plus(ms), Vec::new());
+        while self.core.wake() <= end {
+            self.now = self.now.max(self.core.wake());
+            effects.extend(self.step(Event::Timer));
+        }
+        self.now = end;
+        effects.retain(|effect| !matches!(effect, Effect::Read { read: Read::Progress, .. }));
+        effects
     }
 
     /// Lets rounds pass until one does something.

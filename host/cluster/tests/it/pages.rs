@@ -167,7 +167,16 @@ fn behind_a_page_that_has_to_wait_comes_what_it_waits_for() {
 }
 
 #[test]
-fn one_page_at_a_time_over_all_links_and_others_are_asked_when_it_takes_long() {
+fn four_peers_are_asked_at_once_each_for_other_origins() {
+    let (mut node, _) = asking(Config::default());
+    for peer in 3..7 {
+        let from = pulled(&node.ready(peer.into(), peer, &[(2, 9), (peer, 9)])).and_then(|(.., from)| from);
+        assert_eq!(from, (peer < 6).then(|| vector(&[(peer, 1)])));
+    }
+}
+
+#[test]
+fn one_page_of_an_origin_at_a_time_and_others_are_asked_when_it_takes_long() {
     let (mut node, id) = asking(Config::default());
     assert_eq!(node.ready(3, 3, &[(2, 9)]), [], "one is under way");
     let mut other = None;

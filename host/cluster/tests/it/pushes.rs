@@ -5,7 +5,7 @@ use numax_cluster::{Config, Effect, Event, LinkId, Report};
 use numax_crdt::{Ask, Dot, Ingested, NodeId, Origin, Told};
 use numax_wire::{End, Message, WireError};
 
-fn pushed_to(effects: &[Effect]) -> Vec<u64> {
+pub fn pushed_to(effects: &[Effect]) -> Vec<u64> {
     let mut links: Vec<u64> = sent(effects)
         .into_iter()
         .filter(|(_, message)| matches!(message, Message::Push(_)))
@@ -25,10 +25,11 @@ fn a_new_batch_goes_to_all_of_few_peers_and_to_k_of_many() {
     for peer in 5..33 {
         node.ready(u64::from(peer), peer, &[]);
     }
-    let first = pushed_to(&node.apply(&[batch(1, 2, 5)]));
-    let second = pushed_to(&node.apply(&[batch(1, 3, 5)]));
-    assert_eq!((first.len(), second.len()), (6, 6), "ceil(log2 32) + 1");
-    assert_ne!(first, second, "others each time");
+    assert_eq!(pushed_to(&node.apply(&[batch(1, 2, 5)])).len(), 6, "ceil(log2 32) + 1");
+
+    let mut node = Node::new(1, Config { fanout: Some(2), ..Config::default() });
+    (2..9).for_each(|peer| drop(node.ready(peer.into(), peer, &[])));
+    assert_eq!(pushed_to(&node.apply(&[batch(1, 1, 5)])).len(), 2);
 }
 
 #[test]
@@ -57,11 +58,13 @@ fn nothing_is_pushed_to_a_peer_that_has_not_told_its_vector() {
 }
 
 #[test]
-fn two_links_to_one_node_count_once() {
+fn a_peer_that_found_our_digest_equal_and_said_nothing_gets_pushes() {
     let mut node = Node::new(1, Config::default());
-    node.ready(2, 2, &[]);
-    node.ready(3, 2, &[]);
-    assert_eq!(pushed_to(&node.apply(&[batch(1, 1, 5)])), [3], "the newer one");
+    node.step(Event::LinkUp { link: LinkId(2), peer: origin(2).node, dialed: true });
+    node.frame(2, Message::Hello(crate::node::hello(2)));
+    node.apply(&[batch(1, 1, 5)]);
+    node.frame(2, Message::Digest(numax_cluster::digest(&vector(&[]))));
+    assert_eq!(pushed_to(&node.apply(&[batch(1, 2, 5)])), [2]);
 }
 
 #[test]
@@ -130,20 +133,20 @@ fn a_replica_that_cannot_take_batches_does_not_end_the_link() {
 }
 
 #[test]
-fn what_a_batch_waits_for_is_asked_of_its_sender_at_once() {
+fn what_a_batch_waits_for_and_no_link_will_push_is_asked_of_its_sender_at_once() {
     let mut node = Node::new(1, Config::default());
     for peer in 2..9 {
         node.ready(peer.into(), peer, &[]);
     }
     let heads = vec![batch(3, 4, 5).0, batch(4, 1, 5).0];
     node.apply(&[batch(4, 1, 5)]);
-    let [ingest] = node.frame(5, Message::Push(vec![after(heads, 2, 2, 5).1])).try_into().unwrap();
+    let [ingest] = node.frame(5, Message::Push(vec![after(heads, 2, 1, 5).1])).try_into().unwrap();
     let (link, id, from) = pulled(&node.carry_out(ingest).unwrap()).unwrap();
-    assert_eq!((link, from), (5, Some(vector(&[(2, 1), (3, 1)]))));
+    assert_eq!((link, from), (5, Some(vector(&[(3, 1)]))));
     // It does not have it after all: then the next round helps.
     assert_eq!(node.frame(5, page(id, vec![], End::Done)), []);
     // So it is with what found no room.
-    let effects = node.frame(6, Message::Push(vec![batch(6, 3, 5).1]));
+    let effects = node.frame(6, Message::Push(vec![after(vec![batch(6, 3, 5).0], 7, 1, 5).1]));
     let [Effect::Ask { request, .. }] = effects[..] else { panic!("{effects:?}") };
     let done = Ingested { rejected: 1, ..Ingested::default() };
     let effects = node.told(request, Told::Ingested(done));

@@ -28,6 +28,7 @@ fn equal_digests_are_silence_and_different_ones_a_vector() {
     node.apply(&[batch(1, 1, 5)]);
     node.ready(2, 2, &[]);
     assert_eq!(node.frame(2, Message::Digest(digest(&vector(&[(1, 1)])))), []);
+    node.pass(2_000);
     let effects = node.frame(2, Message::Digest(vec![7]));
     assert_eq!(sent(&effects), [(2, &Message::Vector(vector(&[(1, 1)])))]);
 }

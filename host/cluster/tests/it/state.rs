@@ -165,6 +165,15 @@ fn a_transfer_with_which_nobody_can_go_on_is_abandoned() {
 }
 
 #[test]
+fn an_outage_does_not_use_up_a_transfers_patience() {
+    let (mut node, _) = begun();
+    node.step(Event::LinkDown { link: LinkId(1) });
+    node.pass(120_000);
+    let (link, id, ..) = asked(&node.ready(2, 3, &[])).unwrap();
+    assert_eq!(node.frame(link, state(id, None)), []);
+}
+
+#[test]
 fn a_transfer_goes_on_while_another_is_needed_after_it() {
     let (mut node, id) = begun();
     node.frame(1, Message::Vector(vector(&[(2, 9)])));

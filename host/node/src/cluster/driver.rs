@@ -10,10 +10,11 @@ use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report};
 use numax_crdt::{Dot, Told};
 use numax_net::{NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
+use numax_runtime::{Bus, Message as Published};
 use numax_wire::{Class, Message, WireError};
 use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{members::Members, net};
 
@@ -33,6 +34,8 @@ pub(super) struct Driver {
     pub(super) replica: Replica,
     pub(super) net: NetHandle,
     members: Members,
+    bus: Bus,
+    published: mpsc::Receiver<Published>,
     /// Whether modules may start.
     pub(super) caught_up: watch::Sender<bool>,
     requests: Requests,
@@ -53,7 +56,7 @@ struct Said {
 impl Driver {
     pub(super) fn new(
         cluster: Cluster,
-        members: Members,
+        bus: Bus,
         replica: Replica,
         net: NetHandle,
         caught_up: watch::Sender<bool>,
@@ -63,7 +66,9 @@ impl Driver {
             cluster,
             replica,
             net,
-            members,
+            members: Members::new(bus.clone()),
+            published: bus.outgoing(),
+            bus,
             caught_up,
             requests: Requests::new(),
             started: now,
@@ -83,7 +88,9 @@ impl Driver {
         let mut feed = self.replica.applied();
         let transfer = self.replica.transfer_state();
         self.step(Event::Start { vector: self.replica.vector(), transfer, has_peers });
-        loop {
+        let mut facts = self.bus.facts();
+        facts.mark_changed();
+        let why = loop {
             self.tell_backlog();
             // Not left to the sleep below, which a busy node would begin anew before it ever ends.
             if self.until_timer().is_zero() {
@@ -91,12 +98,19 @@ impl Driver {
             }
             let timer = self.until_timer();
             tokio::select! {
-                _ = &mut stopped => break,
+                _ = &mut stopped => break WireError::Shutdown,
+                Some(Published { topic, payload, .. }) = self.published.recv() => {
+                    self.step(Event::Publish { topic, payload });
+                }
+                Ok(()) = facts.changed() => {
+                    let facts = facts.borrow_and_update().clone();
+                    self.step(Event::Facts(facts));
+                }
                 event = network.recv() => match event {
                     Some(event) => net::event(event).into_iter().for_each(|event| self.step(event)),
                     None => {
                         tracing::error!("the network ended by itself; this node replicates no more");
-                        break;
+                        break WireError::Internal { detail: "its network has ended".to_owned() };
                     }
                 },
                 Some((request, mut outcome)) = self.requests.next() => {
@@ -108,7 +122,7 @@ impl Driver {
                     self.step(Event::Told { request, outcome });
                 }
                 notice = feed.recv() => match notice {
-                    Err(RecvError::Closed) => break,
+                    Err(RecvError::Closed) => break WireError::Internal { detail: "its datastore is closed".to_owned() },
                     // The next round makes good what was missed.
                     Err(RecvError::Lagged(_)) => {}
                     Ok(first) => self.applied(Some(first), &mut feed),
@@ -116,8 +130,14 @@ impl Driver {
                 () = tokio::time::sleep(BACKLOG_EVERY), if self.waits => {}
                 () = tokio::time::sleep(timer) => {}
             }
+        };
+        // What modules did last still leaves.
+        self.applied(None, &mut feed);
+        self.published.close();
+        while let Ok(Published { topic, payload, .. }) = self.published.try_recv() {
+            self.step(Event::Publish { topic, payload });
         }
-        self.step(Event::Stop);
+        self.step(Event::Stop(why));
         self.net.shutdown().await;
     }
 
@@ -212,6 +232,7 @@ impl Driver {
                 tracing::info!(peer = %hello.node.short(), name = hello.name, "connected");
                 self.members.linked(link, hello.node);
             }
+            Effect::Deliver { node, topic, payload } => self.bus.deliver(&Published { node, topic, payload }),
             Effect::CaughtUp => drop(self.caught_up.send_replace(true)),
             Effect::Report(report) => self.report(&report),
         }
@@ -230,13 +251,13 @@ impl Driver {
                 );
             }
             Report::Refused { peer, error } => {
-                tracing::warn!(peer = %peer.short(), "refused a peer: {error}");
+                tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "refused a peer: {error}");
             }
             Report::RefusedBy { peer, error: WireError::Shutdown } => {
                 tracing::info!(peer = %peer.short(), "a peer shuts down");
             }
             Report::RefusedBy { peer, error } => {
-                tracing::warn!(peer = %peer.short(), "refused by a peer; it says: {error}");
+                tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "refused by a peer; it says: {error}");
             }
             Report::IngestFailed { reason } => {
                 if let Some(times) = self.said.ingest.due(Instant::now()) {

@@ -1,19 +1,16 @@
 //! The members as guests and operators see them.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use numax_cluster::LinkId;
 use numax_crdt::NodeId;
-use numax_runtime::{PeerState, PeerView};
+use numax_runtime::{Bus, PeerState, PeerView};
 use numax_swim::{Message, State, Swim};
-
-use super::Peers;
 
 /// Keeps the list of members up to date, and times membership's pings: the protocol's clock is too coarse for a LAN.
 pub(super) struct Members {
-    peers: Peers,
+    bus: Bus,
     links: BTreeMap<LinkId, Link>,
 }
 
@@ -24,8 +21,8 @@ struct Link {
 }
 
 impl Members {
-    pub(super) fn new(peers: Peers) -> Self {
-        Self { peers, links: BTreeMap::new() }
+    pub(super) fn new(bus: Bus) -> Self {
+        Self { bus, links: BTreeMap::new() }
     }
 
     pub(super) fn linked(&mut self, link: LinkId, peer: NodeId) {
@@ -34,7 +31,7 @@ impl Members {
 
     pub(super) fn unlinked(&mut self, link: LinkId) {
         if let Some(Link { peer, .. }) = self.links.remove(&link) {
-            self.set_round_trip(peer, None);
+            self.bus.set_round_trip(peer, None);
         }
     }
 
@@ -48,21 +45,13 @@ impl Members {
         if let (Message::Pong(id), Some(link)) = (message, self.links.get_mut(&link))
             && let Some((_, sent)) = link.ping.take_if(|(asked, _)| asked == id)
         {
-            let peer = link.peer;
-            self.set_round_trip(peer, Some(sent.elapsed()));
+            self.bus.set_round_trip(link.peer, Some(sent.elapsed()));
         }
-    }
-
-    fn set_round_trip(&self, peer: NodeId, rtt: Option<Duration>) {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
-        peers.entry(peer).and_modify(|view| view.rtt = rtt);
     }
 
     /// Membership has news of a member, or has forgotten it.
     pub(super) fn changed(&self, id: NodeId, swim: &Swim) {
-        let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
-        let rtt = peers.remove(&id).and_then(|before| before.rtt);
-        let Some(member) = swim.member(id) else { return };
+        let Some(member) = swim.member(id) else { return self.bus.remove_peer(id) };
         let node = id.short();
         match member.state() {
             State::Alive => tracing::debug!(%node, "a member is there"),
@@ -74,15 +63,16 @@ impl Members {
         let view = PeerView {
             id,
             name: profile.name().to_owned(),
-            address: profile.addresses().first().cloned().unwrap_or_default(),
+            addresses: profile.addresses().to_vec(),
+            facts: profile.facts().clone(),
             state: match member.state() {
                 State::Alive => PeerState::Alive,
                 State::Suspect => PeerState::Suspect,
                 State::Dead => PeerState::Dead,
                 State::Left => PeerState::Left,
             },
-            rtt,
+            rtt: None,
         };
-        peers.insert(id, view);
+        self.bus.set_peer(view);
     }
 }

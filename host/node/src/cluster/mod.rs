@@ -9,14 +9,12 @@ mod driver;
 mod members;
 mod net;
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use numax_cluster::{Cluster, Config, Identity};
-use numax_crdt::NodeId;
 use numax_net::NetHandle;
-use numax_runtime::PeerView;
+use numax_runtime::Bus;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
@@ -26,16 +24,11 @@ use crate::datastore::Datastore;
 use crate::identity::Others;
 use crate::node::ClusterAddress;
 use driver::Driver;
-use members::Members;
-
-/// What others may see of the peers.
-pub(super) type Peers = Arc<Mutex<BTreeMap<NodeId, PeerView>>>;
 
 /// A running cluster.
 pub(crate) struct ClusterHandle {
     address: ClusterAddress,
     pub(crate) net: NetHandle,
-    peers: Peers,
     caught_up: watch::Receiver<bool>,
     stop: Mutex<Option<oneshot::Sender<()>>>,
     task: tokio::sync::Mutex<Option<JoinHandle<()>>>,
@@ -43,7 +36,11 @@ pub(crate) struct ClusterHandle {
 
 impl ClusterHandle {
     /// Opens the datastore and the sockets and starts the task.
-    pub(crate) async fn start(config: &NodeConfig, datastore: &Arc<Datastore>) -> Result<Self, NodeError> {
+    pub(crate) async fn start(
+        config: &NodeConfig,
+        datastore: &Arc<Datastore>,
+        bus: &Bus,
+    ) -> Result<Self, NodeError> {
         let others = Others::parse(config)?;
         let open = datastore.open().await?.clone();
         let (net, events, has_peers) = crate::network::start(config, others).await?;
@@ -54,17 +51,18 @@ impl ClusterHandle {
         let began = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let began = u64::try_from(began.as_millis()).unwrap_or_default();
         let identity = Identity { node: open.node, cluster_id, name, listen: reached_at, began };
-        let cluster = Cluster::new(Config::default(), identity, rand::random());
-        let peers = Peers::default();
+        let cluster = Cluster::new(
+            Config { fanout: config.fanout.value, ..Config::default() },
+            identity,
+            rand::random(),
+        );
         let (stop, stopped) = oneshot::channel();
         let (joined, caught_up) = watch::channel(false);
-        let members = Members::new(peers.clone());
-        let driver = Driver::new(cluster, members, open.replica, net.clone(), joined);
+        let driver = Driver::new(cluster, bus.clone(), open.replica, net.clone(), joined);
         let task = tokio::spawn(driver.run(has_peers, events, stopped));
         Ok(Self {
             address: ClusterAddress { listen, node: open.node },
             net,
-            peers,
             caught_up,
             stop: Mutex::new(Some(stop)),
             task: tokio::sync::Mutex::new(Some(task)),
@@ -73,10 +71,6 @@ impl ClusterHandle {
 
     pub(crate) fn address(&self) -> ClusterAddress {
         self.address
-    }
-
-    pub(crate) fn peers(&self) -> Vec<PeerView> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
     /// Waits until modules may start: at once, unless the datastore began empty and is to have peers. Then what its first

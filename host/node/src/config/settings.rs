@@ -106,6 +106,8 @@ settings! {
     peers: Vec<String>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];
     /// Node ids that are let in, separated by commas; without it all that the authority vouches for
     allowed_peers: Option<Vec<String>>, ["network", "allowed_peers", "NX_ALLOWED_PEERS", "--allowed-peers", "IDS"];
+    /// Links to which a batch is pushed at most; without it ceil(log2 N) + 1 among N nodes, and at least 3
+    fanout: Option<usize>, ["network", "fanout", "NX_FANOUT", "--fanout", "N"];
     /// What the node calls itself to others
     node_name: Option<String>, ["network", "node_name", "NX_NODE_NAME", "--node-name", "NAME"];
 

@@ -267,7 +267,9 @@ impl Keeper {
             // A command may end without it; this one would go on without what it is for.
             modules.node.open().await?;
         }
-        let reactive = self.reactive.get_or_insert_with(|| Reactive::new(runtime.clone()));
+        let reactive = self
+            .reactive
+            .get_or_insert_with(|| Reactive::new(runtime.clone(), modules.config.shutdown_timeout.value));
         let next = match kind.reactive() {
             true => {
                 let stopped = || ModuleError::Stopped { name: module.name().to_owned() };

@@ -155,7 +155,7 @@ async fn a_node_of_another_cluster_gets_nothing() {
     // Several dials and rounds of anti-entropy later it is still so.
     tokio::time::sleep(Duration::from_millis(2500)).await;
     assert_eq!((a.value("k").await, b.value("k").await, foreign.value("k").await), (1, 1, 1000));
-    assert!(a.node.peers().iter().all(|peer| peer.address == b.address()));
+    assert!(a.node.peers().iter().all(|peer| peer.addresses == [b.address()]));
     for node in [foreign, b, a] {
         node.stop().await;
     }

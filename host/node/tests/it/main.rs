@@ -7,6 +7,7 @@ mod built;
 mod cluster;
 mod config;
 mod duplicate;
+mod events;
 mod families;
 #[path = "../../../runtime/tests/it/logs.rs"]
 mod logs;

@@ -157,7 +157,7 @@ impl Running {
         let wanted: BTreeSet<String> = nodes.iter().map(|node| node.address()).collect();
         let sees = || {
             let lives = |peer: &PeerView| peer.state == PeerState::Alive;
-            let others = self.node.peers().into_iter().filter(lives).map(|peer| peer.address);
+            let others = self.node.peers().into_iter().filter(lives).flat_map(|peer| peer.addresses);
             others.chain([self.address()]).collect::<BTreeSet<_>>()
         };
         let waiting = async {

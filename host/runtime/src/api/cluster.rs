@@ -18,7 +18,7 @@ impl From<PeerView> for Peer {
         Peer {
             id: peer.id.to_string(),
             name: peer.name,
-            addresses: vec![peer.address],
+            addresses: peer.addresses,
             state: match peer.state {
                 PeerState::Alive => cluster::PeerState::Alive,
                 PeerState::Suspect => cluster::PeerState::Suspect,

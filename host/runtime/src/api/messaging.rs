@@ -1,18 +1,15 @@
-//! `numax:runtime/messaging`: linked and checked; a later version sends.
+//! `numax:runtime/messaging`.
 
 use super::Answer;
 use crate::bindings::host::messaging::Host;
-use crate::session::{Session, SessionError};
-use numax_policy::Capability;
+use crate::session::Session;
 
 impl Host for Session {
-    async fn publish(&mut self, topic: String, _payload: Vec<u8>) -> Answer<()> {
-        self.authorise(Capability::Publish, &topic)?;
-        Err(SessionError::not_in_this_version("messaging"))
+    async fn publish(&mut self, topic: String, payload: Vec<u8>) -> Answer<()> {
+        Session::publish(self, topic, payload.into()).await
     }
 
     async fn subscribe(&mut self, topics: String) -> Answer<()> {
-        self.authorise(Capability::Subscribe, &topics)?;
-        Err(SessionError::not_in_this_version("messaging"))
+        Session::subscribe(self, &topics)
     }
 }

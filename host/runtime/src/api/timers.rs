@@ -2,7 +2,7 @@
 
 use super::Answer;
 use crate::bindings::host::timers::{Host, Scope};
-use crate::session::{Session, SessionError};
+use crate::session::Session;
 use numax_policy::Capability;
 
 impl Host for Session {
@@ -11,8 +11,8 @@ impl Host for Session {
         Session::every(self, name, period_ms)
     }
 
-    async fn cron(&mut self, _name: String, _expression: String, _scope: Scope) -> Answer<()> {
+    async fn cron(&mut self, name: String, expression: String, scope: Scope) -> Answer<()> {
         self.authorise(Capability::Time, "")?;
-        Err(SessionError::not_in_this_version("timers.cron"))
+        Session::cron(self, name, &expression, scope == Scope::OneNode)
     }
 }

@@ -140,9 +140,10 @@ pub(super) async fn net_peers(mut c: Call<'_>, out: Span) -> Answer {
     c.data.session.authorise(Capability::Cluster, "")?;
     let mut peers = c.data.session.backend().peers();
     peers.retain(|peer| matches!(peer.state, PeerState::Alive | PeerState::Suspect));
-    peers.sort_by(|a, b| a.address.cmp(&b.address));
+    peers.sort_by(|a, b| a.addresses.cmp(&b.addresses));
     for peer in peers {
-        listing.push(&[peer.address.as_bytes(), peer.id.to_string().as_bytes()])?;
+        let address = peer.addresses.first().map_or("", String::as_str);
+        listing.push(&[address.as_bytes(), peer.id.to_string().as_bytes()])?;
     }
     listing.write(&mut c.memory)
 }

@@ -1,7 +1,7 @@
 //! The exports that numax calls: each optional, each with bindings of its own.
 
 use super::ModuleKind;
-use crate::bindings::{CommandPre, ProxyPre, change, lifecycle, tick};
+use crate::bindings::{CommandPre, ProxyPre, change, lifecycle, message, peer, tick};
 use crate::instance::Data;
 use crate::legacy::Program;
 use numax_policy::Handler;
@@ -18,6 +18,8 @@ pub(crate) struct Exports {
     pub(crate) lifecycle: Option<lifecycle::WithLifecycleIndices>,
     pub(crate) tick: Option<tick::WithTickIndices>,
     pub(crate) change: Option<change::WithChangeIndices>,
+    pub(crate) message: Option<message::WithMessageIndices>,
+    pub(crate) peer: Option<peer::WithPeerIndices>,
 }
 
 /// What is run to its end.
@@ -53,9 +55,6 @@ impl Exports {
     /// absence.
     pub(crate) fn find(names: &[String], pre: &InstancePre<Data>) -> Result<Exports, String> {
         let has = |handler: Handler| handler.among(names);
-        for name in [Handler::Message, Handler::Peer].into_iter().filter_map(has) {
-            tracing::warn!(export = %name, "this version does not call it");
-        }
         fn optional<P>(
             name: Option<&String>,
             make: impl FnOnce() -> wasmtime::Result<P>,
@@ -74,6 +73,8 @@ impl Exports {
             lifecycle: optional(has(Handler::Lifecycle), || lifecycle::WithLifecycleIndices::new(pre))?,
             tick: optional(has(Handler::Tick), || tick::WithTickIndices::new(pre))?,
             change: optional(has(Handler::Change), || change::WithChangeIndices::new(pre))?,
+            message: optional(has(Handler::Message), || message::WithMessageIndices::new(pre))?,
+            peer: optional(has(Handler::Peer), || peer::WithPeerIndices::new(pre))?,
             pre: Some(pre.clone()),
         })
     }
@@ -85,6 +86,8 @@ impl Exports {
             lifecycle: self.lifecycle.is_some(),
             tick: self.tick.is_some(),
             change: self.change.is_some(),
+            message: self.message.is_some(),
+            peer: self.peer.is_some(),
         }
     }
 }

@@ -44,12 +44,16 @@ pub struct ModuleKind {
     pub tick: bool,
     /// `change-handler`: it is called for changes of replicated values.
     pub change: bool,
+    /// `message-handler`: it is called for messages of modules.
+    pub message: bool,
+    /// `peer-handler`: it is called when members come and go.
+    pub peer: bool,
 }
 
 impl ModuleKind {
     /// Whether one long-lived instance of it is kept.
     pub fn reactive(&self) -> bool {
-        self.lifecycle || self.tick || self.change
+        self.lifecycle || self.tick || self.change || self.message || self.peer
     }
 }
 

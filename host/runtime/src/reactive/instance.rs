@@ -2,7 +2,9 @@
 
 use super::mailbox::Letter;
 use crate::bindings::host::changes::Change;
-use crate::bindings::{change, lifecycle, tick};
+use crate::bindings::host::{cluster::Peer, messaging};
+use crate::bindings::{change, lifecycle, message, peer, tick};
+use crate::bus::Message;
 use crate::error::RunError;
 use crate::instance::{Stdio, begin_call, classify, metered};
 use crate::module::Module;
@@ -13,6 +15,9 @@ use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+/// Bytes of a handler's error that go to the log.
+const MAX_LOGGED: usize = 1024;
+
 /// One instance with the handlers that it has.
 pub(super) struct Instance {
     slot: Slot,
@@ -20,6 +25,8 @@ pub(super) struct Instance {
     lifecycle: Option<lifecycle::WithLifecycle>,
     tick: Option<tick::WithTick>,
     change: Option<change::WithChange>,
+    message: Option<message::WithMessage>,
+    peer: Option<peer::WithPeer>,
 }
 
 /// Calls a handler under the CPU meter; returning from it is a commit point, but an error takes the turn back.
@@ -53,11 +60,13 @@ impl Instance {
             let lifecycle = exports.lifecycle.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let tick = exports.tick.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let change = exports.change.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            wasmtime::Result::Ok((lifecycle, tick, change))
+            let message = exports.message.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+            let peer = exports.peer.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+            wasmtime::Result::Ok((lifecycle, tick, change, message, peer))
         });
         let made = metered(&meter, make).await.map_err(|e| classify(e, module))?;
-        let (lifecycle, tick, change) = made;
-        Ok(Instance { slot, module: module.clone(), lifecycle, tick, change })
+        let (lifecycle, tick, change, message, peer) = made;
+        Ok(Instance { slot, module: module.clone(), lifecycle, tick, change, message, peer })
     }
 
     pub(super) fn module(&self) -> &Module {
@@ -79,8 +88,9 @@ impl Instance {
             wanted = self.slot.store.data_mut().session.take_registrations();
         }
         for (registered, handler, export) in [
-            (!wanted.every.is_empty(), self.tick.is_some(), "tick-handler"),
+            (!wanted.timers.is_empty(), self.tick.is_some(), "tick-handler"),
             (!wanted.watch.is_empty(), self.change.is_some(), "change-handler"),
+            (!wanted.topics.is_empty(), self.message.is_some(), "message-handler"),
         ] {
             if registered && !handler {
                 tracing::warn!(
@@ -92,25 +102,47 @@ impl Instance {
         Ok(wanted)
     }
 
-    /// Whether it handles ticks.
-    pub(super) fn takes_ticks(&self) -> bool {
-        self.tick.is_some()
+    /// Logs a handler's error as the guest's output is: cut short, and not more often than that.
+    fn log_error(&self, handler: &str, done: &Result<(), String>) {
+        if let Err(error) = done
+            && self.module.grant().may_log()
+        {
+            let error = &error[..error.floor_char_boundary(MAX_LOGGED)];
+            tracing::warn!(
+                module = self.module.name(),
+                error,
+                "{handler} failed; what it wrote is taken back"
+            );
+        }
     }
 
-    pub(super) async fn on_tick(&mut self, name: &str) -> Result<(), RunError> {
+    pub(super) async fn on_tick(&mut self, name: &str, now: SystemTime) -> Result<(), RunError> {
         let Some(tick) = &self.tick else { return Ok(()) };
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = now.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
         let done =
             handler!(self, |store| tick.numax_runtime_tick_handler().call_on_tick(&mut *store, name, now))?;
-        if let Err(error) = done {
-            tracing::warn!(
-                module = self.module.name(),
-                timer = name,
-                error,
-                "on-tick failed; its timer goes on"
-            );
-        }
+        self.log_error("on-tick", &done);
+        Ok(())
+    }
+
+    pub(super) async fn on_message(
+        &mut self,
+        Message { node, topic, payload }: Message,
+    ) -> Result<(), RunError> {
+        let Some(export) = &self.message else { return Ok(()) };
+        let message = messaging::Message { topic, payload: payload.into(), node: node.to_string() };
+        let export = export.numax_runtime_message_handler();
+        let done = handler!(self, |store| export.call_on_message(&mut *store, &message))?;
+        self.log_error("on-message", &done);
+        Ok(())
+    }
+
+    pub(super) async fn on_peer(&mut self, peer: Peer) -> Result<(), RunError> {
+        let Some(export) = &self.peer else { return Ok(()) };
+        let export = export.numax_runtime_peer_handler();
+        let done = handler!(self, |store| export.call_on_peer(&mut *store, &peer))?;
+        self.log_error("on-peer", &done);
         Ok(())
     }
 
@@ -121,9 +153,7 @@ impl Instance {
         let done = handler!(self, |store| change
             .numax_runtime_change_handler()
             .call_on_change(&mut *store, &changes))?;
-        if let Err(error) = &done {
-            tracing::warn!(module = self.module.name(), changes = letters.len(), error, "on-change failed");
-        }
+        self.log_error("on-change", &done);
         Ok(done.is_ok())
     }
 

@@ -1,14 +1,18 @@
-//! Reactive modules: one long-lived instance whose handlers are called for its start and end, ticks and changes.
+//! Reactive modules: one long-lived instance whose handlers are called for its start and end, timers, changes,
+//! messages and members.
 //!
 //! Calls to the instance never overlap. A call that fails ends the instance, not the module: its keeper makes a new
-//! one, and changes that were not handled are delivered again. Ticks are not. Another version takes its place in the same
+//! one, and changes that were not handled are delivered again. Other events are not. Another version takes its place in the same
 //! way, between two calls.
 
 mod changes;
 mod instance;
 mod mailbox;
+mod peers;
 mod schedule;
 
+use crate::backend::{Backend, PeerView};
+use crate::bus::{Candidacy, Inbox, Message};
 use crate::error::RunError;
 use crate::module::Module;
 use crate::runtime::Runtime;
@@ -19,12 +23,16 @@ use changes::{Watches, feed};
 use instance::Instance;
 use mailbox::{Letter, Mail, Mailbox};
 use numax_crdt::Range;
+use numax_policy::Capability;
 use numax_replica::Replica;
-use schedule::Schedule;
+use peers::PeerChanges;
+use schedule::{Next, Schedule};
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 
 /// Changes that one call of a handler gets.
 const CHANGES_PER_CALL: usize = 256;
@@ -36,11 +44,18 @@ const MAX_ATTEMPTS: u32 = 3;
 /// The place of a module's long-lived instance, with everything that outlives it: one version follows the other here.
 pub struct Reactive {
     runtime: Runtime,
+    /// How long a call may go on when its instance is to end, and `shutdown` after it.
+    grace: Duration,
+    inbox: Arc<Inbox>,
     watches: Arc<Watches>,
     mailbox: Arc<Mailbox>,
     /// There if the module handles changes.
     feed: Option<Feed>,
     current: Option<Prepared>,
+    /// Why the instance is gone, if its keeper has not been told yet.
+    failure: Option<RunError>,
+    /// The changes of the call that runs.
+    in_call: Vec<Letter>,
     /// There while every value is delivered, because changes were missed.
     missed: Option<Missed>,
     /// Instances that have failed on the next changes.
@@ -54,6 +69,21 @@ pub struct Prepared {
     instance: Instance,
     schedule: Schedule,
     wanted: Registrations,
+    /// There if it handles members, and may see them.
+    peers: Option<PeerChanges>,
+    /// There if it has timers for one node.
+    candidacy: Option<Candidacy>,
+}
+
+/// What an instance is called for.
+enum Event {
+    Timer(usize),
+    Mail(Mail),
+    /// The next page of what it missed.
+    Missed,
+    /// With the number of those that were dropped before it.
+    Message(Message, u64),
+    Peer(PeerView),
 }
 
 /// What is left of telling a module every value that it watches.
@@ -61,6 +91,8 @@ struct Missed {
     parts: VecDeque<Watch>,
     /// The last key of the first part that was delivered.
     after: Option<Bytes>,
+    /// More was missed meanwhile. Beginning anew at once, a handler that stays too slow would never see the last keys.
+    once_more: bool,
 }
 
 struct Feed {
@@ -75,10 +107,14 @@ impl Drop for Feed {
 }
 
 impl Reactive {
-    /// Nobody is there yet.
-    pub fn new(runtime: Runtime) -> Reactive {
+    /// Nobody is there yet. An instance that is to end has `grace` for the call that runs, and again for its `shutdown`.
+    pub fn new(runtime: Runtime, grace: Duration) -> Reactive {
         Reactive {
+            inbox: runtime.backend().bus().inbox(),
             runtime,
+            grace,
+            failure: None,
+            in_call: Vec::new(),
             watches: Arc::default(),
             mailbox: Arc::default(),
             feed: None,
@@ -104,14 +140,27 @@ impl Reactive {
         }
         let mut instance = Instance::new(&self.runtime, module).await?;
         self.watches.registering(module.grant(), instance.writer());
+        let (kind, backend) = (module.kind(), self.runtime.backend());
+        if kind.message {
+            self.inbox.open();
+        }
+        let sees_peers = kind.peer && module.grant().policy().allows(Capability::Cluster, "");
+        let peers = sees_peers.then(|| PeerChanges::new(backend.bus().members()));
         let wanted = instance.init().await?;
-        let every = if instance.takes_ticks() { wanted.every.as_slice() } else { &[] };
-        let schedule = Schedule::new(every, Instant::now());
-        Ok(Prepared { instance, schedule, wanted })
+        let timers = if kind.tick { wanted.timers.as_slice() } else { &[] };
+        let mut candidacy = None;
+        if timers.iter().any(|timer| timer.one_node) {
+            let node = backend.node_id().await.map_err(RunError::Unavailable)?;
+            candidacy = Some(Candidacy::new(backend.bus(), node, module.name()));
+        }
+        let schedule = Schedule::new(timers, (Instant::now(), backend.now()));
+        Ok(Prepared { instance, schedule, wanted, peers, candidacy })
     }
 
     /// Gives an instance the place and the mail of the one that is there, which is shut down. None: nobody comes.
     pub async fn turn_to(&mut self, next: Option<Prepared>) {
+        self.failure = None;
+        self.inbox.subscribe(next.as_ref().map_or(&[], |next| &next.wanted.topics));
         if let Some(next) = &next {
             self.watches.registered(&next.wanted);
         }
@@ -123,71 +172,111 @@ impl Reactive {
             self.attempts = 0;
             self.missed = self.missed.take().map(|_| self.every());
             let module = old.instance.module().clone();
-            if let Err(error) = old.instance.shutdown().await {
+            let ended = timeout(self.grace, old.instance.shutdown()).await;
+            if let Err(error) = ended.unwrap_or(Err(RunError::Lingers(self.grace))) {
                 tracing::warn!(module = module.name(), %error, "the module's shutdown failed");
             }
         }
     }
 
     /// Calls the handlers of the instance that is there, if one is, until something comes of `until`; a running call ends
-    /// before.
+    /// before, or is given up with its instance when its grace is over.
     ///
     /// # Errors
     /// If a call fails. The instance is gone.
     pub async fn serve<T>(&mut self, until: impl Future<Output = T>) -> Result<T, RunError> {
+        if let Some(error) = self.failure.take() {
+            return Err(error);
+        }
         let Some(mut current) = self.current.take() else { return Ok(until.await) };
+        // Another version may have tried to register, in vain.
         self.watches.alone();
-        let told = self.call(&mut current, until).await?;
-        self.current = Some(current);
+        self.inbox.subscribe(&current.wanted.topics);
+        let (mut until, grace) = (pin!(until), self.grace);
+        let (told, last_call) = loop {
+            // A module that publishes to itself always has a next event.
+            tokio::task::coop::consume_budget().await;
+            let event = tokio::select! {
+                biased;
+                told = &mut until => break (told, Ok(())),
+                event = self.next_event(&mut current) => event,
+            };
+            let mut call = pin!(self.handle(&mut current, event));
+            tokio::select! {
+                biased;
+                result = &mut call => result?,
+                told = &mut until => break (told, timeout(grace, call).await.unwrap_or(Err(RunError::Lingers(grace)))),
+            }
+        };
+        match last_call {
+            Ok(()) => self.current = Some(current),
+            Err(error) => {
+                tracing::warn!(module = current.instance.module().name(), %error, "the module's last call failed");
+                self.mailbox.put_back(std::mem::take(&mut self.in_call));
+                self.failure = Some(error);
+            }
+        }
         Ok(told)
     }
 
-    async fn call<T>(
-        &mut self,
-        current: &mut Prepared,
-        until: impl Future<Output = T>,
-    ) -> Result<T, RunError> {
-        let Prepared { instance, schedule, .. } = current;
-        let mut until = std::pin::pin!(until);
-        loop {
-            let many = if self.suspects > 0 { 1 } else { CHANGES_PER_CALL };
-            let due = schedule.next();
-            let tick = async {
-                match due {
-                    Some((tick, at)) => {
-                        tokio::time::sleep_until(at.into()).await;
-                        tick
-                    }
-                    None => std::future::pending().await,
-                }
-            };
-            tokio::select! {
-                biased;
-                told = &mut until => return Ok(told),
-                tick = tick => {
-                    let result = instance.on_tick(schedule.name(tick)).await;
-                    schedule.done(tick, Instant::now());
-                    result?;
-                }
-                mail = self.mailbox.take(many), if self.feed.is_some() => {
-                    match mail {
-                        Mail::Letters(letters) => self.deliver(instance, letters).await?,
-                        Mail::Missed => self.miss(instance.module()),
-                    }
-                }
-                () = std::future::ready(()), if self.missed.is_some() => self.read_missed().await?,
-            }
+    /// Waits for an event. Of several kinds that wait one is taken at random, so that none starves another. Cancel-safe.
+    async fn next_event(&mut self, current: &mut Prepared) -> Event {
+        let many = if self.suspects > 0 { 1 } else { CHANGES_PER_CALL };
+        let Prepared { schedule, peers, .. } = current;
+        tokio::select! {
+            Some(timer) = next_timer(schedule, &**self.runtime.backend()) => Event::Timer(timer),
+            mail = self.mailbox.take(many), if self.feed.is_some() => Event::Mail(mail),
+            () = std::future::ready(()), if self.missed.is_some() && self.suspects == 0 => Event::Missed,
+            (message, dropped) = self.inbox.take() => Event::Message(message, dropped),
+            Some(peer) = async { peers.as_mut()?.next().await } => Event::Peer(peer),
         }
+    }
+
+    async fn handle(&mut self, current: &mut Prepared, event: Event) -> Result<(), RunError> {
+        let Prepared { instance, schedule, candidacy, .. } = current;
+        match event {
+            Event::Timer(index) => {
+                let backend = self.runtime.backend();
+                if let Some(timer) = schedule.timer(index)
+                    && (!timer.one_node || candidacy.as_ref().is_some_and(|own| own.wins(&timer.name)))
+                {
+                    instance.on_tick(&timer.name, backend.now()).await?;
+                }
+                schedule.done(index, (Instant::now(), backend.now()));
+            }
+            Event::Mail(Mail::Letters(letters)) => self.deliver(instance, letters).await?,
+            Event::Mail(Mail::Missed) => self.miss(instance.module()),
+            Event::Missed => {
+                let letters = self.read_missed().await?;
+                self.deliver(instance, letters).await?;
+            }
+            Event::Message(message, dropped) => {
+                let module = instance.module();
+                if dropped > 0 && module.grant().may_log() {
+                    tracing::warn!(module = module.name(), dropped, "it is too slow for its messages");
+                }
+                instance.on_message(message).await?;
+            }
+            Event::Peer(peer) => instance.on_peer(peer.into()).await?,
+        }
+        Ok(())
     }
 
     async fn deliver(&mut self, instance: &mut Instance, mut letters: Vec<Letter>) -> Result<(), RunError> {
         let taken = letters.len();
         // Some came before it was known what the module watches.
         letters.retain(|letter| self.watches.wants(letter));
-        let result = if letters.is_empty() { Ok(true) } else { instance.on_change(&letters).await };
+        self.in_call = letters;
+        let result = if self.in_call.is_empty() { Ok(true) } else { instance.on_change(&self.in_call).await };
+        let letters = std::mem::take(&mut self.in_call);
         let module = instance.module().name();
         match (&result, letters.as_slice()) {
             (Ok(true), _) => {}
+            // The node's fault, which says nothing against these changes.
+            (Err(RunError::Commit(_) | RunError::Busy(_) | RunError::Unavailable(_)), _) => {
+                self.mailbox.put_back(letters);
+                return result.map(drop);
+            }
             (_, [letter]) if self.attempts + 1 >= MAX_ATTEMPTS => {
                 let (kind, key) = (letter.change.kind, &letter.change.key);
                 tracing::error!(module, %kind, ?key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
@@ -208,19 +297,24 @@ impl Reactive {
     fn miss(&mut self, module: &Module) {
         let module = module.name();
         tracing::warn!(module, "it was too slow for the changes and is told of every value");
-        self.missed = Some(self.every());
+        // The suspects were dropped with the rest.
+        self.suspects = 0;
+        match &mut self.missed {
+            Some(missed) => missed.once_more = true,
+            None => self.missed = Some(self.every()),
+        }
     }
 
     fn every(&self) -> Missed {
-        Missed { parts: self.watches.list().into(), after: None }
+        Missed { parts: self.watches.list().into(), after: None, once_more: false }
     }
 
-    /// Puts the next page of these values before the changes that wait.
-    async fn read_missed(&mut self) -> Result<(), RunError> {
-        let (Some(missed), Some(feed)) = (&mut self.missed, &self.feed) else { return Ok(()) };
+    /// The next page of these values.
+    async fn read_missed(&mut self) -> Result<Vec<Letter>, RunError> {
+        let (Some(missed), Some(feed)) = (&mut self.missed, &self.feed) else { return Ok(Vec::new()) };
         let Some(watch) = missed.parts.front().cloned() else {
-            self.missed = None;
-            return Ok(());
+            self.missed = missed.once_more.then(|| self.every());
+            return Ok(Vec::new());
         };
         let (gate, mark) = (Gate::new(), feed.replica.reader().mark());
         gate.follow(feed.replica.durable());
@@ -242,8 +336,18 @@ impl Reactive {
             missed.parts.pop_front();
         }
         missed.after = page.next;
-        self.mailbox.put_back(page.items);
-        Ok(())
+        Ok(page.items)
+    }
+}
+
+/// Waits until a timer is due; none if there are no timers.
+async fn next_timer(schedule: &mut Schedule, backend: &dyn Backend) -> Option<usize> {
+    loop {
+        match schedule.next((Instant::now(), backend.now())) {
+            Next::Timer(index) => return Some(index),
+            Next::Wait(until) => tokio::time::sleep_until(until.into()).await,
+            Next::Nothing => return None,
+        }
     }
 }
 

@@ -1,41 +1,85 @@
-//! When which tick is due.
+//! When which timer is due.
 
-use crate::session::Every;
-use std::time::{Duration, Instant};
+use crate::session::{Timer, When};
+use std::time::{Duration, Instant, SystemTime};
 
-/// Periodic ticks, each counted from the end of its last one.
-#[derive(Debug, Default)]
+/// How often the wall clock is read while a cron timer waits: it may be set, and goes on while the machine sleeps.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// A wall clock that goes back by less than this repeats no timer; by more, it was wrong before. As in Vixie cron.
+const CORRECTION: Duration = Duration::from_secs(3 * 60 * 60);
+
+/// A moment by both clocks.
+pub(super) type Now = (Instant, SystemTime);
+
+/// The timers of an instance. Times that pass while it is busy become one call.
+#[derive(Debug)]
 pub(super) struct Schedule {
-    ticks: Vec<Tick>,
+    timers: Vec<(Timer, Due)>,
+    /// The last reading of the wall clock.
+    wall: SystemTime,
 }
 
-#[derive(Debug)]
-struct Tick {
-    name: String,
-    period: Duration,
-    due: Instant,
+#[derive(Clone, Copy, Debug)]
+enum Due {
+    Monotonic(Instant),
+    Wall(SystemTime),
+    Never,
+}
+
+/// What to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Next {
+    /// Call the timer with this index.
+    Timer(usize),
+    /// Ask again then.
+    Wait(Instant),
+    Nothing,
+}
+
+fn due(timer: &Timer, (instant, wall): Now) -> Due {
+    match &timer.when {
+        When::Every(period) => Due::Monotonic(instant + *period),
+        When::Cron(cron) => cron.after(wall).map_or(Due::Never, Due::Wall),
+    }
 }
 
 impl Schedule {
-    pub(super) fn new(every: &[Every], now: Instant) -> Schedule {
-        let tick = |e: &Every| Tick { name: e.name.clone(), period: e.period, due: now + e.period };
-        Schedule { ticks: every.iter().map(tick).collect() }
+    pub(super) fn new(timers: &[Timer], now: Now) -> Schedule {
+        Schedule {
+            timers: timers.iter().map(|timer| (timer.clone(), due(timer, now))).collect(),
+            wall: now.1,
+        }
     }
 
-    /// The tick that is due first, and when.
-    pub(super) fn next(&self) -> Option<(usize, Instant)> {
-        self.ticks.iter().enumerate().map(|(i, t)| (i, t.due)).min_by_key(|(_, due)| *due)
+    /// Of timers that are due, the one that has been for longest comes first, then the one that was set first.
+    pub(super) fn next(&mut self, now @ (instant, wall): Now) -> Next {
+        if std::mem::replace(&mut self.wall, wall).duration_since(wall).is_ok_and(|back| back > CORRECTION) {
+            self.timers.iter_mut().for_each(|(timer, at)| *at = due(timer, now));
+        }
+        let at = |due: Due| match due {
+            Due::Monotonic(at) => Some(at),
+            Due::Wall(at) => Some(match at.duration_since(wall) {
+                Ok(left) => instant + left.min(LOOK),
+                Err(past) => instant.checked_sub(past.duration()).unwrap_or(instant),
+            }),
+            Due::Never => None,
+        };
+        match self.timers.iter().enumerate().filter_map(|(index, (_, due))| Some((at(*due)?, index))).min() {
+            Some((at, index)) if at <= instant => Next::Timer(index),
+            Some((at, _)) => Next::Wait(at),
+            None => Next::Nothing,
+        }
     }
 
-    /// The name of a tick.
-    pub(super) fn name(&self, tick: usize) -> &str {
-        self.ticks.get(tick).map_or("", |t| t.name.as_str())
+    pub(super) fn timer(&self, index: usize) -> Option<&Timer> {
+        self.timers.get(index).map(|(timer, _)| timer)
     }
 
-    /// A tick's handler has ended.
-    pub(super) fn done(&mut self, tick: usize, now: Instant) {
-        if let Some(t) = self.ticks.get_mut(tick) {
-            t.due = now + t.period;
+    /// A timer's handler has ended.
+    pub(super) fn done(&mut self, index: usize, (instant, wall): Now) {
+        if let Some((timer, at)) = self.timers.get_mut(index) {
+            *at = due(timer, (instant, wall.max(self.wall)));
         }
     }
 }
@@ -43,16 +87,37 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cron::Cron;
+
+    fn timer(when: When) -> Timer {
+        Timer { name: String::new(), when, one_node: false }
+    }
 
     #[test]
     fn the_earliest_comes_first_and_counts_from_its_end() {
-        let now = Instant::now();
-        let every = |name: &str, ms| Every { name: name.into(), period: Duration::from_millis(ms) };
-        let mut s = Schedule::new(&[every("slow", 50), every("fast", 20)], now);
-        assert_eq!(s.next(), Some((1, now + Duration::from_millis(20))));
-        s.done(1, now + Duration::from_millis(45));
-        assert_eq!(s.next(), Some((0, now + Duration::from_millis(50))));
-        assert_eq!(s.name(0), "slow");
-        assert_eq!(Schedule::default().next(), None);
+        let start = Instant::now();
+        let at = |ms| (start + Duration::from_millis(ms), SystemTime::UNIX_EPOCH);
+        let mut schedule =
+            Schedule::new(&[50, 20].map(|ms| timer(When::Every(Duration::from_millis(ms)))), at(0));
+        assert_eq!([schedule.next(at(0)), schedule.next(at(20))], [Next::Wait(at(20).0), Next::Timer(1)]);
+        schedule.done(1, at(45));
+        assert_eq!(schedule.next(at(70)), Next::Timer(0));
+        assert_eq!(Schedule::new(&[], at(0)).next(at(0)), Next::Nothing);
+    }
+
+    #[test]
+    fn a_clock_that_jumps_neither_repeats_a_cron_timer_nor_silences_it() {
+        let start = Instant::now();
+        let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
+        let mut schedule = Schedule::new(&[timer(When::Cron(Cron::parse("0 * * * *").unwrap()))], at(0));
+        let goes_off = |minutes: &u64| {
+            let due = schedule.next(at(*minutes)) == Next::Timer(0);
+            if due {
+                schedule.done(0, at(*minutes));
+            }
+            due
+        };
+        let times: Vec<u64> = [59, 60, 59, 60, 9_000, 9_001, 70, 120].into_iter().filter(goes_off).collect();
+        assert_eq!(times, [60, 9_000, 120]);
     }
 }

@@ -9,6 +9,7 @@ mod bucket;
 mod error;
 mod grant;
 mod locks;
+mod outbox;
 mod quota;
 mod registrations;
 
@@ -16,9 +17,10 @@ pub use error::SessionError;
 pub(crate) use error::fits;
 pub use grant::{ModuleCounters, ModuleGrant};
 pub use quota::{Quota, QuotaUse};
-pub use registrations::{Every, Registrations, Watch};
+pub use registrations::{Registrations, Timer, Watch, When};
 
 use crate::backend::Backend;
+use crate::bus::Message;
 use crate::error::RunError;
 use crate::instance::Lent;
 use crate::runtime::Runtime;
@@ -63,6 +65,8 @@ pub struct Session {
     open: Option<Open>,
     /// The batch counts as the module's memory.
     memory: Lent,
+    /// What the turn has published.
+    outbox: Vec<Message>,
     /// What the turn has locked.
     locks: BTreeMap<String, Lock>,
     /// There while `lifecycle.init` runs.
@@ -88,6 +92,7 @@ impl Session {
             gate,
             writer,
             open: None,
+            outbox: Vec::new(),
             locks: BTreeMap::new(),
             registrations: None,
             storage_failed: false,
@@ -126,6 +131,15 @@ impl Session {
     /// # Errors
     /// The batch could not be appended. The instance must then be dropped: it may not run on.
     pub async fn commit(&mut self) -> Result<(), RunError> {
+        self.commit_batch().await?;
+        if !self.outbox.is_empty() {
+            // Boxed, since every commit point holds this future and few turns publish.
+            Box::pin(self.send_outbox()).await;
+        }
+        Ok(())
+    }
+
+    async fn commit_batch(&mut self) -> Result<(), RunError> {
         // Given back when the batch is there for others to see.
         let _locks = std::mem::take(&mut self.locks);
         let Some(open) = &mut self.open else { return Ok(()) };
@@ -176,6 +190,7 @@ impl Session {
 
     /// Forgets what the turn has written. It goes on, with its locks.
     pub fn rollback(&mut self) {
+        self.outbox.clear();
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
@@ -305,10 +320,7 @@ impl Session {
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
         // Before the step, which cannot be taken back alone: so the count lags by one write.
-        let written = self.open.as_ref().map_or(0, |open| open.draft.bytes());
-        if !self.memory.resize(u64::try_from(written - written % SMALL_BATCH).unwrap_or(u64::MAX)) {
-            return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
-        }
+        self.count_memory()?;
         let open = self.open().await?;
         let mark = open.reader.mark();
         let result = Self::step_on(&mut open.draft, &mut step).await;
@@ -318,6 +330,15 @@ impl Session {
         self.gate.reach(seen);
         self.storage_failed |= matches!(result, Err(SessionError::Unavailable(_)));
         result
+    }
+
+    /// Counts what the turn has written and published as the module's memory.
+    fn count_memory(&mut self) -> Result<(), SessionError> {
+        let written = self.open.as_ref().map_or(0, |open| open.draft.bytes()) + self.outbox_bytes();
+        if !self.memory.resize(u64::try_from(written - written % SMALL_BATCH).unwrap_or(u64::MAX)) {
+            return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
+        }
+        Ok(())
     }
 
     async fn step_on<R>(

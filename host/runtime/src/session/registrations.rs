@@ -1,30 +1,44 @@
 //! What a module asks to hear of.
 
-use super::{Session, SessionError, fits};
+use super::{Session, SessionError, fits, outbox};
+use crate::cron::Cron;
 use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
-use numax_policy::{Capability, KeyPattern};
+use numax_policy::{Capability, KeyPattern, TopicPattern};
 use std::time::Duration;
 
-/// Timers and watches that one module may register; more are a mistake or an attack.
+/// Timers, watches and subscriptions that one module may register; more are a mistake or an attack.
 const MAX_REGISTRATIONS: usize = 1000;
 
 /// What an instance registered from its `init`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub struct Registrations {
-    /// Timers by period.
-    pub every: Vec<Every>,
+    /// Timers, in the order in which they were set.
+    pub timers: Vec<Timer>,
+    /// Messages by topic.
+    pub topics: Vec<TopicPattern>,
     /// Changes by family and key.
     pub watch: Vec<Watch>,
 }
 
-/// A timer, counted from the end of the last call.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Every {
+/// A timer.
+#[derive(Clone, Debug)]
+pub struct Timer {
     /// What `on-tick` is told.
     pub name: String,
-    /// At least a millisecond.
-    pub period: Duration,
+    /// When it goes off.
+    pub when: When,
+    /// Whether only one of the nodes that run the module calls its handler.
+    pub one_node: bool,
+}
+
+/// When a timer goes off.
+#[derive(Clone, Debug)]
+pub enum When {
+    /// So long after the end of its last call: at least a millisecond.
+    Every(Duration),
+    /// By the wall clock.
+    Cron(Cron),
 }
 
 /// Values whose changes a module hears of.
@@ -50,9 +64,9 @@ impl Session {
     fn registering(&mut self) -> Result<&mut Registrations, SessionError> {
         match &mut self.registrations {
             None => Err(SessionError::Invalid(
-                "timers and changes are asked for in lifecycle.init, and only there".to_owned(),
+                "timers, changes and messages are asked for in lifecycle.init, and only there".to_owned(),
             )),
-            Some(r) if r.every.len() + r.watch.len() >= MAX_REGISTRATIONS => {
+            Some(r) if r.timers.len() + r.topics.len() + r.watch.len() >= MAX_REGISTRATIONS => {
                 Err(SessionError::Invalid(format!("more than {MAX_REGISTRATIONS} registrations")))
             }
             Some(r) => Ok(r),
@@ -69,7 +83,31 @@ impl Session {
         }
         fits("name", name.len(), MAX_KEY)?;
         let period = Duration::from_millis(u64::from(period_ms));
-        self.registering()?.every.push(Every { name, period });
+        self.registering()?.timers.push(Timer { name, when: When::Every(period), one_node: false });
+        Ok(())
+    }
+
+    /// Registers a timer by a cron expression.
+    ///
+    /// # Errors
+    /// For what is no expression or never comes, and outside of `init`.
+    pub fn cron(&mut self, name: String, expression: &str, one_node: bool) -> Result<(), SessionError> {
+        fits("name", name.len(), MAX_KEY)?;
+        fits("cron expression", expression.len(), MAX_KEY)?;
+        let registrations = self.registering()?;
+        let when = When::Cron(Cron::parse(expression).map_err(SessionError::Invalid)?);
+        registrations.timers.push(Timer { name, when, one_node });
+        Ok(())
+    }
+
+    /// Registers for messages.
+    ///
+    /// # Errors
+    /// For what is no pattern, unless the policy grants all of it, and outside of `init`.
+    pub fn subscribe(&mut self, topics: &str) -> Result<(), SessionError> {
+        let pattern = outbox::topics(topics)?;
+        self.authorise(Capability::Subscribe, topics)?;
+        self.registering()?.topics.push(pattern);
         Ok(())
     }
 

@@ -261,7 +261,7 @@ async fn every_denial_names_its_line() {
 async fn with_its_grant_nothing_is_denied() {
     let node = Node::new();
     let server = calls(&node, "denials-granted", EVERYTHING).await;
-    let later = ["cron", "publish", "subscribe", "follow", "edit", "listen", "recheck"];
+    let later = ["follow", "edit", "listen", "recheck"];
     for (function, ..) in cases() {
         if function.starts_with("wasi:http") || function.starts_with("wasi:sockets") {
             continue;

@@ -7,7 +7,7 @@ use crate::node::{OPEN, policy};
 use numax_crdt::{Key, NodeId};
 use numax_replica::{CoreConfig, Draft, Durability, Replica, ReplicaConfig};
 use numax_runtime::{
-    Backend, Deterministic, Engine, EngineConfig, Module, ModuleOptions, PeerView, RunError, Runtime,
+    Backend, Bus, Deterministic, Engine, EngineConfig, Module, ModuleOptions, RunError, Runtime,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,6 +17,7 @@ use std::sync::Arc;
 struct World {
     replica: Replica,
     seed: Arc<Deterministic>,
+    bus: Bus,
 }
 
 #[async_trait::async_trait]
@@ -29,8 +30,8 @@ impl Backend for World {
         Ok(self.seed.node_id())
     }
 
-    fn peers(&self) -> Vec<PeerView> {
-        Vec::new()
+    fn bus(&self) -> &Bus {
+        &self.bus
     }
 }
 
@@ -79,8 +80,9 @@ async fn run(
     let args = vec!["command".to_owned(), what.to_owned()];
     let options = ModuleOptions { name: "command".to_owned(), args, ..ModuleOptions::default() };
     let module = Module::load(&engine, Guest::Command.path(), policy(policy_text), options).unwrap();
-    let ended =
-        Runtime::new(engine, Arc::new(World { replica: replica.clone(), seed })).run_command(&module).await;
+    let ended = Runtime::new(engine, Arc::new(World { replica: replica.clone(), seed, bus: Bus::default() }))
+        .run_command(&module)
+        .await;
     replica.shutdown().await.unwrap();
     let files = std::fs::read_dir(dir.join("log")).unwrap().map(|entry| entry.unwrap());
     let log =

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 pub enum Guest {
     Calls,
     Command,
+    Events,
     Families,
     Outside,
     Reactor,
@@ -16,8 +17,16 @@ pub enum Guest {
 }
 
 impl Guest {
-    const ALL: [Self; 7] =
-        [Self::Calls, Self::Command, Self::Families, Self::Outside, Self::Reactor, Self::Turns, Self::Web];
+    const ALL: [Self; 8] = [
+        Self::Calls,
+        Self::Command,
+        Self::Events,
+        Self::Families,
+        Self::Outside,
+        Self::Reactor,
+        Self::Turns,
+        Self::Web,
+    ];
 
     /// Its file below the folder of built guests, and the modules of this program that run it.
     fn about(self) -> (&'static str, &'static [&'static str]) {
@@ -26,6 +35,7 @@ impl Guest {
             Self::Command => {
                 ("command.wasm", &[include_str!("commands.rs"), include_str!("deterministic.rs")])
             }
+            Self::Events => ("examples/events.wasm", &[include_str!("events.rs")]),
             Self::Families => {
                 ("examples/families.wasm", &[include_str!("families.rs"), include_str!("docs.rs")])
             }

@@ -4,6 +4,7 @@ use crate::guests::Guest;
 use crate::node::{Elsewhere, Node, OPEN, engine, key, load_with, soon};
 use bytes::Bytes;
 use numax_runtime::{Module, ModuleOptions, Reactive, RunError, Runtime};
+use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -20,20 +21,20 @@ fn reactor_with(name: &str, policy: &str, env: &[(&str, &str)]) -> Module {
 
 /// A module that is started again whenever it fails.
 #[derive(Debug)]
-struct Kept {
+pub struct Kept {
     stop: CancellationToken,
     task: JoinHandle<()>,
 }
 
 impl Kept {
-    async fn shutdown(self) {
+    pub async fn shutdown(self) {
         self.stop.cancel();
         self.task.await.unwrap();
     }
 }
 
-async fn start(node: &Node, module: Module) -> Result<Kept, RunError> {
-    let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()));
+pub async fn start(node: &Node, module: Module) -> Result<Kept, RunError> {
+    let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::from_secs(600));
     let first = reactive.prepare(&module).await?;
     reactive.turn_to(Some(first)).await;
     let stop = CancellationToken::new();
@@ -263,6 +264,27 @@ async fn a_shutdown_lets_the_running_handler_end() {
     node.write(|d| d.register_set(&key("go"), Bytes::from_static(b"x")).unwrap()).await;
     soon("the end", down).await.unwrap();
     assert_eq!(notes(&mut node, 3).await, ["1 init", "2 counters w:slow local", "3 shutdown"]);
+}
+
+#[tokio::test]
+async fn a_handler_that_does_not_return_is_given_up_and_its_changes_go_to_the_next_instance() {
+    let mut node = Node::new();
+    let module = reactor("handlers-lingers", &[("WATCH", "w:*")]);
+    let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::ZERO);
+    for calls in 1..=2 {
+        let next = reactive.prepare(&module).await.unwrap();
+        reactive.turn_to(Some(next)).await;
+        if calls == 1 {
+            touch(&node, "w:slow").await;
+        }
+        let called = async {
+            while node.counter("slow") < calls {
+                node.applied().await;
+            }
+        };
+        soon("the end", reactive.serve(called)).await.unwrap();
+        assert!(matches!(reactive.serve(async {}).await, Err(RunError::Lingers(_))));
+    }
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ mod denials;
 mod deterministic;
 mod docs;
 mod engines;
+mod events;
 mod failures;
 mod families;
 mod files;

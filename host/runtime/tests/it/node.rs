@@ -8,7 +8,7 @@ use bytes::Bytes;
 use numax_crdt::{Batch, Key, Kind, NodeId, Op, RowName, codec::Reader};
 use numax_policy::Policy;
 use numax_replica::{Applied, Core, CoreConfig, Draft, Replica, ReplicaConfig, Request};
-use numax_runtime::{Backend, Engine, EngineConfig, Module, ModuleOptions, PeerState, PeerView};
+use numax_runtime::{Backend, Bus, Engine, EngineConfig, Module, ModuleOptions, PeerState, PeerView};
 use numax_store::{Disk, Faults, MemDisk, MemGenerations};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -87,7 +87,7 @@ pub struct Node {
     pub replica: Replica,
     /// What its hardware does wrong.
     pub faults: Faults,
-    peers: Vec<PeerView>,
+    pub bus: Bus,
     feed: Receiver<Arc<Applied>>,
     /// What counters had reached, to show increments and not totals.
     totals: BTreeMap<(Key, bool), u64>,
@@ -95,7 +95,7 @@ pub struct Node {
 }
 
 /// What the runtime sees of a node.
-struct TestBackend(Replica, Vec<PeerView>);
+struct TestBackend(Replica, Bus);
 
 #[async_trait::async_trait]
 impl Backend for TestBackend {
@@ -115,8 +115,8 @@ impl Backend for TestBackend {
         vec![crate::internet::CERTIFICATE.cert.der().clone()]
     }
 
-    fn peers(&self) -> Vec<PeerView> {
-        self.1.clone()
+    fn bus(&self) -> &Bus {
+        &self.1
     }
 }
 
@@ -130,7 +130,7 @@ impl Node {
 
     /// A node without neighbours.
     pub fn alone() -> Node {
-        Node { peers: Vec::new(), ..Node::new() }
+        Node { bus: Bus::default(), ..Node::new() }
     }
 
     /// A node with settings changed.
@@ -173,16 +173,18 @@ impl Node {
         let neighbour = PeerView {
             id: NodeId([9; 32]),
             name: "neighbour".to_owned(),
-            address: "10.0.0.9:1".to_owned(),
+            addresses: vec!["10.0.0.9:1".to_owned()],
+            facts: Bytes::new(),
             state: PeerState::Suspect,
             rtt: None,
         };
-        let (feed, peers) = (replica.applied(), vec![neighbour]);
-        Node { feed, replica, faults: faults.clone(), peers, totals: BTreeMap::new(), fences: 0 }
+        let (feed, bus) = (replica.applied(), Bus::default());
+        bus.set_peer(neighbour);
+        Node { feed, replica, faults: faults.clone(), bus, totals: BTreeMap::new(), fences: 0 }
     }
 
     pub fn backend(&self) -> Arc<dyn Backend> {
-        Arc::new(TestBackend(self.replica.clone(), self.peers.clone()))
+        Arc::new(TestBackend(self.replica.clone(), self.bus.clone()))
     }
 
     /// A draft of the test's own, to read and to write with.

@@ -1,6 +1,7 @@
 //! Links: streams that send again what was lost, keep their order, and end when nothing is heard for long.
 
 use super::world::{What, World, address};
+use crate::net::{AROUND, EMPTY};
 use bytes::Bytes;
 use numax_swim::{Event, Message};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,13 +13,6 @@ const AGAIN: u64 = 200;
 /// The same for a handshake, and when that is given up.
 const HANDSHAKE_AGAIN: u64 = 1_000;
 const HANDSHAKE_ENDS: u64 = 10_000;
-
-/// Bytes of a packet around a message: IPv4, UDP, QUIC's header and seal, a stream frame's header, and our frame's.
-const AROUND: u64 = 20 + 8 + 11 + 16 + 4 + 7;
-/// Bytes of a packet that acknowledges one, or keeps a link alive.
-pub(super) const EMPTY: u64 = 20 + 8 + 11 + 16 + 5;
-/// Bytes a second of a link that nobody uses, for each end.
-pub(super) const KEEPS_ALIVE: u64 = EMPTY * 3_000 / SILENCE;
 
 /// What comes by a link, or of it.
 pub(super) enum Comes {

@@ -2,7 +2,8 @@
 
 use super::figures::Figures;
 use super::lines::{Lines, Weather};
-use super::links::{Comes, KEEPS_ALIVE, Links};
+use super::links::{Comes, Links};
+use crate::net::KEEPS_ALIVE;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use numax_swim::{Effect, Event, Millis, Profile, State, Swim};

@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_wire::{
-    Answer, Class, DecodeError, End, Hello, MAX_FRAME, Message, ProtocolRange, Vectors, WireError, decode,
-    encode,
+    Aliases, Answer, Class, DecodeError, End, Fleeting, Hello, MAX_FRAME, Message, News, ProtocolRange,
+    Vectors, WireError, decode, encode, unpack,
 };
 
 fn vector() -> VersionVector {
@@ -19,7 +19,6 @@ fn hello() -> Hello {
         cluster_id: [0xcc; 32],
         node: NodeId([0x11; 32]),
         name: "n1".into(),
-        listen: Some("h:1".into()),
     }
 }
 
@@ -33,7 +32,7 @@ fn bytes(hex: &str) -> Bytes {
 }
 
 fn check(message: Message, want: &str) {
-    assert_eq!(hex(&encode(&message)), want.replace(' ', ""), "{}", message.name());
+    assert_eq!(hex(&encode(&message)), want.replace(' ', ""), "{message:?}");
     assert_eq!(decode(bytes(want)).unwrap(), message);
 }
 
@@ -42,7 +41,7 @@ fn version_1_keeps_its_bytes() {
     let (n11, cluster) = ("11".repeat(32), "cc".repeat(32));
     // The layout of a vector is the crate crdt's affair.
     let vv = hex(&vector().encode());
-    check(Message::Hello(hello()), &format!("00 0001 01 02 {cluster} {n11} 026e31 01 03683a31"));
+    check(Message::Hello(hello()), &format!("00 0001 01 02 {cluster} {n11} 026e31"));
     check(
         Message::Error(WireError::ProtocolMismatch {
             ours: ProtocolRange { min: 1, max: 2 },
@@ -63,7 +62,51 @@ fn version_1_keeps_its_bytes() {
     let piece = Message::Piece { id: 1, at: 300, of: 302, bytes: Bytes::from_static(b"ab") };
     check(piece, "02 0008 01 ac02 ae02 026162");
     check(Message::Members(numax_swim::Message::Ping(200)), "00 0009 00 c801");
+    let (origin, spelled) =
+        (Origin { node: NodeId([0x11; 32]), start: 2 }, format!("{n11} 0000000000000002"));
+    check(Message::Aliases { first: 200, origins: vec![origin] }, &format!("00 000a c801 01 {spelled}"));
+    check(Message::AliasesKnown(200), "00 000b c801");
+    check(
+        Message::News(News { aliased: vec![(3, 200)], others: vector() }),
+        &format!("00 000c 01 03 c801 {vv}"),
+    );
+    check(Message::Prune(vec![origin.node]), &format!("00 000d 01 {n11}"));
+    check(Message::Graft(vec![origin.node]), &format!("00 000e 01 {n11}"));
+    let fleeting =
+        Fleeting { publisher: origin, number: 7, relay: true, topic: "a".into(), payload: "bc".into() };
+    check(Message::Fleeting(fleeting), &format!("01 000f {spelled} 07 01 0161 026263"));
     check(Message::Skipped { kind: 0x8001 }, "00 8001");
+}
+
+#[test]
+fn errors_keep_their_bytes() {
+    for (error, code, rest) in [
+        (WireError::ClusterMismatch, 2, "00"),
+        (WireError::SameNode, 3, "00"),
+        (WireError::OpRejected { detail: "no".into() }, 4, "026e6f"),
+        (WireError::NotAuthorized { detail: "no".into() }, 5, "026e6f"),
+        (WireError::Shutdown, 7, "00"),
+        (WireError::NoHello, 8, "00"),
+        (WireError::RateLimited { retry_after_ms: 200 }, 9, "00 c801"),
+        (WireError::Internal { detail: "no".into() }, 10, "026e6f"),
+    ] {
+        check(Message::Error(error), &format!("00 0002 {code:02x} 00 00 00 00 {rest}"));
+    }
+}
+
+#[test]
+fn packed_batches_keep_their_bytes() {
+    let mut aliases = Aliases::default();
+    vector().iter().for_each(|(origin, _)| aliases.add(*origin));
+    let [first, second] = ["11", "22"].map(|node| format!("{} 0102030405060708", node.repeat(32)));
+    let batch = bytes(&format!("01 02 {second} {first} abcd"));
+    for (known, want) in
+        [(0, hex(&batch)), (1, format!("00 02 00 {second} 01 abcd")), (2, "00 02 02 01 abcd".into())]
+    {
+        assert_eq!(aliases.pack(&batch, known), bytes(&want));
+        assert_eq!(unpack(bytes(&want), &aliases.origins()[..known]), Ok(batch.clone()));
+    }
+    assert!(unpack(bytes("00 01 03"), aliases.origins()).is_err());
 }
 
 #[test]
@@ -120,6 +163,9 @@ fn what_makes_no_sense_is_refused() {
         ("02 0008 01 00 01 00", "an empty piece"),
         ("02 0008 01 01 02 026162", "a piece beyond its answer"),
         ("02 0008 01 00 ffffffff7f 0161", "an answer without end"),
+        ("00 0009 02 41", "65 claims"),
+        ("00 0009 03 8010", "a table in 2,048 parts"),
+        ("00 000a 8120 00", "more aliases than there are"),
         ("01 0005 ffffffff0f", "four thousand million batches"),
     ] {
         assert!(matches!(decode(bytes(bad)), Err(DecodeError::Body(_))), "{why}");

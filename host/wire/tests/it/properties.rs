@@ -29,22 +29,15 @@ fn error() -> impl Strategy<Value = WireError> {
         "[ -~]{0,30}".prop_map(|detail| WireError::OpRejected { detail }),
         "\\PC{0,30}".prop_map(|detail| WireError::NotAuthorized { detail }),
         "\\PC{0,30}".prop_map(|detail| WireError::Malformed { detail }),
-        (9_u8.., "\\PC{0,30}").prop_map(|(code, detail)| WireError::Unknown { code, detail }),
+        (11_u8.., "\\PC{0,30}").prop_map(|(code, detail)| WireError::Unknown { code, detail }),
         Just(WireError::Shutdown),
         Just(WireError::NoHello),
     ]
 }
 
 fn hello() -> impl Strategy<Value = Hello> {
-    let listen = option::of("[a-z.]{1,20}:[0-9]{1,5}");
-    (range(), any::<[u8; 32]>(), any::<[u8; 32]>(), "\\PC{0,20}", listen).prop_map(
-        |(protocol, cluster_id, node, name, listen)| Hello {
-            protocol,
-            cluster_id,
-            node: NodeId(node),
-            name,
-            listen,
-        },
+    (range(), any::<[u8; 32]>(), any::<[u8; 32]>(), "\\PC{0,20}").prop_map(
+        |(protocol, cluster_id, node, name)| Hello { protocol, cluster_id, node: NodeId(node), name },
     )
 }
 
@@ -92,7 +85,7 @@ proptest! {
 
     /// Reaches the bodies, which arbitrary bytes seldom do.
     #[test]
-    fn arbitrary_bodies_never_panic(class in 0..4_u8, kind in 0..10_u8, body in vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bodies_never_panic(class in 0..4_u8, kind in 0..16_u8, body in vec(any::<u8>(), 0..400)) {
         let mut bytes = vec![class, 0, kind];
         bytes.extend(body);
         let _ = decode(Bytes::from(bytes));
@@ -112,8 +105,8 @@ proptest! {
 
     /// What one frame decodes to, no other frame does: nothing can be said in two ways.
     #[test]
-    fn what_decodes_encodes_to_the_same_bytes(kind in 3..9_u8, body in vec(0..4_u8, 0..120)) {
-        let class = match kind { 5 => 1, 8 => 2, _ => 0 };
+    fn what_decodes_encodes_to_the_same_bytes(kind in 3..16_u8, body in vec(0..4_u8, 0..120)) {
+        let class = match kind { 5 | 15 => 1, 8 => 2, _ => 0 };
         let mut bytes = vec![class, 0, kind];
         bytes.extend(body);
         let bytes = Bytes::from(bytes);

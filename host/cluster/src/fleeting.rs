@@ -1,0 +1,79 @@
+//! Messages to all nodes that are reachable now: at most once, in their publisher's order, never stored.
+//!
+//! A publisher that has a link with every member sends to each, and that is all. Otherwise every node passes a message on
+//! to its other links, once. The trees of batches would be cheaper, but they are repaired by pulling what they lost, and
+//! here there is nothing to pull.
+
+use crate::Cluster;
+use crate::event::{Effect, LinkId, Millis};
+use bytes::Bytes;
+use numax_crdt::Origin;
+use numax_swim::MAX_MEMBERS;
+use numax_wire::{Fleeting, MAX_LABEL, MAX_PAYLOAD, Message};
+use std::collections::BTreeMap;
+
+/// For how long a silent publisher is remembered, in milliseconds: far longer than a link holds a copy back.
+const REMEMBER_MS: u64 = 60 * 60 * 1_000;
+
+/// What was published here and heard of others.
+#[derive(Debug)]
+pub(crate) struct Publishers {
+    own: Origin,
+    published: u64,
+    /// The last number of each, and when it came. Links keep their order, so a smaller one is a copy, or too late.
+    heard: BTreeMap<Origin, (u64, Millis)>,
+}
+
+impl Publishers {
+    pub(crate) fn new(own: Origin) -> Self {
+        Self { own, published: 0, heard: BTreeMap::new() }
+    }
+
+    pub(crate) fn forget_silent(&mut self, now: Millis) {
+        self.heard.retain(|_, (_, at)| now.since(*at) < REMEMBER_MS);
+    }
+
+    fn is_new(&mut self, message: &Fleeting, now: Millis) -> bool {
+        let new = match self.heard.get(&message.publisher) {
+            Some((last, _)) => *last < message.number,
+            None => message.publisher != self.own && self.heard.len() < MAX_MEMBERS,
+        };
+        if new {
+            self.heard.insert(message.publisher, (message.number, now));
+        }
+        new
+    }
+}
+
+impl Cluster {
+    pub(crate) fn publish(&mut self, topic: String, payload: Bytes, fx: &mut Vec<Effect>) {
+        if topic.len() > MAX_LABEL || payload.len() > MAX_PAYLOAD {
+            return;
+        }
+        self.publishers.published += 1;
+        let Publishers { own: publisher, published: number, .. } = self.publishers;
+        let relay = !self.swim.is_linked_with_all();
+        self.pass_on(&Fleeting { publisher, number, relay, topic, payload }, None, fx);
+    }
+
+    pub(crate) fn fleeting(&mut self, link: LinkId, message: Fleeting, fx: &mut Vec<Effect>) {
+        if !self.publishers.is_new(&message, self.now) {
+            return;
+        }
+        if message.relay {
+            self.pass_on(&message, Some(link), fx);
+        }
+        let Fleeting { publisher, topic, payload, .. } = message;
+        fx.push(Effect::Deliver { node: publisher.node, topic, payload });
+    }
+
+    /// Fleeting messages give way first when a link fills: before answers, and long before pushes.
+    fn pass_on(&self, message: &Fleeting, from: Option<LinkId>, fx: &mut Vec<Effect>) {
+        for (&link, state) in &self.links {
+            let has_it = Some(link) == from || state.peer == message.publisher.node;
+            if state.ready() && !has_it && state.backlog <= self.config.backlog_bytes / 16 {
+                fx.push(Effect::Send { link, message: Message::Fleeting(message.clone()) });
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Messages that are never stored.
+
+use crate::node::{Node, origin, sent};
+use numax_cluster::{Config, Effect, Event, LinkId};
+use numax_swim::{Claim, Life, Says};
+use numax_wire::{Fleeting, Message};
+
+/// A node with links 2, 3 and 4 that knows of these members.
+fn among(own: u8, members: &[u8]) -> Node {
+    let mut node = Node::new(own, Config::default());
+    (2..5).for_each(|peer| drop(node.ready(peer.into(), peer, &[])));
+    let alive = |member: &u8| Claim {
+        node: origin(*member).node,
+        life: Life::default(),
+        says: Says::Alive(Default::default()),
+    };
+    node.frame(2, Message::Members(numax_swim::Message::Claims(members.iter().map(alive).collect())));
+    node
+}
+
+fn publish(node: &mut Node) -> Message {
+    let effects = node.step(Event::Publish { topic: "a.b".into(), payload: "x".into() });
+    assert_eq!(sent(&effects).len(), 3);
+    sent(&effects)[0].1.clone()
+}
+
+fn delivery() -> Effect {
+    Effect::Deliver { node: origin(1).node, topic: "a.b".into(), payload: "x".into() }
+}
+
+#[test]
+fn who_reaches_everybody_needs_no_relay() {
+    let message = publish(&mut among(1, &[2, 3, 4]));
+    assert_eq!(among(5, &[]).frame(2, message), [delivery()]);
+}
+
+#[test]
+fn a_message_is_delivered_and_passed_on_once_and_not_into_a_full_link() {
+    let (mut publisher, mut relay) = (among(1, &[2, 3, 4, 5]), among(5, &[]));
+    let message = publish(&mut publisher);
+    assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
+    relay.step(Event::Backlog(vec![(LinkId(4), 1 << 20)]));
+    let passed = Effect::Send { link: LinkId(3), message: message.clone() };
+    assert_eq!(relay.frame(2, message.clone()), [passed, delivery()]);
+    assert_eq!(relay.frame(3, message.clone()), []);
+    assert_eq!(publisher.frame(3, message), []);
+    assert!(relay.frame(3, publish(&mut publisher)).contains(&delivery()));
+}

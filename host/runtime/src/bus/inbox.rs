@@ -1,0 +1,119 @@
+//! The messages that wait for one module's handler: bounded, in order. A slow handler loses the oldest.
+
+use super::Message;
+use numax_policy::TopicPattern;
+use std::collections::VecDeque;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use tokio::sync::Notify;
+
+/// Bytes that may wait: some sixty of the largest messages, or 25,000 small ones.
+const CAPACITY: usize = 4 << 20;
+
+/// What a message costs beside its topic and payload.
+const OVERHEAD: usize = 128;
+
+#[derive(Debug, Default)]
+pub(crate) struct Inbox {
+    inner: Mutex<Inner>,
+    arrived: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Inner {
+    topics: Vec<TopicPattern>,
+    /// Everything is kept until it is known what is wanted.
+    open: bool,
+    waiting: VecDeque<Message>,
+    bytes: usize,
+    dropped: u64,
+}
+
+fn cost(message: &Message) -> usize {
+    OVERHEAD + message.topic.len() + message.payload.len()
+}
+
+impl Inner {
+    fn wants(&self, message: &Message) -> bool {
+        self.topics.iter().any(|topics| topics.matches(&message.topic))
+    }
+
+    fn pop(&mut self) -> Option<Message> {
+        self.waiting.pop_front().inspect(|message| self.bytes -= cost(message))
+    }
+}
+
+impl Inbox {
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// An instance is about to subscribe. An answer to what its `init` publishes may come before that has returned.
+    pub(crate) fn open(&self) {
+        self.inner().open = true;
+    }
+
+    /// Only these topics are wanted, also of what waits.
+    pub(crate) fn subscribe(&self, topics: &[TopicPattern]) {
+        let mut inner = self.inner();
+        (inner.topics, inner.open) = (topics.to_vec(), false);
+    }
+
+    pub(super) fn offer(&self, message: &Message) {
+        let mut inner = self.inner();
+        if inner.open || inner.wants(message) {
+            inner.bytes += cost(message);
+            inner.waiting.push_back(message.clone());
+            while inner.bytes > CAPACITY && inner.pop().is_some() {
+                inner.dropped += 1;
+            }
+            self.arrived.notify_one();
+        }
+    }
+
+    /// The next message, and how many were dropped before it. Cancel-safe.
+    pub(crate) async fn take(&self) -> (Message, u64) {
+        loop {
+            if let Some(next) = self.take_now() {
+                return next;
+            }
+            self.arrived.notified().await;
+        }
+    }
+
+    fn take_now(&self) -> Option<(Message, u64)> {
+        let mut inner = self.inner();
+        loop {
+            let message = inner.pop()?;
+            if inner.wants(&message) {
+                return Some((message, std::mem::take(&mut inner.dropped)));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(topic: &str, bytes: usize) -> Message {
+        Message { node: Default::default(), topic: topic.to_owned(), payload: vec![0; bytes].into() }
+    }
+
+    #[test]
+    fn a_slow_handler_loses_the_oldest_and_is_told_how_many() {
+        let inbox = Inbox::default();
+        inbox.subscribe(&[TopicPattern::parse("*").unwrap()]);
+        (0..100).for_each(|n| inbox.offer(&message(&n.to_string(), 64 << 10)));
+        let next = || inbox.take_now().map(|(message, dropped)| (message.topic, dropped));
+        assert_eq!([next(), next()], [Some(("37".into(), 37)), Some(("38".into(), 0))]);
+    }
+
+    #[test]
+    fn of_what_came_before_the_subscription_only_its_topics_are_given() {
+        let inbox = Inbox::default();
+        inbox.open();
+        ["secret", "mine"].into_iter().for_each(|topic| inbox.offer(&message(topic, 0)));
+        inbox.subscribe(&[TopicPattern::parse("mine").unwrap()]);
+        assert_eq!([inbox.take_now(), inbox.take_now()], [Some((message("mine", 0), 0)), None]);
+    }
+}

@@ -1,0 +1,120 @@
+//! Where the modules of a node meet each other and the cluster, for all that is not stored: members and messages.
+//!
+//! The node fills it from its cluster and empties it there. A node that is alone does neither, and its modules still hear
+//! each other.
+
+mod election;
+mod inbox;
+
+pub(crate) use election::Candidacy;
+pub(crate) use inbox::Inbox;
+
+use crate::backend::PeerView;
+use bytes::Bytes;
+use numax_crdt::NodeId;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+
+/// Messages that may wait for the cluster's task, 16 MiB at most. Beyond that publishers wait.
+const OUTGOING: usize = 256;
+
+/// Something that a module has published.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Message {
+    /// On which node.
+    pub node: NodeId,
+    /// Segments between dots.
+    pub topic: String,
+    /// What it says.
+    pub payload: Bytes,
+}
+
+/// The other members, by id.
+pub(crate) type Members = BTreeMap<NodeId, PeerView>;
+
+/// Members and messages of one node. Clones are the same bus.
+#[derive(Clone, Debug, Default)]
+pub struct Bus(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// Receivers are woken by changes of state only.
+    members: watch::Sender<Members>,
+    inboxes: Mutex<Vec<Weak<Inbox>>>,
+    outgoing: OnceLock<mpsc::Sender<Message>>,
+    candidacies: Mutex<Vec<election::Mark>>,
+    facts: watch::Sender<Bytes>,
+}
+
+impl Bus {
+    /// The members that this node knows, itself left out.
+    pub fn peers(&self) -> Vec<PeerView> {
+        self.0.members.borrow().values().cloned().collect()
+    }
+
+    /// Notes what is known of a member now. Its round trip stays, unless a new one is given.
+    pub fn set_peer(&self, peer: PeerView) {
+        self.0.members.send_if_modified(|members| {
+            let before = members.get(&peer.id);
+            let changed = before.is_none_or(|before| before.state != peer.state);
+            let rtt = peer.rtt.or(before.and_then(|before| before.rtt));
+            members.insert(peer.id, PeerView { rtt, ..peer });
+            changed
+        });
+    }
+
+    /// Forgets a member.
+    pub fn remove_peer(&self, id: NodeId) {
+        self.0.members.send_if_modified(|members| members.remove(&id).is_some());
+    }
+
+    /// Notes the round trip to a member; none when there is no link with it.
+    pub fn set_round_trip(&self, id: NodeId, rtt: Option<Duration>) {
+        self.0.members.send_if_modified(|members| {
+            members.entry(id).and_modify(|peer| peer.rtt = rtt);
+            false
+        });
+    }
+
+    pub(crate) fn members(&self) -> watch::Receiver<Members> {
+        self.0.members.subscribe()
+    }
+
+    /// What all members are to know of this node's modules: 512 bytes at most.
+    pub fn facts(&self) -> watch::Receiver<Bytes> {
+        self.0.facts.subscribe()
+    }
+
+    /// What modules publish from now on, for the other nodes. Only the first caller gets any.
+    pub fn outgoing(&self) -> mpsc::Receiver<Message> {
+        let (sender, receiver) = mpsc::channel(OUTGOING);
+        self.0.outgoing.get_or_init(|| sender);
+        receiver
+    }
+
+    /// Gives a message to the modules here that have subscribed to it. Never waits for one.
+    pub fn deliver(&self, message: &Message) {
+        let inboxes = self.0.inboxes.lock().unwrap_or_else(PoisonError::into_inner);
+        inboxes.iter().filter_map(Weak::upgrade).for_each(|inbox| inbox.offer(message));
+    }
+
+    /// Delivers a message here, and sends it to the other nodes.
+    pub(crate) async fn publish(&self, message: Message) {
+        self.deliver(&message);
+        if let Some(outgoing) = self.0.outgoing.get() {
+            // Without a cluster's task nobody else is reachable.
+            let _ = outgoing.send(message).await;
+        }
+    }
+
+    /// A new inbox, which is offered messages for as long as it lives.
+    pub(crate) fn inbox(&self) -> Arc<Inbox> {
+        let inbox = Arc::default();
+        let mut inboxes = self.0.inboxes.lock().unwrap_or_else(PoisonError::into_inner);
+        inboxes.retain(|other| other.strong_count() > 0);
+        inboxes.push(Arc::downgrade(&inbox));
+        inbox
+    }
+}

@@ -1,0 +1,69 @@
+//! Messages belong to their turn: they leave when it is committed and durable, and not at all when it is taken back.
+
+use super::{Session, SessionError, fits};
+use crate::bus::Message;
+use bytes::Bytes;
+use numax_policy::{Capability, TopicPattern};
+
+/// Bytes of a topic or a pattern.
+const MAX_TOPIC: usize = 255;
+
+/// Bytes of a payload: what the protocol between nodes carries.
+const MAX_PAYLOAD: usize = 64 * 1024;
+
+/// Messages of one turn, and their bytes together. They are the host's memory and not the guest's.
+const MAX_MESSAGES: usize = 1_000;
+const MAX_BYTES: usize = 1 << 20;
+
+/// Reads topics as a guest names them.
+pub(super) fn topics(text: &str) -> Result<TopicPattern, SessionError> {
+    fits("topic", text.len(), MAX_TOPIC)?;
+    if text.contains(|c: char| c.is_whitespace() || c.is_control()) {
+        let what =
+            format!("the topic {text:?} has a space or a control character; put dots between its segments");
+        return Err(SessionError::Invalid(what));
+    }
+    TopicPattern::parse(text).map_err(|error| SessionError::Invalid(format!("the topic {text:?}: {error}")))
+}
+
+impl Session {
+    /// Adds a message to the turn. It counts as a write for quotas.
+    ///
+    /// # Errors
+    /// Denied; no topic; beyond a limit or a quota.
+    pub async fn publish(&mut self, topic: String, payload: Bytes) -> Result<(), SessionError> {
+        self.authorise(Capability::Publish, &topic)?;
+        topics(&topic)?;
+        if topic.contains(['*', '>']) {
+            return Err(SessionError::Invalid(format!("{topic:?} is a pattern; publish on one topic")));
+        }
+        fits("payload", payload.len(), MAX_PAYLOAD)?;
+        if self.outbox.len() >= MAX_MESSAGES || self.outbox_bytes() + payload.len() > MAX_BYTES {
+            let what = format!(
+                "more than {MAX_MESSAGES} messages or {MAX_BYTES} bytes of them in one turn; commit in between"
+            );
+            return Err(SessionError::Invalid(what));
+        }
+        self.count_memory()?;
+        self.grant.charge(topic.len() + payload.len())?;
+        let node = self.backend.node_id().await.map_err(SessionError::Unavailable)?;
+        self.outbox.push(Message { node, topic, payload });
+        Ok(())
+    }
+
+    pub(super) fn outbox_bytes(&self) -> usize {
+        self.outbox.iter().map(|message| message.payload.len()).sum()
+    }
+
+    /// Lets the messages of a committed turn out, once all that it wrote or saw is durable. The guest waits for that, which
+    /// keeps its messages in order and their number bounded.
+    pub(super) async fn send_outbox(&mut self) {
+        let messages = std::mem::take(&mut self.outbox);
+        self.memory.resize(0);
+        if self.gate.wait(self.gate.tag()).await {
+            for message in messages {
+                self.backend.bus().publish(message).await;
+            }
+        }
+    }
+}

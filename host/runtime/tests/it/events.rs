@@ -1,0 +1,89 @@
+//! Messages, members and cron expressions on one node. The crate `node` has the same among five.
+
+use crate::guests::Guest;
+use crate::handlers::start;
+use crate::node::{Node, OPEN, engine, key, load_with, soon};
+use numax_crdt::NodeId;
+use numax_runtime::{Message, Module, ModuleOptions, PeerState, PeerView};
+
+fn module(name: &str, cluster: bool, cron: Option<&str>) -> Module {
+    let policy = format!(
+        "{OPEN}cluster = {cluster}\nenv = [\"CRON\"]\nmessaging.publish = [\"news.>\", \"other\"]\nmessaging.subscribe = [\">\"]"
+    );
+    let env = Vec::from_iter(cron.map(|cron| ("CRON".to_owned(), cron.to_owned())));
+    load_with(&engine(), Guest::Events, name, &policy, ModuleOptions { env, ..ModuleOptions::default() })
+}
+
+fn order(node: &Node, what: &str, topic: &str) {
+    node.bus.deliver(&Message {
+        node: NodeId([9; 32]),
+        topic: format!("do.{what}"),
+        payload: topic.to_owned().into(),
+    });
+}
+
+async fn counted(node: &mut Node, what: &str, times: u64) {
+    while node.counter(what) < times {
+        node.applied().await;
+    }
+}
+
+#[tokio::test]
+async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed() {
+    let mut node = Node::new();
+    let (own, mut outgoing) = (node.replica.node(), node.bus.outgoing());
+    let module = start(&node, module("events-turns", true, None)).await.unwrap();
+    for (what, topic) in
+        [("fail", "news.a"), ("trap", "news.a"), ("publish", "other"), ("publish", "news.b.c")]
+    {
+        order(&node, what, topic);
+    }
+    counted(&mut node, &format!("news.b.c hello {own}"), 1).await;
+    soon("the end", module.shutdown()).await;
+    assert_eq!(["news.a", "other"].map(|topic| node.counter(&format!("{topic} hello {own}"))), [0, 0]);
+    let left: Vec<_> = std::iter::from_fn(|| outgoing.try_recv().ok()).map(|message| message.topic).collect();
+    assert_eq!(left, ["other", "news.b.c"]);
+}
+
+#[tokio::test]
+async fn what_cannot_be_published_is_refused_with_the_reason() {
+    let mut node = Node::new();
+    let module = start(&node, module("events-bad", true, None)).await.unwrap();
+    let cases = [
+        ("publish", "news.of today", "has a space"),
+        ("publish", "news.*", "is a pattern"),
+        ("publish", "secret", "messaging.publish"),
+        ("large", "other", "too large"),
+        ("flood", "other", "commit in between"),
+    ];
+    for (orders, (what, topic, why)) in (1..).zip(cases) {
+        order(&node, what, topic);
+        counted(&mut node, "orders", orders).await;
+        let error = node.draft().register_get(&key("error")).unwrap().unwrap();
+        assert!(String::from_utf8_lossy(&error).contains(why), "{topic}: {error:?}");
+    }
+    soon("the end", module.shutdown()).await;
+}
+
+#[tokio::test]
+async fn a_cron_expression_that_never_comes_is_refused() {
+    let error = start(&Node::new(), module("events-never", true, Some("0 0 31 4 *"))).await.unwrap_err();
+    assert!(error.to_string().contains("never comes"), "{error}");
+}
+
+#[tokio::test]
+async fn only_who_may_see_the_cluster_hears_of_members() {
+    let mut node = Node::new();
+    let blind = start(&node, module("events-blind", false, None)).await.unwrap();
+    let seeing = start(&node, module("events-seeing", true, None)).await.unwrap();
+    let peer = node.bus.peers().remove(0);
+    let name = |state: PeerState| format!("{} PeerState::{state:?}", peer.id);
+    for state in [PeerState::Dead, PeerState::Alive] {
+        node.bus.set_peer(PeerView { state, ..peer.clone() });
+        counted(&mut node, &name(state), 1).await;
+    }
+    soon("the end", async { tokio::join!(blind.shutdown(), seeing.shutdown()) }).await;
+    let told =
+        [PeerState::Suspect, PeerState::Dead, PeerState::Alive].map(|state| node.counter(&name(state)));
+    assert_eq!(told, [0, 1, 1], "what was so before `init` is no change");
+}
