@@ -97,7 +97,8 @@ pub enum SnapshotError {
     /// It belongs to another cluster.
     #[error(
         "the snapshot is of cluster {found}, this datastore belongs to cluster {want}: the data of both would be mixed \
-         on every node; if that is what you want, say --other-cluster"
+         on every node; if that is what you want, say --other-cluster. A cluster is an authority and a name: NX_CLUSTER \
+         says the name where the datastore has none yet"
     )]
     OtherCluster {
         /// The snapshot's cluster.

@@ -210,14 +210,21 @@ impl Run {
 
     /// From before a write is asked for until the last node has answered with it.
     fn visibility(&mut self) -> Result<()> {
-        let mut times = Vec::new();
-        for host in (1..=self.count).cycle().take(500) {
+        let (mut times, mut asking) = (Vec::new(), Vec::new());
+        for host in (1..=self.count).cycle().take(300) {
             let start = Instant::now();
             self.visit(host)?;
             self.lan.agree(1..=self.count, self.visits)?;
             times.push(start.elapsed());
+            asking.push(self.lan.agree(1..=self.count, self.visits)?);
         }
         times.sort();
+        asking.sort();
+        println!(
+            "{:<52} {:>9.1?}",
+            "asking all nodes once, part of what follows, p50",
+            asking[asking.len() / 2]
+        );
         println!("{:<52} {:>9.1?}", "commit to visible on the last, p50", times[times.len() / 2]);
         self.bar(
             "commit to visible on the last, p99",

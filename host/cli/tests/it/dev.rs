@@ -87,6 +87,9 @@ fn nodes_share_and_one_that_is_cut_off_catches_up() {
     ask(&nodes[0], "PUT /items/tea");
     nodes.iter().for_each(|node| drop(until(node, "GET /items", "[\"tea\"]")));
 
+    let cluster = fs::read_to_string(folder.path().join("shop/.numax/data-3/identity/cluster"));
+    assert_eq!(cluster.unwrap(), "shop\n");
+
     keys.write_all(b"2").unwrap();
     dev.line("node 2 is cut off");
     ask(&nodes[0], "PUT /items/milk");

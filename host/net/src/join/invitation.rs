@@ -21,7 +21,7 @@ use crate::{
     ClusterName, IdentityError, PeerAddr,
     ca::{Authority, IssueOptions, Issued},
     credentials::provider,
-    transport::{HalfOpen, outward},
+    transport::{HalfOpen, accept, outward},
 };
 
 /// The longest message of a guest: a signing request takes less than one KiB.
@@ -110,7 +110,7 @@ impl Invitation {
         while !self.unused().is_empty() {
             tokio::select! {
                 () = sleep_until(self.ends) => break,
-                Ok((stream, from)) = self.listener.accept() => self.hear(stream, from),
+                (stream, from) = accept(&self.listener) => self.hear(stream, from),
                 Some(Ok((from, request))) = self.guests.join_next() => return Some((from, self.answer(request).await)),
             }
         }

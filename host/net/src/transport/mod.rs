@@ -25,6 +25,7 @@ pub(crate) use half_open::HalfOpen;
 pub use half_open::HalfOpenPermit;
 pub(crate) use race::Race;
 pub use settings::{Protocol, TransportSettings};
+pub(crate) use tcp::accept;
 
 use crate::{close::Closed, tls::Refusal};
 

@@ -71,12 +71,16 @@ impl TcpTransport {
     }
 
     async fn next(&self) -> Option<(TcpStream, SocketAddr)> {
-        let listener = self.listener.lock().await;
-        loop {
-            match listener.as_ref()?.accept().await {
-                Ok((stream, addr)) => return Some((stream, canonical(addr))),
-                Err(_) => sleep(ACCEPT_AGAIN).await,
-            }
+        Some(accept(self.listener.lock().await.as_ref()?).await)
+    }
+}
+
+/// The next connection, however often accepting fails before. Cancel safe.
+pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, addr)) => return (stream, canonical(addr)),
+            Err(_) => sleep(ACCEPT_AGAIN).await,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! TCP beside QUIC: the race between them, and what only TCP has to fend off.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use numax_net::{Net, NetConfig, Problem, Protocol, Refusal};
 use rustls::version::{TLS12, TLS13};
@@ -36,9 +36,9 @@ async fn one_port_serves_both_and_quic_goes_first() {
 }
 
 #[tokio::test]
-async fn tcp_takes_over_where_udp_gets_no_answer() {
+async fn tcp_takes_over_where_udp_gets_no_answer_and_goes_first_from_then_on() {
     let cluster = Cluster::over(Protocol::Tcp);
-    let (server, _silent) = loop {
+    let (server, silent) = loop {
         let server = cluster.start("server");
         if let Ok(silent) = std::net::UdpSocket::bind(server.addr()) {
             break (server, silent);
@@ -47,6 +47,21 @@ async fn tcp_takes_over_where_udp_gets_no_answer() {
     let mut client = Node::start(both(&cluster, "client")).dialling(&[server.at_id()]);
     client.up().await;
     assert_eq!(client.net.links()[0].protocol, Protocol::Tcp);
+
+    // Each QUIC handshake has a connection id of its own. A slow machine may let TCP's head start pass, but not every time.
+    silent.set_nonblocking(true).unwrap();
+    let (mut handshakes, mut packet) = (BTreeSet::new(), [0; 2048]);
+    for _ in 0..50 {
+        let before = handshakes.len();
+        client.net.dial(&server.at()).await;
+        while silent.recv(&mut packet).is_ok() {
+            handshakes.insert(packet[6..14].to_vec());
+        }
+        if before > 0 && handshakes.len() == before {
+            return;
+        }
+    }
+    panic!("every dial began with QUIC");
 }
 
 #[tokio::test]

@@ -47,7 +47,11 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     let project = Project::open(&args.dir).map_err(Failure::usage)?;
     let env = variables(&args.env)?;
     let http = args.http.iter().map(|address| ("--http", vec![address.clone()]));
-    let mut config = load(&settings::inputs(None, http.collect())).map_err(settings::failure)?;
+    let mut inputs = settings::inputs(None, http.collect());
+    // The project's own file names its cluster, from whichever folder this is started.
+    inputs.file = Some(project.dir.join("numax.toml"))
+        .filter(|file| file.is_file() && !inputs.variables.contains_key("NX_CONFIG"));
+    let mut config = load(&inputs).map_err(settings::failure)?;
     if !config.datastore.explicit() {
         config.datastore.value = project.dir.join(&config.datastore.value);
     }
