@@ -51,6 +51,8 @@ pub enum Capability {
     Read(Values),
     /// Write values. Subject: a key.
     Write(Values),
+    /// Use a key-value store of the interfaces of other hosts. Subject: its name.
+    KeyValue,
     /// See the members of the cluster. No subject.
     Cluster,
     /// Publish messages. Subject: a topic.

@@ -5,7 +5,7 @@ use crate::pattern::KeyPattern;
 use crate::text::quote;
 
 /// What a denial says instead of a line, if every line would grant more than was denied.
-pub const NO_LINE: &str = "# none: in a policy, a character of this name would be a wildcard";
+pub const NO_LINE: &str = "# none: a policy cannot list exactly this name";
 
 /// The line for `[capabilities]` that grants this, and nothing more.
 ///
@@ -24,16 +24,18 @@ pub fn line(capability: Capability, subject: &str) -> String {
     }
 }
 
-/// The [`line()`] for a name that a guest used, and that its client may have chosen. None if it would be read as a pattern.
+/// The [`line()`] for a name that a guest used, and that its client may have chosen. None if a policy would read the name
+/// as a pattern, or not at all.
 #[must_use]
 pub fn for_name(capability: Capability, name: &str) -> Option<String> {
-    let is_pattern = match capability {
+    let unfit = match capability {
         // A subscription is meant as a pattern.
         Capability::Subscribe => false,
+        Capability::KeyValue => crate::parse::store(name).is_err(),
         Capability::Publish => name.contains(['*', '>']),
         _ => name.contains('*'),
     };
-    (!is_pattern).then(|| line(capability, name))
+    (!unfit).then(|| line(capability, name))
 }
 
 /// The same for the keys that a guest lists, watches or clears.

@@ -32,6 +32,7 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
     // Every field is named, so that a new grant cannot be forgotten here.
     let Policy {
         access,
+        stores,
         cluster,
         publish,
         subscribe,
@@ -60,6 +61,7 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
         add(Capability::Read(values), keys(&access.read, &other.access(values).read));
         add(Capability::Write(values), keys(&access.write, &other.access(values).write));
     }
+    add(Capability::KeyValue, uncovered(stores, &other.stores, PartialEq::eq));
     add(Capability::Env, keys(env, &other.env));
     add(Capability::Publish, uncovered(publish, &other.publish, TopicPattern::contains));
     add(Capability::Subscribe, uncovered(subscribe, &other.subscribe, TopicPattern::contains));

@@ -15,6 +15,7 @@ impl Policy {
         for values in Values::ALL {
             access(&mut lines, values.name(), self.access(values));
         }
+        list(&mut lines, "keyvalue", self.stores.iter());
         flag(&mut lines, "cluster", self.cluster);
         list(&mut lines, "messaging.publish", self.publish.iter());
         list(&mut lines, "messaging.subscribe", self.subscribe.iter());
@@ -45,6 +46,7 @@ impl Display for Capability {
         f.write_str(match self {
             Self::Read(values) => return write!(f, "{}.read", values.name()),
             Self::Write(values) => return write!(f, "{}.write", values.name()),
+            Self::KeyValue => "keyvalue",
             Self::Cluster => "cluster",
             Self::Publish => "messaging.publish",
             Self::Subscribe => "messaging.subscribe",

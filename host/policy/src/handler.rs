@@ -20,10 +20,12 @@ pub enum Handler {
     Http,
     /// `wasi:cli/run`: a command.
     Run,
+    /// `wasi:keyvalue/watcher`: keys of stores that changed. For components of other hosts.
+    Watcher,
 }
 
 impl Handler {
-    /// All of them.
+    /// All that `numax:runtime` has a world for, and that the SDKs offer.
     pub const ALL: [Self; 7] =
         [Self::Lifecycle, Self::Tick, Self::Change, Self::Peer, Self::Message, Self::Http, Self::Run];
 
@@ -38,6 +40,7 @@ impl Handler {
             Self::Message => "with-message",
             Self::Http => "with-http",
             Self::Run => "with-run",
+            Self::Watcher => "watch-service",
         }
     }
 
@@ -52,6 +55,7 @@ impl Handler {
             Self::Message => "numax:runtime/message-handler",
             Self::Http => "wasi:http/incoming-handler",
             Self::Run => "wasi:cli/run",
+            Self::Watcher => "wasi:keyvalue/watcher",
         }
     }
 
@@ -70,6 +74,10 @@ impl Surface {
             let starts = self.exports.iter().any(|export| ENTRY_POINTS.contains(&export.as_str()));
             return Vec::from_iter(starts.then_some(Handler::Run));
         }
-        Handler::ALL.into_iter().filter(|handler| handler.among(&self.exports).is_some()).collect()
+        Handler::ALL
+            .into_iter()
+            .chain([Handler::Watcher])
+            .filter(|handler| handler.among(&self.exports).is_some())
+            .collect()
     }
 }

@@ -57,6 +57,8 @@ pub fn least_policy(imports: &[String], exports: &[String], options: &Options) -
     line(&mut out, "version = 1\n\n[capabilities]");
 
     values(&mut out, &wants, &keys, all);
+    let stores = wants.imports("wasi:keyvalue/") || wants.imports("fermyon:spin/key-value");
+    grant(&mut out, stores, "keyvalue = [\"default\"]", "stores; modules that name the same one share it");
     option(
         &mut out,
         all,
@@ -95,7 +97,14 @@ pub fn least_policy(imports: &[String], exports: &[String], options: &Options) -
     } else {
         format!("env    = [{}]", quote(&format!("{}_*", env_name(&options.module))))
     };
-    option(&mut out, all, wants.imports("wasi:cli/environment"), &env, "settings it may see, by name");
+    let settings = ["wasi:cli/environment", "wasi:config/", "fermyon:spin/variables"];
+    option(
+        &mut out,
+        all,
+        settings.iter().any(|name| wants.imports(name)),
+        &env,
+        "settings it may see, by name",
+    );
     option(
         &mut out,
         false,

@@ -15,7 +15,7 @@ use crate::toml_report::TomlError;
 
 const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas"];
 /// What may stand under `[capabilities]`, beside the names of [`Values`].
-const CAPABILITIES: &[&str] = &["cluster", "messaging", "network", "random", "time", "env", "fs"];
+const CAPABILITIES: &[&str] = &["keyvalue", "cluster", "messaging", "network", "random", "time", "env", "fs"];
 /// The same in the words of the first generation. Its families stood under `crdt`.
 const OLD: &[&str] = &["db", "crdt", "net"];
 
@@ -67,6 +67,7 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
             *slot = access(&value);
         }
     }
+    policy.stores = parsed(section, "keyvalue", store);
     let peers = section.get("net").and_then(|v| v.section(&["peers"])).and_then(|net| net.get("peers"));
     policy.cluster = named(section.get("cluster"), peers).and_then(|value| value.bool()).unwrap_or(false);
     if let Some(messaging) = section.get("messaging").and_then(|v| v.section(&["publish", "subscribe"])) {
@@ -177,6 +178,16 @@ fn name(text: &str) -> Result<Host, String> {
         Ok(name @ (Host::Name(_) | Host::Below(_))) => Ok(name),
         _ => Err("write a host name alone".to_owned()),
     }
+}
+
+/// The name of a key-value store. It becomes part of keys, where a slash ends it.
+pub(crate) fn store(text: &str) -> Result<String, String> {
+    if !(1..=100).contains(&text.len()) || text.contains(['/', '*']) {
+        return Err(
+            "a store's name has 1 to 100 bytes and neither / nor *; the usual one is \"default\"".to_owned()
+        );
+    }
+    Ok(text.to_owned())
 }
 
 fn folder(value: &Value<'_>) -> Option<FsGrant> {

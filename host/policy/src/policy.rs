@@ -51,7 +51,7 @@ pub enum WasiVersion {
     /// WASI 0.2: the normal engine.
     #[default]
     P2,
-    /// WASI 0.3: asynchronous components, on their own engine.
+    /// WASI 0.3: asynchronous components, which this version refuses.
     P3,
 }
 
@@ -62,6 +62,7 @@ pub struct Policy {
     pub(crate) wasi: WasiVersion,
     /// In the order of [`Values::ALL`].
     pub(crate) access: [Access; Values::ALL.len()],
+    pub(crate) stores: Vec<String>,
     pub(crate) cluster: bool,
     pub(crate) publish: Vec<TopicPattern>,
     pub(crate) subscribe: Vec<TopicPattern>,
@@ -215,6 +216,7 @@ impl Policy {
         match capability {
             Capability::Read(values) => self.access(values).can_read(subject.as_bytes()),
             Capability::Write(values) => self.access(values).can_write(subject.as_bytes()),
+            Capability::KeyValue => self.stores.iter().any(|granted| granted == subject),
             Capability::Cluster => self.cluster,
             Capability::Publish => self.publish.iter().any(|granted| granted.matches(subject)),
             Capability::Subscribe => TopicPattern::parse(subject)
@@ -239,7 +241,13 @@ impl Policy {
     /// True if some key of some store may be read or written: the module cannot do without a datastore.
     #[must_use]
     pub fn reaches_data(&self) -> bool {
-        !self.access.iter().all(Access::is_empty)
+        !self.access.iter().all(Access::is_empty) || !self.stores.is_empty()
+    }
+
+    /// The key-value stores that the module may use.
+    #[must_use]
+    pub fn stores(&self) -> &[String] {
+        &self.stores
     }
 
     /// True if the module may answer HTTP.

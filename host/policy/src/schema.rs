@@ -47,6 +47,7 @@ fn capabilities() -> Value {
     ];
     let folder = with(table("A folder", folder), "required", json!(["host", "guest"]));
     let others = [
+        ("keyvalue", list("Stores of wasi:keyvalue and of Spin, by name")),
         ("cluster", typed("boolean", "See the members of the cluster")),
         ("messaging", table("In topics, * is one segment and a trailing > the rest", messaging)),
         ("network", table("Private addresses must be listed by address or range", network)),

@@ -139,13 +139,16 @@ docs/guides/legacy.md says what core modules \
         /// What it exports.
         exports: Vec<String>,
     },
-    /// The policy wants what this version does not have.
-    #[error("the policy of {module} says {line}, which this version does not have yet; take it out")]
-    NotYet {
+    /// The component or its policy wants WASI 0.3.
+    #[error(
+        "{module} is for WASI 0.3 ({sign}), which numax does not run: there several tasks share an instance, so a turn could \
+         not be all or nothing, nor its output wait for its writes. Build it for WASI 0.2, and leave `wasi` out of its policy"
+    )]
+    AsyncWasi {
         /// The module's name.
         module: String,
-        /// The line.
-        line: String,
+        /// How that shows.
+        sign: String,
     },
 }
 

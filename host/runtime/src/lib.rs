@@ -4,7 +4,7 @@
 //!   [`Module`], and places instances.
 //! - [`Runtime`] runs commands, [`HttpServer`] answers requests, [`Reactive`] keeps a module with handlers running.
 //! - [`session`] is the one place where it is decided what a guest may do; `api` has a file for each interface of `wit/`,
-//!   `wasi` the standard ones, `legacy` the functions of core modules, `outbound` the way to other machines.
+//!   `wasi` the standard ones, `compat` those of other hosts, `legacy` the functions of core modules, `outbound` the way to other machines.
 //! - [`Deterministic`] is what a run takes instead of the machine when it must repeat.
 //! - [`turn`] makes a guest's writes one batch, and delays its output until that is durable.
 
@@ -13,6 +13,7 @@ mod audit;
 mod backend;
 mod bindings;
 mod bus;
+mod compat;
 mod cron;
 mod deterministic;
 mod engine;

@@ -20,6 +20,7 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     wasi::denials::add_to_linker(&mut l)?;
     wasi::heads::add_to_linker(&mut l)?;
     api::add_to_linker(&mut l)?;
+    crate::compat::add_to_linker(&mut l)?;
     Ok(l)
 }
 
@@ -36,15 +37,23 @@ mod tests {
     fn functions_of_wit() -> BTreeMap<(String, String), BTreeSet<String>> {
         let mut resolve = Resolve::default();
         resolve.push_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wit")).unwrap();
+        for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wit/compat")).unwrap() {
+            let file = file.unwrap().path();
+            if file.extension() == Some("wit".as_ref()) {
+                resolve.push_file(file).unwrap();
+            }
+        }
         let mut all = BTreeMap::new();
         for (_, package) in resolve.packages.iter() {
-            let version = package.name.version.as_ref().unwrap().to_string();
+            let version = package.name.version.as_ref().map(ToString::to_string).unwrap_or_default();
             for (name, id) in &package.interfaces {
                 let interface = &resolve.interfaces[*id];
                 let full = format!("{}:{}/{name}", package.name.namespace, package.name.name);
                 let unstable = matches!(interface.stability, Stability::Unstable { .. });
                 // What guests export is not linked.
-                if Handler::ALL.iter().any(|handler| handler.interface() == full) || unstable {
+                if Handler::ALL.iter().chain([&Handler::Watcher]).any(|handler| handler.interface() == full)
+                    || unstable
+                {
                     continue;
                 }
                 let stable = interface
@@ -136,8 +145,7 @@ mod tests {
         let mut linker = build(&engine).unwrap();
         for interface in table() {
             for function in interface.functions {
-                let name = format!("{}@{}", interface.name, interface.version);
-                must_exist(&mut linker, &name, function.name).unwrap();
+                must_exist(&mut linker, &interface.import(), function.name).unwrap();
             }
         }
     }
@@ -159,9 +167,13 @@ mod tests {
         let points = table().into_iter().flat_map(|i| i.functions.iter().map(move |f| (i.name, f)));
         let points: BTreeSet<_> =
             points.filter(|(_, f)| f.turn == Turn::Point).map(|(name, f)| (name, f.name)).collect();
-        // This one is numax's own and is nothing else.
-        let own = ("numax:runtime/turn", "commit");
-        let expected: BTreeSet<_> = wrapped.iter().copied().chain([own]).collect();
+        // These are implemented here, and commit by themselves.
+        let own = [
+            ("numax:runtime/turn", "commit"),
+            ("wasi:keyvalue/atomics", "increment"),
+            ("wasi:keyvalue/atomics", "swap"),
+        ];
+        let expected: BTreeSet<_> = wrapped.iter().copied().chain(own).collect();
         assert_eq!(points, expected);
     }
 
@@ -172,6 +184,6 @@ mod tests {
             .flat_map(|i| i.functions)
             .filter_map(|f| if let Needs::Handle(kind) = f.needs { Some(kind) } else { None })
             .collect();
-        assert_eq!(keys.into_iter().collect::<Vec<_>>(), ["descriptor", "lookup", "socket"]);
+        assert_eq!(keys.into_iter().collect::<Vec<_>>(), ["bucket", "descriptor", "lookup", "socket"]);
     }
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use numax_policy::{Handler, Policy, PolicyError};
-use numax_runtime::{Artifact, ModuleOptions};
+use numax_runtime::{Artifact, LoadError, ModuleOptions};
 use serde_json::json;
 
 use super::{print, print_json};
@@ -35,8 +35,12 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         handlers.iter().for_each(|handler| print(&format!("exports {handler}")));
         imports.iter().for_each(|import| print(&format!("imports {import}")));
     }
-    match imports.iter().filter(|import| !import.links()).count() {
-        0 => module.check().map_err(Failure::failed),
-        missing => Err(Failure::failed(format!("{missing} of its imports are not offered by this node"))),
+    match module.check() {
+        // They are listed above.
+        Err(LoadError::Imports { .. }) => {
+            let missing = imports.iter().filter(|import| !import.links()).count();
+            Err(Failure::failed(format!("{missing} of its imports are not offered by this node")))
+        }
+        verdict => verdict.map_err(Failure::failed),
     }
 }

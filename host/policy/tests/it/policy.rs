@@ -14,6 +14,7 @@ fn with(line: &str) -> Policy {
 /// Every capability with a subject, asked of a policy.
 fn doors() -> Vec<(Capability, &'static str)> {
     let mut doors = vec![
+        (Capability::KeyValue, "default"),
         (Capability::Cluster, ""),
         (Capability::Publish, "orders.new"),
         (Capability::Subscribe, "orders.new"),

@@ -90,7 +90,7 @@ impl LocalBatch {
         value: Bytes,
     ) -> Result<Self, CoreError> {
         let is_one = kind == Kind::Map || kind == Kind::Register && field.is_empty();
-        if !is_one || key.is_reserved() || value.len() > MAX_VALUE {
+        if !is_one || value.len() > MAX_VALUE {
             let why = format!("a value of {} bytes cannot be written to {kind} {key}", value.len());
             return Err(CoreError::Refused(CommitError::Invalid(why)));
         }

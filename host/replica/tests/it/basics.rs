@@ -165,15 +165,15 @@ fn compare_and_set_compares_what_is_committed() {
         outcome.results.iter().map(|r| matches!(r, Ok(Response::Compared(true, _)))).collect();
     assert_eq!(held, [true, false]);
     assert_eq!(node.register("r"), Some(bytes("c")));
-    let reserved = Request::CompareAndSet {
-        kind: Kind::Register,
-        key: key("__nx/r"),
+    let of_a_set = Request::CompareAndSet {
+        kind: Kind::Set,
+        key: key("r"),
         field: bytes(""),
         expected: None,
         value: bytes("x"),
         writer: 1,
     };
-    assert!(matches!(node.group(vec![reserved]).results[0], Err(CommitError::Invalid(_))));
+    assert!(matches!(node.group(vec![of_a_set]).results[0], Err(CommitError::Invalid(_))));
     assert_eq!(node.core.health(), Health::Ok);
 }
 

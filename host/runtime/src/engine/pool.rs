@@ -42,7 +42,7 @@ pub(super) fn base() -> Config {
     let mut c = Config::new();
     c.epoch_interruption(true);
     // Calls run straight on their fiber instead of through an event loop: 4 to 6 times cheaper. It rules out WASI 0.3,
-    // which gets an engine of its own.
+    // which is refused at load.
     c.concurrency_support(false);
     let unwanted = WasmFeatures::THREADS
         | WasmFeatures::MEMORY64

@@ -87,11 +87,14 @@ impl Artifact {
         if self.is_legacy() {
             return self.check_legacy(&imports).map_err(|detail| LoadError::CoreModule { module, detail });
         }
-        if imports.iter().any(|import| !import.links()) {
-            return Err(LoadError::Imports { module, imports });
+        if let Some(name) = inspect::of_wasi_0_3(&self.surface) {
+            return Err(LoadError::AsyncWasi { module, sign: format!("it uses {name}") });
         }
         if self.policy.wasi() == WasiVersion::P3 {
-            return Err(LoadError::NotYet { module, line: "wasi = \"0.3\"".to_owned() });
+            return Err(LoadError::AsyncWasi { module, sign: "its policy says wasi = \"0.3\"".to_owned() });
+        }
+        if imports.iter().any(|import| !import.links()) {
+            return Err(LoadError::Imports { module, imports });
         }
         if let Some(folder) = &self.files {
             // Pages may be all that there is.

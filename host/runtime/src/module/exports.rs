@@ -2,6 +2,7 @@
 
 use super::ModuleKind;
 use crate::bindings::{CommandPre, ProxyPre, change, lifecycle, message, peer, tick};
+use crate::compat::keyvalue::WatcherIndices;
 use crate::instance::Data;
 use crate::legacy::Program;
 use numax_policy::Handler;
@@ -14,6 +15,7 @@ pub(crate) struct Exports {
     /// None for a core module.
     pre: Option<InstancePre<Data>>,
     pub(crate) command: Option<Command>,
+    pub(crate) watcher: Option<WatcherIndices>,
     pub(crate) http: Option<ProxyPre<Data>>,
     pub(crate) lifecycle: Option<lifecycle::WithLifecycleIndices>,
     pub(crate) tick: Option<tick::WithTickIndices>,
@@ -67,7 +69,11 @@ impl Exports {
                 },
             }
         }
+        let watcher = has(Handler::Watcher);
         Ok(Exports {
+            watcher: optional(watcher, || {
+                WatcherIndices::new(pre.component(), watcher.map_or("", String::as_str))
+            })?,
             command: optional(has(Handler::Run), || CommandPre::new(pre.clone()).map(Command::Component))?,
             http: optional(has(Handler::Http), || ProxyPre::new(pre.clone()))?,
             lifecycle: optional(has(Handler::Lifecycle), || lifecycle::WithLifecycleIndices::new(pre))?,
@@ -85,7 +91,7 @@ impl Exports {
             http: self.http.is_some(),
             lifecycle: self.lifecycle.is_some(),
             tick: self.tick.is_some(),
-            change: self.change.is_some(),
+            change: self.change.is_some() || self.watcher.is_some(),
             message: self.message.is_some(),
             peer: self.peer.is_some(),
         }

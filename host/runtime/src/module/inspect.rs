@@ -1,7 +1,7 @@
 //! Looking at a component from outside: what it is, what it imports, what it exports.
 
 use crate::error::{ImportReport, ImportStatus};
-use crate::turn::table::{self, Needs};
+use crate::turn::table::{self, Interface, Needs};
 use numax_policy::text::suggest;
 use numax_policy::{Capability, Policy, Surface, denial};
 
@@ -54,43 +54,42 @@ pub(super) fn imports(surface: &Surface, policy: &Policy) -> Vec<ImportReport> {
 
 fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {
     let wanted = Named::parse(name);
-    let offered = table::interfaces()
-        .map(|i| (i.name, i.version))
-        .chain(table::TYPES_ONLY.iter().copied())
-        .find(|(interface, _)| *interface == wanted.interface);
-    match (offered, wanted.version) {
-        (None, _) => {
-            let known: Vec<_> = table::interfaces().map(|interface| interface.name).collect();
-            ImportStatus::Unknown { meant: suggest(wanted.interface, &known) }
-        }
-        (Some((interface, version)), Some(wanted)) if compatibility(version) == compatibility(wanted) => {
-            let missing = absent(interface, functions);
-            match missing_grant(interface, policy) {
-                _ if !missing.is_empty() => ImportStatus::Functions { missing },
-                Some(line) => ImportStatus::Denied { line },
-                None => ImportStatus::Provided,
-            }
-        }
-        (Some((interface, version)), _) => {
-            ImportStatus::Version { offered: format!("{interface}@{version}") }
-        }
+    let types = table::TYPES_ONLY.iter().map(|&(name, version)| Interface { name, version, functions: &[] });
+    let versions: Vec<_> =
+        table::interfaces().copied().chain(types).filter(|i| i.name == wanted.interface).collect();
+    let Some(newest) = versions.last() else {
+        let known: Vec<_> = table::interfaces().map(|interface| interface.name).collect();
+        return ImportStatus::Unknown { meant: suggest(wanted.interface, &known) };
+    };
+    let version = compatibility(wanted.version.unwrap_or_default());
+    let Some(offered) = versions.iter().find(|offered| compatibility(offered.version) == version) else {
+        return ImportStatus::Version { offered: newest.import() };
+    };
+    let absent = functions.iter().filter(|wanted| offered.functions.iter().all(|f| f.name != **wanted));
+    let missing: Vec<_> = absent.map(|name| (*name).to_owned()).collect();
+    match missing_grant(offered, policy) {
+        _ if !missing.is_empty() => ImportStatus::Functions { missing },
+        Some(line) => ImportStatus::Denied { line },
+        None => ImportStatus::Provided,
     }
 }
 
-/// Those of the functions that an interface does not have here.
-fn absent(interface: &str, functions: &[&str]) -> Vec<String> {
-    let there = table::interfaces().find(|i| i.name == interface).map_or(&[][..], |i| i.functions);
-    let absent = functions.iter().filter(|wanted| there.iter().all(|function| function.name != **wanted));
-    absent.map(|name| (*name).to_owned()).collect()
+/// An import or export that belongs to WASI 0.3, if there is one.
+pub(super) fn of_wasi_0_3(surface: &Surface) -> Option<&String> {
+    surface
+        .exports
+        .iter()
+        .chain(&surface.imports)
+        .find(|name| name.starts_with("wasi:") && name.contains("@0.3."))
 }
 
 /// The policy line without which every call of an interface is denied, if the policy has nothing of the kind.
-fn missing_grant(interface: &str, policy: &Policy) -> Option<String> {
-    let functions = table::interfaces().find(|i| i.name == interface)?.functions;
-    let Needs::Grant(capability) = functions.first()?.needs else { return None };
+fn missing_grant(interface: &Interface, policy: &Policy) -> Option<String> {
+    let Needs::Grant(capability) = interface.functions.first()?.needs else { return None };
     let (granted, subject) = match capability {
         Capability::Read(values) | Capability::Write(values) => (!policy.access(values).is_empty(), "*"),
         Capability::Outbound => (!policy.outbound().is_empty(), "https://example.com"),
+        Capability::KeyValue => (!policy.stores().is_empty(), "default"),
         Capability::Random | Capability::Cluster => (policy.allows(capability, ""), ""),
         // Standard libraries import clocks and sockets that nobody uses.
         _ => return None,

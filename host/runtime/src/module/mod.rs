@@ -42,7 +42,7 @@ pub struct ModuleKind {
     pub lifecycle: bool,
     /// `tick-handler`: it is called by the clock.
     pub tick: bool,
-    /// `change-handler`: it is called for changes of replicated values.
+    /// `change-handler` or `wasi:keyvalue/watcher`: it is called for changes of replicated values.
     pub change: bool,
     /// `message-handler`: it is called for messages of modules.
     pub message: bool,

@@ -1,7 +1,9 @@
 //! From the replica's notices to a module's mailbox: what it watches, may read, and did not write itself.
 
 use super::mailbox::{Letter, Mailbox};
+use crate::compat::keyvalue;
 use crate::session::{ModuleGrant, Registrations, Watch};
+use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Kind, Range};
 use numax_replica::{Applied, Change, Draft, Page, Replica, WriterId};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -28,7 +30,10 @@ struct Listener {
 impl Listener {
     fn wants(&self, change: &Change, writer: Option<WriterId>) -> bool {
         let key = change.key.as_bytes();
-        let matches = |w: &Watch| w.kind == change.kind && w.keys.matches(key);
+        let matches = |w: &Watch| match change.key.is_reserved() {
+            true => is_of_store(w) && w.keys.matches(key),
+            false => w.kind == change.kind && w.keys.matches(key),
+        };
         writer != Some(self.own)
             && self.watch.as_ref().is_none_or(|watch| watch.iter().any(matches))
             && self.readable(change.kind, key)
@@ -36,7 +41,13 @@ impl Listener {
 
     fn readable(&self, kind: Kind, key: &[u8]) -> bool {
         self.grant.policy().access(kind).can_read(key) && std::str::from_utf8(key).is_ok()
+            || keyvalue::is_granted(self.grant.policy(), key)
     }
+}
+
+/// Whether the host made a watch, for a key-value store. Guests cannot name reserved keys.
+fn is_of_store(watch: &Watch) -> bool {
+    watch.keys.start().starts_with(RESERVED_PREFIX)
 }
 
 impl Watches {
@@ -87,7 +98,14 @@ impl Watches {
             |change: &Change| listeners.iter().any(|listener| listener.wants(change, applied.writer));
         for change in applied.changes.iter().filter(|change| wanted(change)) {
             let (origin, remote) = (applied.dot.map(|dot| dot.origin.node), applied.remote);
-            mailbox.put(Letter { change: change.clone(), writer: applied.writer, origin, remote });
+            let put = |change| mailbox.put(Letter { change, writer: applied.writer, origin, remote });
+            if !change.key.is_reserved() {
+                put(change.clone());
+            } else if let Some(keys) = keyvalue::by_key(change) {
+                keys.into_iter().for_each(put);
+            } else {
+                mailbox.miss();
+            }
         }
     }
 
@@ -101,7 +119,10 @@ impl Watches {
     ) -> Result<Page<Letter>, numax_replica::DraftError> {
         let mut draft = Draft::new(replica.reader(), 0);
         draft.load_inline(true);
-        let page = draft.keys(watch.kind, rest, PAGE)?;
+        let page = match is_of_store(watch) {
+            true => keyvalue::page(&mut draft, watch, rest, PAGE)?,
+            false => draft.keys(watch.kind, rest, PAGE)?,
+        };
         let (kind, op, listeners) = (watch.kind, watch.kind.usual_op(), self.listeners());
         let readable = |key: &[u8]| listeners.first().is_some_and(|listener| listener.readable(kind, key));
         let letters =

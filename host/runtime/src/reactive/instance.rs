@@ -5,6 +5,7 @@ use crate::bindings::host::changes::Change;
 use crate::bindings::host::{cluster::Peer, messaging};
 use crate::bindings::{change, lifecycle, message, peer, tick};
 use crate::bus::Message;
+use crate::compat::keyvalue::{self, Watcher};
 use crate::error::RunError;
 use crate::instance::{Stdio, begin_call, classify, metered};
 use crate::module::Module;
@@ -13,6 +14,7 @@ use crate::session::Registrations;
 use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
+use std::convert::Infallible;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Bytes of a handler's error that go to the log.
@@ -22,6 +24,7 @@ const MAX_LOGGED: usize = 1024;
 pub(super) struct Instance {
     slot: Slot,
     module: Module,
+    watcher: Option<Watcher>,
     lifecycle: Option<lifecycle::WithLifecycle>,
     tick: Option<tick::WithTick>,
     change: Option<change::WithChange>,
@@ -58,15 +61,16 @@ impl Instance {
         let make = Box::pin(async {
             let instance = exports.component()?.instantiate_async(&mut *store).await?;
             let lifecycle = exports.lifecycle.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
+            let watcher = exports.watcher.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let tick = exports.tick.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let change = exports.change.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let message = exports.message.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let peer = exports.peer.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
-            wasmtime::Result::Ok((lifecycle, tick, change, message, peer))
+            wasmtime::Result::Ok((lifecycle, tick, change, watcher, message, peer))
         });
         let made = metered(&meter, make).await.map_err(|e| classify(e, module))?;
-        let (lifecycle, tick, change, message, peer) = made;
-        Ok(Instance { slot, module: module.clone(), lifecycle, tick, change, message, peer })
+        let (lifecycle, tick, change, watcher, message, peer) = made;
+        Ok(Instance { slot, module: module.clone(), lifecycle, tick, change, watcher, message, peer })
     }
 
     pub(super) fn module(&self) -> &Module {
@@ -98,6 +102,9 @@ impl Instance {
                     "it asks for events and does not export {export}"
                 );
             }
+        }
+        if self.watcher.is_some() {
+            wanted.watch.extend(keyvalue::watches(self.module.grant().policy()));
         }
         Ok(wanted)
     }
@@ -148,8 +155,17 @@ impl Instance {
 
     /// Tells of changes; false when the handler answered with an error.
     pub(super) async fn on_change(&mut self, letters: &[Letter]) -> Result<bool, RunError> {
-        let Some(change) = &self.change else { return Ok(true) };
-        let changes: Vec<_> = letters.iter().filter_map(told).collect();
+        if let Some(watcher) = &self.watcher {
+            let Ok(()) = handler!(self, |store| async {
+                for letter in letters {
+                    watcher.tell(store, &letter.change).await?;
+                }
+                wasmtime::Result::<Result<(), Infallible>>::Ok(Ok(()))
+            })?;
+        }
+        let changes: Vec<_> =
+            letters.iter().filter(|letter| !letter.change.key.is_reserved()).filter_map(told).collect();
+        let Some(change) = self.change.as_ref().filter(|_| !changes.is_empty()) else { return Ok(true) };
         let done = handler!(self, |store| change
             .numax_runtime_change_handler()
             .call_on_change(&mut *store, &changes))?;

@@ -229,7 +229,9 @@ impl ModuleGrant {
     fn note_denial(&self, capability: Capability, subject: &str, line: Option<String>) -> String {
         self.audit(capability, subject, false);
         let Some(line) = line else {
-            self.refuse("uses a name that is not granted, and that a policy would read as a pattern");
+            self.refuse(
+                "uses a name that a policy cannot list exactly, such as a key with a * or a store with a /",
+            );
             return denial::NO_LINE.to_owned();
         };
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);

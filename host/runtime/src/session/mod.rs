@@ -25,9 +25,10 @@ use crate::error::RunError;
 use crate::instance::Lent;
 use crate::runtime::Runtime;
 use crate::turn::Gate;
+use bytes::Bytes;
 use locks::Lock;
-use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_crdt::{Key, Kind};
 use numax_policy::{Capability, KeyPattern, Values};
 use numax_replica::{Draft, DraftError, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
@@ -178,6 +179,32 @@ impl Session {
             true => Ok(()),
             false => Err(self.stopped("the log failed before what it had written or seen was safe")),
         }
+    }
+
+    /// Writes a map's field as a batch of its own, if the committer finds what is expected there. The turn must be empty, and
+    /// must have read that value.
+    ///
+    /// # Errors
+    /// As [`Session::commit`].
+    pub(crate) async fn compare_and_set(
+        &mut self,
+        map: &Key,
+        field: Bytes,
+        expected: Option<Bytes>,
+        value: Bytes,
+    ) -> Result<bool, RunError> {
+        let Some(open) = &mut self.open else { return Ok(false) };
+        // Rows that were loaded for the turn are out of date after this.
+        open.draft.rollback();
+        let compared =
+            open.replica.compare_and_set(Kind::Map, map.clone(), field, expected, value, self.writer).await;
+        let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
+        self.gate.reach(ticket.position);
+        if let Some(batch) = ticket.dot {
+            self.gate.wrote(batch);
+            self.grant.committed();
+        }
+        Ok(written)
     }
 
     /// A commit that did not succeed.

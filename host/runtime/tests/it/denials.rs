@@ -205,7 +205,9 @@ fn every_function_that_needs_a_grant_is_tried_without_it() {
         values().into_iter().map(|(call, ..)| format!("numax:runtime/{}", call.replace('.', "#")));
     let tried: BTreeSet<_> =
         cases().into_iter().map(|(function, ..)| function.to_owned()).chain(of_values).collect();
+    // The interfaces of other hosts have a guest of their own, in `compat`.
     let needing: BTreeSet<_> = table::interfaces()
+        .filter(|i| table::COMPAT.iter().all(|other| other.name != i.name))
         .flat_map(|i| {
             i.functions
                 .iter()

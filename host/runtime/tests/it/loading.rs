@@ -206,10 +206,10 @@ fn every_import_that_is_not_on_offer_is_listed() {
 
 #[test]
 fn a_known_interface_in_another_version_is_told_apart() {
-    let e = refused(importing(&["wasi:http/types@0.3.0", "numax:runtime/counters@0.9.0"]));
+    let e = refused(importing(&["wasi:http/types@0.4.0", "numax:runtime/counters@0.9.0"]));
     let text = e.to_string();
     assert!(
-        text.contains("wasi:http/types@0.3.0: wrong version; this node offers wasi:http/types@0.2.12"),
+        text.contains("wasi:http/types@0.4.0: wrong version; this node offers wasi:http/types@0.2.12"),
         "{text}"
     );
     assert!(
@@ -229,10 +229,14 @@ fn a_component_without_anything_to_call_is_refused() {
 }
 
 #[test]
-fn what_the_policy_asks_for_and_is_not_here_yet_is_named() {
+fn wasi_0_3_is_refused_with_the_reason() {
+    for import in ["wasi:http/types@0.3.0", "wasi:cli/stdout@0.3.0-rc-2026-03-15"] {
+        let e = refused(importing(&[import])).to_string();
+        assert!(e.contains(import) && e.contains("all or nothing") && e.contains("for WASI 0.2"), "{e}");
+    }
     let p = policy("version = 1\nwasi = \"0.3\"\n");
     let e = Module::load(&engine(), Guest::Web.path(), p, named("web")).unwrap_err();
-    assert!(matches!(e, LoadError::NotYet { .. }) && e.to_string().contains("wasi = \"0.3\""), "{e}");
+    assert!(matches!(e, LoadError::AsyncWasi { .. }) && e.to_string().contains("wasi = \"0.3\""), "{e}");
 }
 
 /// An engine with this cache.

@@ -4,6 +4,7 @@
 mod built;
 mod client;
 mod commands;
+mod compat;
 mod denials;
 mod deterministic;
 mod docs;

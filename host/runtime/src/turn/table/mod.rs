@@ -4,9 +4,12 @@
 //! that is here and not linked, or that is called a point and is not wrapped. Destructors of resources are left out:
 //! none is a point, none needs a grant.
 
+mod compat;
 mod network;
 mod numax;
 mod wasi;
+
+pub use compat::COMPAT;
 
 use numax_policy::Capability;
 
@@ -15,10 +18,20 @@ use numax_policy::Capability;
 pub struct Interface {
     /// Package and name, without the version.
     pub name: &'static str,
-    /// The version offered. Others that are compatible with it by semver link too.
+    /// The version offered; empty if it has none. Others that are compatible with it by semver link too.
     pub version: &'static str,
     /// Its functions.
     pub functions: &'static [Function],
+}
+
+impl Interface {
+    /// The name under which it is linked.
+    pub fn import(&self) -> String {
+        match self.version {
+            "" => self.name.to_owned(),
+            version => format!("{}@{version}", self.name),
+        }
+    }
 }
 
 /// A function of an interface.
@@ -68,7 +81,7 @@ const fn f(name: &'static str, turn: Turn, needs: Needs) -> Function {
 
 /// Every interface that is linked and has functions.
 pub fn interfaces() -> impl Iterator<Item = &'static Interface> {
-    wasi::WASI.iter().chain(network::NETWORK).chain(numax::NUMAX)
+    wasi::WASI.iter().chain(network::NETWORK).chain(numax::NUMAX).chain(COMPAT)
 }
 
 /// Interfaces without functions: plain types, for which there is nothing to link, and resources, which are linked.

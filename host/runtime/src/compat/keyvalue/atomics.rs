@@ -1,0 +1,100 @@
+//! `increment` and `swap`: atomic among all modules of this node, and commit points.
+//!
+//! They exclude each other by a lock. A plain `set` or `delete` takes none: `swap` compares inside the committer, and an
+//! increment that is overtaken adds to the old write's counter, as if it had come first.
+
+use super::Answer;
+use super::bucket::{Bucket, Entry, Id, number};
+use crate::instance::{Data, Lent};
+use crate::session::{Session, SessionError};
+use bytes::Bytes;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::LazyLock;
+use tokio::sync::{Mutex, MutexGuard};
+
+/// Locks that all keys share. No guest runs while it holds one.
+const STRIPES: usize = 256;
+
+/// Commits the turn, and then locks a key against other atomic calls.
+async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<MutexGuard<'static, ()>> {
+    static LOCKS: [Mutex<()>; STRIPES] = [const { Mutex::const_new(()) }; STRIPES];
+    // Random, so that a module cannot aim at the lock of a neighbour's key.
+    static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    session.commit().await?;
+    Ok(LOCKS[HASHER.hash_one((bucket.map.as_bytes(), key)) as usize % STRIPES].lock().await)
+}
+
+/// Adds to a number, and answers the sum as this node knows it. `N` is the draft's type of numbers.
+pub(super) async fn increment<N>(session: &mut Session, bucket: &Bucket, key: &str, delta: N) -> Answer<N>
+where
+    N: TryInto<i64> + TryFrom<i64>,
+{
+    let invalid = |why: &str| SessionError::Invalid(format!("{key:?} cannot be incremented: {why}"));
+    let overflow = || invalid("the result is out of range");
+    let _lock = exclusive(session, bucket, key).await?;
+    let entry = bucket.entry(session, key).await?;
+    let (id, before) = match &entry {
+        Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is no decimal number"))?),
+        None => (Id::default(), 0),
+    };
+    let (delta, added) = (delta.try_into().map_err(|_| overflow())?, bucket.added(session, key, id).await?);
+    let sum = added.checked_add(delta).and(before.checked_add(delta));
+    let sum = sum.and_then(|sum| N::try_from(sum).ok()).ok_or_else(overflow)?;
+    let start = added.checked_neg().ok_or_else(overflow)?;
+    let default = entry.is_none().then(|| Bytes::from([&id, start.to_string().as_bytes()].concat()));
+
+    session.grant().charge(key.len() + size_of::<i64>())?;
+    let counter = bucket.counter(key, id)?;
+    // The step may be repeated; writing the default twice does no harm.
+    let written = session.step(|d| {
+        d.as_system(|d| {
+            if let Some(field) = &default {
+                d.map_set_default(&bucket.map, key.as_bytes(), field.clone())?;
+            }
+            match delta < 0 {
+                true => d.pn_counter_decrement(&counter, delta.unsigned_abs()),
+                false => d.pn_counter_increment(&counter, delta.unsigned_abs()),
+            }
+        })
+    });
+    written.await.inspect_err(|_| session.rollback())?;
+    session.commit().await?;
+    Ok(sum)
+}
+
+/// A compare-and-swap under way: a key, and what stood there when it began.
+pub(super) struct Cas {
+    bucket: Bucket,
+    key: String,
+    seen: Option<(Id, Vec<u8>)>,
+    /// The copy counts towards the module's share of memory.
+    _memory: Lent,
+}
+
+impl Cas {
+    pub(super) async fn new(data: &mut Data, bucket: Bucket, key: String) -> Answer<Cas> {
+        let seen = bucket.entry(&mut data.session, &key).await?.map(|entry| (entry.id, entry.value));
+        let memory =
+            data.memory.lend((key.len() + seen.as_ref().map_or(0, |(_, value)| value.len())) as u64)?;
+        Ok(Cas { bucket, key, seen, _memory: memory })
+    }
+
+    pub(super) fn current(&self) -> Option<Vec<u8>> {
+        self.seen.as_ref().map(|(_, value)| value.clone())
+    }
+
+    /// Writes the value if the key has not changed. Otherwise answers a new attempt.
+    pub(super) async fn swap(self, data: &mut Data, value: &[u8]) -> Answer<Option<Cas>> {
+        let Cas { bucket, key, seen, .. } = self;
+        let _lock = exclusive(&mut data.session, &bucket, &key).await?;
+        let entry = bucket.entry(&mut data.session, &key).await?;
+        let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
+        if now == seen {
+            let new = bucket.new_field(data, &key, value)?;
+            if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new).await? {
+                return Ok(None);
+            }
+        }
+        Cas::new(data, bucket, key).await.map(Some)
+    }
+}
