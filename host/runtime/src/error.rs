@@ -49,8 +49,8 @@ pub enum LoadError {
     },
     /// The folder of files that it serves is missing.
     #[error(
-        "{module} serves files, as its policy says under [http], and {} is not there; `numax build` puts it beside the \
-         component",
+        "{module} serves files, as its policy says under [http], and {} is not there, or is a link; `numax build` puts it \
+         beside the component",
         folder.display()
     )]
     Files {

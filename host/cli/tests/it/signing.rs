@@ -1,6 +1,6 @@
 //! Signed policies and the audit log, with a module that runs.
 
-use super::guests::guests;
+use super::guests::{ask, guests};
 use super::program::{Ended, Running, run, run_with};
 use std::fs;
 
@@ -33,6 +33,10 @@ impl Folder {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
 
+    fn link(&self, to: &str, name: &str) {
+        numax_os::files::symlink(to, self.0.path().join(name)).unwrap();
+    }
+
     fn numax(&self, line: &str) -> Ended {
         run(self.0.path(), &Vec::from_iter(line.split(' ')))
     }
@@ -57,8 +61,8 @@ fn whatever_is_changed_after_signing_is_refused() {
         ("app.wasm", wat::parse_str(GUEST.replace("\"ab\"", "\"aa\"")).unwrap(), "the module has changed"),
         (SIGNATURE, signature.replace("serial = 5", "serial = 6").into(), "it was altered"),
         (SIGNATURE, signature.replace("public_key = \"30", "public_key = \"").into(), "it was altered"),
-        (SIGNATURE, signature.replace("version = 1", "version = 2").into(), "it is damaged"),
-        (SIGNATURE, Vec::new(), "it is damaged"),
+        (SIGNATURE, signature.replace("version = 1", "version = 2").into(), "is damaged"),
+        (SIGNATURE, Vec::new(), "is damaged"),
         (SIGNATURE, vec![0xff], "UTF-8"),
     ] {
         let before = fs::read(folder.0.path().join(file)).unwrap();
@@ -138,4 +142,43 @@ fn the_audit_log_has_allowed_and_denied_calls() {
     };
     let one_run = [r#""app" "counters.write" "a" true"#, r#""app" "counters.write" "b" false"#];
     assert_eq!(Vec::from_iter(folder.read("audit").lines().map(told)), one_run.repeat(2));
+}
+
+#[test]
+fn links_among_a_modules_files_do_not_lead_to_the_key() {
+    const IDENTITY: &str = ".numax/data/identity";
+    let (folder, key_file) = (Folder::new(), format!("{IDENTITY}/key.pem"));
+    numax_net::NodeKey::load_or_create(&folder.0.path().join(".numax/data")).unwrap();
+    let key = folder.read(&key_file);
+    folder.link(&key_file, SIGNATURE);
+    assert!(!folder.numax("run app.wasm").expect(3, &["is damaged"]).err.contains("PRIVATE"));
+    folder.write("app.policy.toml", "capabilities.fs = [{ host = './assets/', guest = '/a' }]");
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    assert!(folder.read(&key_file) == key, "signing overwrote the key");
+    folder.link(IDENTITY, "assets");
+    folder.verdict(3, &["assets is a link"]);
+
+    folder.write("site.wasm", super::policy::EMPTY);
+    folder.write("site.policy.toml", "capabilities.network.serve = true\nhttp.files = 'public'");
+    let public = folder.0.path().join("site.public");
+    fs::create_dir(&public).unwrap();
+    folder.write("site.public/key.pem", "harmless");
+    let args = ["run", "site.wasm", "--http", "127.0.0.1:0", "--http-first-body", "0B"];
+    let mut node = Running::start(folder.0.path(), "node", &args);
+    assert!(ask(&mut node, "GET /key.pem").0.starts_with("HTTP/1.1 200"));
+    fs::remove_dir_all(public).unwrap();
+    folder.link(IDENTITY, "site.public");
+    assert!(ask(&mut node, "GET /key.pem").0.starts_with("HTTP/1.1 404"));
+    folder.numax("check site.wasm").expect(1, &["is a link"]);
+}
+
+#[test]
+fn a_pipe_is_refused_and_not_read() {
+    for (name, code) in [(SIGNATURE, 3), ("app.policy.toml", 1), ("app.wasm", 1)] {
+        let folder = Folder::new();
+        let pipe = folder.0.path().join("pipe");
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        fs::rename(pipe, folder.0.path().join(name)).unwrap();
+        folder.numax("run app.wasm").expect(code, &[name, "regular file"]);
+    }
 }

@@ -1,11 +1,12 @@
 //! From a module's files to a loaded module.
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use numax_policy::Policy;
-use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions};
+use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, LoadError, Module, ModuleOptions};
 
 use super::ModuleError;
 use crate::NodeError;
@@ -14,6 +15,23 @@ use crate::signing::{Subject, Verifier};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
+
+/// Bytes of a module's file: the most that the parser of WebAssembly takes.
+const MAX_MODULE: u64 = 1 << 30;
+
+/// Bytes of a policy's file.
+const MAX_POLICY: u64 = 1 << 20;
+
+/// Refuses pipes, devices and huge files: modules load one at a time, so a read that never ends would hold up all of them.
+/// Missing files and folders are left to the reader, whose errors say more.
+pub(crate) fn ensure_regular(path: &Path, max_bytes: u64) -> io::Result<()> {
+    match path.metadata() {
+        Ok(about) if !about.is_dir() && (!about.is_file() || about.len() > max_bytes) => {
+            Err(io::Error::other(format!("it must be a regular file of at most {max_bytes} bytes")))
+        }
+        _ => Ok(()),
+    }
+}
 
 /// The engine of a node.
 pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engine, ModuleError> {
@@ -59,6 +77,9 @@ pub async fn load(
     let verifier = Verifier::new(node);
     let loading = blocking(move || {
         let name = config.name();
+        for (path, max_bytes) in [(config.path.clone(), MAX_MODULE), (config.policy_path(), MAX_POLICY)] {
+            ensure_regular(&path, max_bytes).map_err(|source| LoadError::Read { path, source })?;
+        }
         let (policy, policy_path) = (config.read_policy(), config.policy_path());
         if config.policy.is_none()
             && let Some(source) = Policy::newer_source(&config.path)
@@ -77,7 +98,7 @@ pub async fn load(
             ..ModuleOptions::default()
         };
         let artifact = Artifact::read(&config.path, policy?, options)?;
-        let (module, policy) = (artifact.bytes(), artifact.policy().text());
+        let (module, policy) = (artifact.bytes(), artifact.policy());
         let verified = verifier.verify(Subject { name: &name, module, policy, policy_path: &policy_path })?;
         let module = artifact.load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.

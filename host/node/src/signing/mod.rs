@@ -6,16 +6,20 @@
 mod serials;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use numax_crdt::NodeId;
 use numax_net::identity::{FOLDER, KEY_FILE, signer_of};
 use numax_net::{IdentityError, NodeKey};
+use numax_policy::Policy;
 use numax_policy::signature::{Signed, Statement, path_for};
-use numax_policy::toml_report::TomlError;
 
 use crate::config::NodeConfig;
+use crate::modules::ensure_regular;
 use serials::Serials;
+
+/// Bytes of a signature file, which has some 600.
+const MAX_SIGNATURE: u64 = 64 << 10;
 
 /// Why a module is refused on account of its signature.
 #[derive(Debug, thiserror::Error)]
@@ -29,8 +33,11 @@ pub struct SignatureError {
 enum Reason {
     #[error("there is none, and one is required; make it with `numax policy sign`")]
     Absent,
-    #[error("it is damaged; make it again with `numax policy sign`\n{0}")]
-    Malformed(#[from] TomlError),
+    // Without the parser's excerpt: the file may be a link to a secret.
+    #[error("{} is damaged; make it again with `numax policy sign`", .0.display())]
+    Malformed(PathBuf),
+    #[error("the granted folder {} is a link, which the signature does not cover; grant its target by an absolute path", .0.display())]
+    LinkedFolder(PathBuf),
     #[error("it was altered, or not made by the key that it names; make it again with `numax policy sign`")]
     Forged,
     #[error(
@@ -59,9 +66,9 @@ pub struct Subject<'a> {
     pub name: &'a str,
     /// The contents of its file.
     pub module: &'a [u8],
-    /// The contents of its policy's file.
-    pub policy: &'a str,
-    /// Where that file is. The signature stands beside it.
+    /// Its policy.
+    pub policy: &'a Policy,
+    /// Where the policy's file is. The signature stands beside it.
     pub policy_path: &'a Path,
 }
 
@@ -71,7 +78,7 @@ impl Subject<'_> {
     /// # Errors
     /// If the cryptographic library fails.
     pub fn sign(self, key: &NodeKey, serial: u64) -> Result<Signed, IdentityError> {
-        let statement = Statement::about(self.name, serial, self.module, self.policy);
+        let statement = Statement::about(self.name, serial, self.module, self.policy.text());
         Ok(Signed { signature: key.sign(&statement.message())?, public_key: key.public_key(), statement })
     }
 }
@@ -137,7 +144,7 @@ impl Verifier {
         if !self.trusts(signer)? {
             return Err(Reason::Untrusted(signer));
         }
-        let actual = Statement::about(subject.name, stated.serial, subject.module, subject.policy);
+        let actual = Statement::about(subject.name, stated.serial, subject.module, subject.policy.text());
         if actual.module != stated.module {
             return Err(Reason::OtherName(stated.module.clone()));
         }
@@ -147,6 +154,13 @@ impl Verifier {
             } else {
                 "policy"
             }));
+        }
+        for folder in subject.policy.fs().iter().filter(|folder| folder.host.is_relative()) {
+            let path: PathBuf = folder.path.components().collect();
+            let steps = folder.host.components().filter(|part| *part != Component::CurDir).count();
+            if let Some(link) = path.ancestors().take(steps).find(|step| step.is_symlink()) {
+                return Err(Reason::LinkedFolder(link.to_owned()));
+            }
         }
         self.serials.is_new(stated)?;
         Ok(Some(Verified { signer, signed, file: file.to_owned() }))
@@ -159,8 +173,11 @@ impl Verifier {
 }
 
 fn read(file: &Path) -> Result<Option<Signed>, Reason> {
-    match std::fs::read_to_string(file) {
-        Ok(text) => Ok(Some(Signed::parse(&text, &file.display().to_string())?)),
+    match ensure_regular(file, MAX_SIGNATURE).and_then(|()| std::fs::read_to_string(file)) {
+        Ok(text) => Ok(Some(
+            Signed::parse(&text, &file.display().to_string())
+                .map_err(|_| Reason::Malformed(file.to_owned()))?,
+        )),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Reason::Io(file.to_owned(), error)),
     }

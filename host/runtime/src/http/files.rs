@@ -64,13 +64,13 @@ enum Found {
 
 impl Found {
     fn at(folder: &Path, name: &Path, uri: &Uri) -> Option<Found> {
-        let folder = folder.canonicalize().ok()?;
+        // The folder was resolved at load. Resolving it again would follow a link that has taken its place since.
         let found = folder.join(name).canonicalize().ok()?;
         let as_folder = uri.path().ends_with('/');
         if !found.is_dir() {
-            return Stored::at(&folder, found).filter(|_| !as_folder).map(Found::File);
+            return Stored::at(folder, found).filter(|_| !as_folder).map(Found::File);
         }
-        let page = Stored::at(&folder, found.join("index.html").canonicalize().ok()?)?;
+        let page = Stored::at(folder, found.join("index.html").canonicalize().ok()?)?;
         if as_folder {
             return Some(Found::File(page));
         }

@@ -70,13 +70,16 @@ pub(super) async fn hash_blake3(mut c: Call<'_>, input: Span, out: Span) -> Answ
 
 pub(super) async fn host_log_v2(c: Call<'_>, message: Span) -> Answer {
     let message = String::from_utf8_lossy(c.memory.bytes("message", message, MAX_MESSAGE)?);
-    if c.data.legacy().settings.structured_log {
-        let grant = c.data.session.grant();
-        if grant.may_log_bytes(message.len()) {
-            tracing::info!(target: "numax::guest", module = %grant.name(), "{message}");
-        }
+    if !c.data.session.grant().may_log_bytes(message.len()) {
         return Ok(0);
     }
+    if c.data.legacy().settings.structured_log {
+        tracing::info!(target: "numax::guest", module = %c.data.session.grant().name(), "{message}");
+        return Ok(0);
+    }
+    // The message may hold a stranger's text, which must neither pass for the node's nor steer a terminal.
+    let steers = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
+    let message = message.replace(steers, "\u{fffd}").replace('\n', "\n[guest] ");
     let wasi = &mut c.data.legacy().wasi;
     let handle = wasi.cli().get_stderr().map_err(Failure::Fatal)?;
     let mut stderr = wasi.ctx().table.delete(handle).map_err(|e| Failure::Fatal(e.into()))?;

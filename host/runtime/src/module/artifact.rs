@@ -36,7 +36,7 @@ impl Artifact {
         }
         let component =
             std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
-        let files = policy.files(path);
+        let files = policy.files(path).map(|folder| with_real_parent(&folder).unwrap_or(folder));
         Ok(Artifact { files, path: Some(path.to_owned()), ..Artifact::new(component, policy, options)? })
     }
 
@@ -98,7 +98,7 @@ impl Artifact {
         }
         if let Some(folder) = &self.files {
             // Pages may be all that there is.
-            return match folder.is_dir() {
+            return match folder.is_dir() && !folder.is_symlink() {
                 true => Ok(()),
                 false => Err(LoadError::Files { module, folder: folder.clone() }),
             };
@@ -186,6 +186,11 @@ impl Artifact {
         };
         Ok(Module { inner: Arc::new(inner) })
     }
+}
+
+/// A path with all links resolved, except one in its last place.
+fn with_real_parent(path: &Path) -> Option<PathBuf> {
+    Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?))
 }
 
 /// What wasmtime says of a component that is valid and does not fit into the slots of its instances. It has no type of

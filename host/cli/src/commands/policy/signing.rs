@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use clap::{Args, value_parser};
@@ -65,7 +66,7 @@ impl SubjectArgs {
             .map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.module.display())))?;
         let policy = config.read_policy().map_err(Failure::policy)?;
         let (name, policy_path) = (&config.name(), &config.policy_path());
-        then(&node, Subject { name, module: &module, policy: policy.text(), policy_path })
+        then(&node, Subject { name, module: &module, policy: &policy, policy_path })
     }
 }
 
@@ -81,12 +82,19 @@ pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
         let serial = args.serial.map_or_else(|| u64::try_from(now), Ok).map_err(Failure::failed)?;
         let signed = subject.sign(&key, serial).map_err(Failure::failed)?;
         let path = path_for(subject.policy_path);
-        fs::write(&path, signed.to_string())
+        replace(&path, &signed.to_string())
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
         eprintln!("signed {} with serial {serial} and key {}", subject.name, key.id());
         print(&path.display().to_string());
         Ok(())
     })
+}
+
+/// Replaces a file in one step. A link in its place is replaced too, never followed.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let temporary = path.with_added_extension(std::process::id().to_string());
+    let written = fs::File::create_new(&temporary)?.write_all(text.as_bytes());
+    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
 
 pub(super) fn verify(args: &SubjectArgs) -> Result<(), Failure> {

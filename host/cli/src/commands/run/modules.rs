@@ -58,7 +58,9 @@ pub(crate) fn distinct(list: &[ModuleConfig]) -> Result<(), Failure> {
 /// Whether a file is a core module. What is wrong with the file is reported when it is loaded.
 fn is_legacy(path: &Path) -> bool {
     let mut header = [0; legacy::HEADER.len()];
-    File::open(path).and_then(|mut file| file.read_exact(&mut header)).is_ok() && header == legacy::HEADER
+    path.is_file()
+        && File::open(path).and_then(|mut file| file.read_exact(&mut header)).is_ok()
+        && header == legacy::HEADER
 }
 
 /// The variables of this process that a core module sees, as far as its policy lists them.

@@ -16,7 +16,7 @@ fn counting(then: &str) -> String {
             (import "wasi_snapshot_preview1" "random_get" (func $random (param i32 i32) (result i32)))
             (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
             (memory (export "memory") 17)
-            (data (i32.const 0) "a\ff")
+            (data (i32.const 0) "a\ff\0a\1b")
             (func $count (drop (call $inc (i32.const 0) (i32.const 1) (i64.const 1))))
             (func $sleep (drop (call $poll (i32.const 64) (i32.const 128) (i32.const 1) (i32.const 192))))
             (func $fill (param $times i32) (param $bytes i32)
@@ -66,9 +66,9 @@ async fn a_run_may_write_more_than_a_batch_holds() {
 
 #[tokio::test]
 async fn the_log_goes_to_standard_error() {
-    let guest = counting("(call $log (i32.const -1) (i32.const 1)) (call $log (i32.const 0) (i32.const 2))");
+    let guest = counting("(call $log (i32.const -1) (i32.const 1)) (call $log (i32.const 0) (i32.const 4))");
     let (_, _, err) = run(&Node::new(), &load("logging", ALL, &guest).unwrap()).await;
-    assert_eq!(String::from_utf8(err).unwrap(), "[guest] a\u{fffd}\n");
+    assert_eq!(String::from_utf8(err).unwrap(), "[guest] a\u{fffd}\n[guest] \u{fffd}\n");
 }
 
 #[tokio::test]
