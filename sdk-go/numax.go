@@ -53,6 +53,7 @@ package numax
 
 import (
 	"encoding/json"
+	"fmt"
 	"iter"
 	"time"
 
@@ -113,7 +114,8 @@ func stored(x any) ([]byte, error) {
 	case error:
 		return nil, x
 	}
-	return nil, call.Invalid("a value must be a string, []byte or numax.JSON(…), not %T", x)
+	// The mistake is the program's. ErrInvalid would blame the client, and not be logged.
+	return nil, fmt.Errorf("a value must be a string, []byte or numax.JSON(…), not %T", x)
 }
 
 // keep writes what is stored of x.

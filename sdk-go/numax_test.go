@@ -19,9 +19,6 @@ func TestWhatWouldEndTheInstanceIsRefused(t *testing.T) {
 	for _, err := range []error{
 		numax.Counter("\xff").Increment(1),
 		numax.Set("a").Add("a\xffb"),
-		numax.Register("a").Set(5),
-		numax.Register("a").Set(nil),
-		numax.Register("a").Set(map[string]int{}),
 		func() error { _, err := numax.Map("a").GetMany("\xff"); return err }(),
 		func() error { _, err := numax.List("a").Insert(numax.Behind("\xff"), ""); return err }(),
 		func() error { _, err := numax.Set("a").Clear(numax.Range{After: "\xff"}); return err }(),
@@ -30,8 +27,10 @@ func TestWhatWouldEndTheInstanceIsRefused(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if err := numax.Register("a").Set(numax.JSON(nothing)); err == nil || errors.Is(err, numax.ErrInvalid) {
-		t.Error(err)
+	for _, wrong := range []any{5, nil, map[string]int{}, numax.JSON(nothing)} {
+		if err := numax.Register("a").Set(wrong); err == nil || errors.Is(err, numax.ErrInvalid) {
+			t.Error(wrong, err)
+		}
 	}
 }
 

@@ -35,6 +35,11 @@ function nameSources({ files, rows }) {
       return stack.get.call(this).split('\n').map(named).join('');
     },
   });
+  // The engine's console shows an error by its place in the bundle, and frameworks log so what they catch.
+  for (const level of ['debug', 'log', 'info', 'warn', 'error']) {
+    const print = console[level].bind(console);
+    console[level] = (...all) => print(...all.map((x) => (x instanceof Error ? `${x}\n${x.stack}`.trimEnd() : x)));
+  }
 }
 
 /** The top level has run. `lines` say where each part of the bundle comes from, see `lineTable` of build.mjs. */

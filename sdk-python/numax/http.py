@@ -18,6 +18,13 @@ Body: TypeAlias = bytes | str | Iterable[bytes | str]
 """The body of a response; an iterable is sent part by part."""
 
 
+def _truth(word: str) -> bool:
+    """What a query means by a word; to `bool`, "false" is true."""
+    if word.lower() not in ("true", "1", "on", "", "false", "0", "off"):
+        raise ValueError(word)
+    return word.lower() not in ("false", "0", "off")
+
+
 class Request:
     """An HTTP request."""
 
@@ -38,7 +45,7 @@ class Request:
         """The first parameter of this name in the query as `kind`; a value that is none is answered with 400."""
         found = next((value for key, value in self._query if key == name), None)
         try:
-            return default if found is None else kind(found)
+            return default if found is None else (_truth if kind is bool else kind)(found)
         except ValueError:
             wanted = getattr(kind, "__name__", str(kind))
         raise HttpError(400, f"{name} must be of the type {wanted}")
@@ -66,6 +73,11 @@ class Request:
     def text(self) -> str:
         """The body read as UTF-8."""
         return self.body.text()
+
+    @property
+    def form(self) -> dict[str, str]:
+        """The fields of a URL-encoded form; of several with one name, the last."""
+        return dict(parse_qsl(self.text(), keep_blank_values=True))
 
     def json(self) -> Any:
         """The body read as JSON; what is none is answered with 400."""
@@ -114,15 +126,18 @@ def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> R
         if answer is None:
             return Response(status=204)
         if isinstance(answer, tuple):
-            return Response(*answer)
+            headers_only = len(answer) == 2 and isinstance(answer[1], Mapping)
+            return Response(answer[0], headers=answer[1]) if headers_only else Response(*answer)
         return answer if isinstance(answer, Response) else Response(answer)
     except HttpError as error:
         _host.turn.rollback()
         if error.status >= 500 or isinstance(error, Denied):
             traceback.print_exc()
         return Response("denied\n" if isinstance(error, Denied) else f"{error}\n", error.status)
-    except (Exception, SystemExit):
+    except (Exception, SystemExit) as error:
         traceback.print_exc()
+        if isinstance(error, (ModuleNotFoundError, FileNotFoundError)):
+            print("The files of the project and of Python are there only for the top level: import and read there.", file=sys.stderr)
         return Response("internal error\n", 500)
     finally:
         sys.stderr.flush()

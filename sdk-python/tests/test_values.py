@@ -11,6 +11,12 @@ class Values(unittest.TestCase):
     def setUp(self) -> None:
         Node(SimpleNamespace())
 
+    def test_queries_forms_and_answers_with_headers(self) -> None:
+        node = Node(SimpleNamespace(http=lambda request: ([request.query("done", bool), request.form], {"x-kind": "list"})))
+        answer = node.http("POST", "/?done=false", "title=green+tea")
+        self.assertEqual((answer.json(), answer.headers["x-kind"]), ([False, {"title": "green tea"}], "list"))
+        self.assertEqual(node.http("GET", "/?done=perhaps").status, 400)
+
     def test_what_would_end_the_instance_is_refused(self) -> None:
         for by in (-1, 2**64):
             self.assertRaises(Invalid, Counter("a").increment, by)

@@ -17,6 +17,9 @@ from types import ModuleType
 # Tracebacks import these when they are printed, and at run time there are no files.
 import ast, tokenize, unicodedata  # noqa: E401, F401
 
+# So does `strptime`, by a name that nobody would think of.
+import _strptime  # noqa: F401
+
 from componentize_py_types import Err
 from wit_world.imports import (
     changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, pn_counters, registers, sets,
@@ -63,6 +66,8 @@ def explain(error: BaseException) -> str:
     text = "".join(told.format()).replace('File "/app/', 'File "')
     if isinstance(error, ModuleNotFoundError) and (error.name or "") not in sys.stdlib_module_names:
         text += "A package from PyPI belongs into `dependencies` under [project] in pyproject.toml.\n"
+    if isinstance(error, FileNotFoundError):
+        text += "A file of the project is found beside the code: Path(__file__).parent / NAME.\n"
     return text.encode(errors="backslashreplace").decode()
 
 

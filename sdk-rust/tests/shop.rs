@@ -76,8 +76,9 @@ fn registered_functions_hear_of_time_changes_messages_and_members() -> numax::Re
     a.tick();
     assert_eq!(a.http("PUT", "/todos/1", r#"{"title":"tea","done":false}"#).0, 204);
     assert_eq!([a.http("GET", "/events", "").0, a.http("POST", "/order", "").0], [204; 2]);
-    let heard =
-        || numax::Result::Ok(LOG.all()?.iter().map(|(_, what)| what.text()).collect::<Vec<_>>().join(" "));
+    let heard = || {
+        Ok::<_, numax::Error>(LOG.all()?.iter().map(|(_, what)| what.text()).collect::<Vec<_>>().join(" "))
+    };
     assert_eq!(heard()?, "begin tick morning todos orders.new");
     a.sync(&b);
     assert_eq!(b.http("GET", "/todos", "").1, r#"{"1":{"title":"tea","done":false}}"#);

@@ -10,7 +10,7 @@ pub enum BuildError {
     /// The folder holds none of the files that name a language.
     #[error(
         "{} is not a guest project: it has no Cargo.toml, go.mod, package.json, main.js, main.ts, pyproject.toml or app.py. \
-         Name the folder that holds one of them: numax build DIR", dir.display()
+         Name the folder that holds one of them, or make one with numax new", dir.display()
     )]
     NotAProject {
         /// The folder that was looked at.

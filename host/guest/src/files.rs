@@ -20,7 +20,8 @@ pub fn publish(project: &Project, wasm: &Path) -> Result<Option<PathBuf>, BuildE
     if !from.is_dir() {
         let detail =
             format!("[http] files names {}, and there is no such folder in the project", folder.display());
-        return Err(BuildError::Manifest { file: crate::policy::path_for(wasm), detail });
+        let file = crate::policy::own(project, wasm).unwrap_or_else(|| crate::policy::path_for(wasm));
+        return Err(BuildError::Manifest { file, detail });
     }
     let root = from.canonicalize().map_err(BuildError::io("read", &from))?;
     copy(&from, &to, &root).map_err(BuildError::io("copy files to", &to))?;

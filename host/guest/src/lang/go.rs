@@ -43,6 +43,7 @@ impl Toolchain for Go {
     }
 
     fn build(&self, project: &Project, wit: &Wit, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
+        refuse_own_server(project)?;
         let core = ctx.work_dir()?.join("core.wasm");
         let godebug = match default_godebug(project, ctx)?.as_str() {
             "" => GODEBUG.to_string(),
@@ -64,6 +65,19 @@ impl Toolchain for Go {
         fs::write(&out, bytes).map_err(BuildError::io("write", &out))?;
         Ok(out)
     }
+}
+
+/// A `main` that serves by itself compiles, and then never returns: every request would fail with a deadlock in Go's runtime.
+fn refuse_own_server(project: &Project) -> Result<(), BuildError> {
+    let file = project.dir.join("main.go");
+    let text = fs::read_to_string(&file).unwrap_or_default();
+    let calls =
+        |name: &str| text.lines().filter_map(|line| line.split("//").next()).any(|code| code.contains(name));
+    if calls(".ListenAndServe(") && !calls("onhttp.Handle(") && !text.contains("//go:build") {
+        let detail = "the node listens, not the module: write onhttp.Handle(mux) in the place of ListenAndServe, and let main return";
+        return Err(BuildError::Manifest { file, detail: detail.into() });
+    }
+    Ok(())
 }
 
 fn go(project: &Project) -> Result<Command, BuildError> {

@@ -106,8 +106,8 @@ fn install(
     pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"])
         .arg(&packages)
         .args(dependencies);
-    let hint = "A guest can use packages that are Python alone: a wheel whose name ends in -none-any.whl. If these are such, \
-                check the network, and `python3 -m pip config list`.";
+    let hint = "A guest can use packages that are Python alone: a wheel whose name ends in -none-any.whl. So must be \
+                all that they depend on: pip calls it a conflict if one is not, as MarkupSafe for Jinja2.";
     ctx.run(&mut pip, hint)?;
     fs::write(&done, wanted).map_err(BuildError::io("write", &done))
 }

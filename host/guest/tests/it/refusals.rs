@@ -70,6 +70,10 @@ fn go_errors_name_what_to_do() {
     let text = refusal(dir.path()).to_string();
     assert!(text.contains("exports no handler") && text.contains("onhttp"), "{text}");
 
+    let serves = "package main\n\nimport \"net/http\"\n\nfunc main() { http.ListenAndServe(\":80\", nil) }\n";
+    let text = refusal(project(&[module, ("main.go", serves)]).path()).to_string();
+    assert!(text.contains("main.go") && text.contains("onhttp.Handle(mux)"), "{text}");
+
     let dir = project(&[("go.mod", "modul wrong\n"), ("main.go", "package main\n")]);
     let text = refusal(dir.path()).to_string();
     assert!(text.contains("unknown directive") && text.contains("Repair the project's go.mod"), "{text}");

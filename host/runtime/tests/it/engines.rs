@@ -39,7 +39,7 @@ export default {
 
 const PYTHON: [&str; 2] = [
     "import random
-from datetime import date
+from datetime import date, datetime
 from numax import Counter, Request
 
 calls = []
@@ -48,7 +48,7 @@ calls = []
 def http(request: Request):
     calls.append(1)
     Counter('demo:python').increment()
-    day = date.today().year
+    day = datetime.strptime(str(date.today()), '%Y-%m-%d').year
     return {'calls': len(calls), 'visits': Counter('demo:python').get(), 'said': request.text(), 'random': random.random(), 'day': day}
 ",
     "from numax import Counter

@@ -198,6 +198,11 @@ impl<'a> Session<'a> {
     async fn take(&mut self, output: &BuildOutput, took: Duration) {
         let new = fingerprint(output);
         if self.runs.as_ref().is_some_and(|(_, runs)| *runs == new) {
+            self.screen.say(&format!(
+                "{} {}the version that runs is up to date",
+                self.screen.paint(32, "✓"),
+                self.changed()
+            ));
             return self.tell("");
         }
         let module = ModuleConfig { env: self.env.clone(), ..ModuleConfig::file(&output.wasm) };
