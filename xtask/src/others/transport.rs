@@ -55,7 +55,10 @@ pub fn address_changes() -> Result<()> {
     let _nodes = nodes(&lan, &["", "--peer 10.0.0.1:9000", "--peer 10.0.0.1:9000"])?;
     share(&lan, 3)?;
     let is_at = |host, address: &str| Ok(lan.peers(host)?.iter().any(|peer| peer["address"] == address));
-    lan.until("the address of another", [1], |host| is_at(host, "10.0.0.2:9000"))?;
+    // Without a default route a node learns its own address only a moment after its first link.
+    lan.until("the addresses of all", 1..=3, |host| {
+        Ok(lan.peers(host)?.iter().all(|peer| peer["address"] != ""))
+    })?;
     lan.run(1, "ip addr del 10.0.0.1/24 dev eth0 && ip addr add 10.0.0.77/24 dev eth0")?;
     lan.visit(2)?;
     lan.agree([77], 4)?;

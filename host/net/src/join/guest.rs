@@ -17,7 +17,7 @@ use tokio_rustls::TlsConnector;
 use super::{ALPN, EXCHANGE, JoinError, Token, not_understood, receive, send};
 use crate::{
     AUTHORITY_FILE, CERTIFICATE_FILE, ClusterName, Credentials, IdentityError, MAX_FRAME, NodeKey, PeerAddr,
-    REVOKED_FILE, TlsFiles, ca,
+    Revocations, TlsFiles, ca,
     credentials::provider,
     files,
     identity::{FOLDER, node_of_certificate},
@@ -53,9 +53,9 @@ pub async fn join(address: &PeerAddr, token: &Token, datastore: &Path) -> Result
     let nobody = |e| if token.has_expired() { JoinError::Expired } else { JoinError::Nobody(e) };
     let stream = connected.map_err(io::Error::from).flatten().map_err(nobody)?;
     let answer = timeout(EXCHANGE, ask(stream, token, &request)).await.map_err(io::Error::from)??;
-    let (name, contents) = match answer.split('\0').collect::<Vec<_>>()[..] {
+    let (name, revoked, contents @ [_, authority, _]) = match answer.split('\0').collect::<Vec<_>>()[..] {
         ["welcome", certificate, authority, revoked, name, peers, ..] => {
-            (name, [revoked, peers, authority, certificate])
+            (name, revoked, [peers, authority, certificate])
         }
         ["wrong"] => return Err(JoinError::Wrong),
         ["used", node] => return Err(JoinError::Used(node.parse().map_err(|_| not_understood())?)),
@@ -66,9 +66,10 @@ pub async fn join(address: &PeerAddr, token: &Token, datastore: &Path) -> Result
     if !name.is_empty() {
         name.parse::<ClusterName>().map_err(|_| not_understood())?.keep_in(datastore)?;
     }
+    let key = ca::inspect_text(authority, &dir.join(AUTHORITY_FILE))?.public_key;
+    Revocations::default().news_in(revoked, &key).0.add_to(&dir, &key)?;
     // The certificate last: a datastore that has one has all the rest.
-    for (file, text) in [REVOKED_FILE, PEERS_FILE, AUTHORITY_FILE, CERTIFICATE_FILE].into_iter().zip(contents)
-    {
+    for (file, text) in [PEERS_FILE, AUTHORITY_FILE, CERTIFICATE_FILE].into_iter().zip(contents) {
         if !text.is_empty() {
             let _lock = files::lock(&dir)?;
             files::write(&dir.join(file), text.as_bytes(), false)?;

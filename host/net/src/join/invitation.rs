@@ -122,8 +122,11 @@ impl Invitation {
         let Some(permit) = self.half_open.enter(from.ip()) else { return };
         let handshake = self.tls.accept(stream);
         let request = async move {
-            let (_permit, mut stream) = (permit, handshake.await?);
+            let mut stream = handshake.await?;
             Ok((receive(&mut stream, MAX_REQUEST).await?, stream))
+        };
+        let request = async {
+            permit.hold(request).await.unwrap_or_else(|| Err(io::Error::other("too many guests at once")))
         };
         self.guests.spawn(async move {
             (from, timeout(EXCHANGE, request).await.map_err(io::Error::from).flatten())

@@ -8,7 +8,7 @@ use super::{Direction, Problem, ready, shared::Shared};
 use crate::{
     close::{CloseCode, Closed},
     tls::Refusal,
-    transport::{Arrival, HalfOpenPermit, Handshake},
+    transport::{Arrival, Handshake},
 };
 
 /// Takes everybody who comes, each in a task of its own, until the shutdown.
@@ -20,7 +20,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
         };
         match arrival {
             Some(Arrival::Handshake { addr, handshake, permit }) => {
-                shared.tasks.spawn(admit(Arc::clone(&shared), addr, handshake, permit));
+                shared.tasks.spawn(permit.hold(admit(Arc::clone(&shared), addr, handshake)));
             }
             Some(Arrival::Overloaded { addr }) => report(&shared, addr, Problem::Overloaded),
             None => return,
@@ -29,7 +29,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
 }
 
 /// From the first packet to a link. The place among the unfinished handshakes is held until then.
-async fn admit(shared: Arc<Shared>, addr: SocketAddr, handshake: Handshake, _permit: HalfOpenPermit) {
+async fn admit(shared: Arc<Shared>, addr: SocketAddr, handshake: Handshake) {
     let limit = shared.config.timing.handshake;
     let connection = tokio::select! {
         result = timeout(limit, handshake) => match result {

@@ -170,6 +170,7 @@ async fn carry(
     let delivered = async { while writers.join_next().await.is_some() {} };
     tokio::select! {
         _ = timeout(drain, delivered) => {}
+        closed = vouch::until_distrusted(shared, link) => return closed,
         closed = connection.closed() => return closed,
         () = link.replaced.cancelled() => {}
     }

@@ -1,13 +1,16 @@
 //! A limit on handshakes that have begun and not ended.
 //!
 //! A handshake costs signatures and memory before anybody has shown who he is, so strangers may have only so many of them
-//! at a time, and one address only half of those.
+//! at a time, and one address only half of those. When all are taken, the address that has most gives up its oldest, so
+//! that a few strangers cannot keep members out.
 
 use std::{
     collections::BTreeMap,
     net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
 };
+
+use tokio_util::sync::CancellationToken;
 
 /// Counts unfinished handshakes. Clones count together.
 #[derive(Debug, Clone)]
@@ -18,14 +21,16 @@ pub(crate) struct HalfOpen {
 
 #[derive(Debug, Default)]
 struct Counts {
-    total: usize,
-    by_ip: BTreeMap<IpAddr, usize>,
+    next: u64,
+    /// The oldest first.
+    open: BTreeMap<u64, (IpAddr, CancellationToken)>,
 }
 
 /// One unfinished handshake; dropping it makes room for another.
 #[derive(Debug)]
 pub struct HalfOpenPermit {
-    ip: IpAddr,
+    number: u64,
+    displaced: CancellationToken,
     counts: Arc<Mutex<Counts>>,
 }
 
@@ -37,30 +42,40 @@ impl HalfOpen {
     /// A place for a handshake with this address, if there is one.
     pub(crate) fn enter(&self, ip: IpAddr) -> Option<HalfOpenPermit> {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        if counts.total >= self.limit || counts.by_ip.get(&ip).is_some_and(|count| *count >= self.limit / 2) {
+        let mut by_ip = BTreeMap::<IpAddr, usize>::new();
+        counts.open.values().for_each(|(ip, _)| *by_ip.entry(*ip).or_default() += 1);
+        let own = by_ip.get(&ip).copied().unwrap_or(0);
+        if own >= self.limit / 2 {
             return None;
         }
-        counts.total += 1;
-        *counts.by_ip.entry(ip).or_default() += 1;
-        Some(HalfOpenPermit { ip, counts: Arc::clone(&self.counts) })
+        if counts.open.len() >= self.limit {
+            let (greediest, _) =
+                by_ip.into_iter().filter(|(_, count)| *count > own + 1).max_by_key(|(_, count)| *count)?;
+            let oldest = *counts.open.iter().find(|(_, (ip, _))| *ip == greediest)?.0;
+            counts.open.remove(&oldest)?.1.cancel();
+        }
+        counts.next += 1;
+        let (number, displaced) = (counts.next, CancellationToken::new());
+        counts.open.insert(number, (ip, displaced.clone()));
+        Some(HalfOpenPermit { number, displaced, counts: Arc::clone(&self.counts) })
     }
 
     /// Whether so many are unfinished that newcomers should first prove that they can receive at their address.
     pub(crate) fn is_busy(&self) -> bool {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner).total > self.limit / 4
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner).open.len() > self.limit / 4
+    }
+}
+
+impl HalfOpenPermit {
+    /// Runs a handshake in this place; `None` if it had to give way to another.
+    pub(crate) async fn hold<T>(self, handshake: impl Future<Output = T>) -> Option<T> {
+        self.displaced.run_until_cancelled(handshake).await
     }
 }
 
 impl Drop for HalfOpenPermit {
     fn drop(&mut self) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        counts.total = counts.total.saturating_sub(1);
-        if let Some(count) = counts.by_ip.get_mut(&self.ip) {
-            *count -= 1;
-            if *count == 0 {
-                counts.by_ip.remove(&self.ip);
-            }
-        }
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner).open.remove(&self.number);
     }
 }
 
@@ -69,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_address_cannot_take_all_places() {
+    fn two_addresses_cannot_keep_a_third_out() {
         let half_open = HalfOpen::new(8);
         let (a, b) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
         let of_a: Vec<_> = std::iter::from_fn(|| half_open.enter(a)).collect();
@@ -77,8 +92,11 @@ mod tests {
         let of_b: Vec<_> = std::iter::from_fn(|| half_open.enter(b)).collect();
         assert_eq!(of_b.len(), 4);
         assert!(half_open.is_busy());
-        drop((of_a, of_b));
+        let member = half_open.enter(IpAddr::from([10, 0, 0, 3])).unwrap();
+        assert!(of_b[0].displaced.is_cancelled() && !of_b[1].displaced.is_cancelled());
+        assert!(half_open.enter(b).is_none() && !member.displaced.is_cancelled());
+        drop((of_a, of_b, member));
         assert!(!half_open.is_busy() && half_open.enter(a).is_some());
-        assert!(half_open.counts.lock().unwrap().by_ip.is_empty());
+        assert!(half_open.counts.lock().unwrap().open.is_empty());
     }
 }
