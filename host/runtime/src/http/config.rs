@@ -9,6 +9,8 @@ use std::time::Duration;
 pub struct HttpConfig {
     /// Threads that serve. None: one for each core.
     pub workers: Option<NonZeroUsize>,
+    /// Modules whose calls compute for long run on other threads than those.
+    pub heavy_threads: bool,
     /// Bytes of a request's body. A longer one is refused with 413, or cut off with an error if that shows only when a
     /// guest reads it already.
     pub max_body: usize,
@@ -43,6 +45,7 @@ impl Default for HttpConfig {
     fn default() -> Self {
         HttpConfig {
             workers: None,
+            heavy_threads: true,
             max_body: 16 << 20,
             first_body: 64 << 10,
             max_head: 64 << 10,

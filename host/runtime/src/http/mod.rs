@@ -11,6 +11,7 @@ mod body;
 mod config;
 mod connections;
 mod files;
+mod heavy;
 mod http2;
 mod protocol;
 mod reply;

@@ -5,6 +5,7 @@ use super::body::{Incoming, Running, Watched, begun};
 use super::config::HttpConfig;
 use super::connections::{self, Side};
 use super::files;
+use super::heavy::{HeavyThreads, schedule};
 use super::reply::{failed, forbidden, plain, refused};
 use super::routes::Routes;
 use super::site::{Head, Site};
@@ -23,7 +24,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::{Duration, Instant};
-use tokio::sync::{Notify, SemaphorePermit, oneshot};
+use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 use wasmtime_wasi_http::WasiBody;
@@ -43,6 +44,7 @@ pub(super) struct Worker {
     pub(super) host: HeaderValue,
     /// Requests for which there was no place or no memory.
     pub(super) busy: Arc<Seldom>,
+    pub(super) heavy: Option<Arc<HeavyThreads>>,
     pub(super) certificate: Option<Arc<Certificate>>,
 }
 
@@ -96,12 +98,12 @@ impl Worker {
         if !connection.claim(grant, limit).await {
             return self.full(grant);
         }
-        let Ok(permit) = timeout(limit, grant.processors().first()).await else {
-            return self.fail(grant, &RunError::Late(limit));
-        };
         let ((head, response), all) = (oneshot::channel(), connection.connection().all().clone());
-        let run = Box::pin(site.clone().run(request, self.certificate.is_some(), head, Some(all)));
-        let mut answer = self.first_of(site, run, permit, response, bodiless).await;
+        let tls = self.certificate.is_some();
+        let run = Box::pin(schedule(self.heavy.clone(), site.clone(), move |site| {
+            site.run(request, tls, head, Some(all))
+        }));
+        let mut answer = self.first_of(site, run, response, bodiless).await;
         if missing {
             batch::forget(answer.headers_mut());
         }
@@ -155,7 +157,6 @@ impl Worker {
         &self,
         site: &Arc<Site>,
         mut run: Pin<Box<impl Future<Output = Result<(), RunError>> + Send + 'static>>,
-        mut permit: Option<SemaphorePermit<'_>>,
         response: oneshot::Receiver<Head>,
         bodiless: bool,
     ) -> Response<WasiBody> {
@@ -168,7 +169,6 @@ impl Worker {
             {
                 ended = Some(result);
             }
-            permit = None;
             let answer = if silent { Poll::Pending } else { response.as_mut().poll(cx) };
             // A guest that has let go of the means to answer has failed, and still ends as any other does.
             silent |= matches!(answer, Poll::Ready(Err(_)));

@@ -30,7 +30,7 @@ const BACKLOG: i32 = 1024;
 const LEAST_HEAD: usize = 8 << 10;
 
 /// Threads of each worker that read files and rows: so many files are open for it at a time, however many clients ask.
-const READERS: usize = 32;
+pub(super) const READERS: usize = 32;
 
 /// A running HTTP server. Dropping it stops it without waiting for open requests.
 #[derive(Debug)]
@@ -107,6 +107,7 @@ impl HttpServer {
             .map_err(|e| StartError::Engine(format!("{addr} is no host: {e}")))?;
         let busy = Arc::new(Seldom::default());
         let mut server = HttpServer { addr, routes: routes.clone(), stop: stop.clone(), workers: Vec::new() };
+        let heavy = config.heavy_threads.then(Arc::default);
         let mut inboxes = Vec::new();
         for number in 0..count {
             let worker = Worker {
@@ -116,6 +117,7 @@ impl HttpServer {
                 guests: TaskTracker::new(),
                 host: host.clone(),
                 busy: busy.clone(),
+                heavy: heavy.clone(),
                 certificate: certificate.clone(),
             };
             let (sender, inbox) = mpsc::unbounded_channel();

@@ -18,6 +18,12 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
+/// Processor time of one call from which on its module is heavy.
+const HEAVY: Duration = Duration::from_millis(10);
+
+/// Calls for which it stays so. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
+const HEAVY_CALLS: usize = 200;
+
 /// The processors, as the calls of one module share them.
 #[derive(Debug)]
 pub(crate) struct Processors {
@@ -32,13 +38,23 @@ pub(crate) struct Processors {
     spent: AtomicU64,
     /// The most that one has had of its quota.
     longest: AtomicU64,
+    /// New calls until the module is not heavy any more.
+    heavy: AtomicUsize,
 }
 
 impl Default for Processors {
     fn default() -> Processors {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         let (slices, first) = (Arc::new(Semaphore::new(count)), Semaphore::new(count));
-        Processors { count, long: AtomicUsize::new(0), slices, first, spent: 0.into(), longest: 0.into() }
+        Processors {
+            count,
+            long: AtomicUsize::new(0),
+            slices,
+            first,
+            spent: 0.into(),
+            longest: 0.into(),
+            heavy: 0.into(),
+        }
     }
 }
 
@@ -58,11 +74,25 @@ impl Processors {
         let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         self.spent.fetch_add(nanos(time), Ordering::Relaxed);
         self.longest.fetch_max(nanos(used), Ordering::Relaxed);
+        if used >= HEAVY {
+            self.make_heavy();
+        }
+    }
+
+    /// Whether the module's calls are better kept away from those of others.
+    pub(crate) fn is_heavy(&self) -> bool {
+        self.heavy.load(Ordering::Relaxed) > 0
+    }
+
+    pub(crate) fn make_heavy(&self) {
+        self.heavy.store(HEAVY_CALLS, Ordering::Relaxed);
     }
 
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self) -> Option<SemaphorePermit<'_>> {
+        // An error means that it is not heavy.
+        let _ = self.heavy.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
         if self.long.load(Ordering::Relaxed) < self.count {
             return None;
         }

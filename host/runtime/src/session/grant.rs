@@ -301,6 +301,9 @@ impl ModuleGrant {
     pub(crate) fn exceeded(&self, quota: Quota) {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
         count.fetch_add(1, Ordering::Relaxed);
+        if matches!(quota, Quota::Cpu | Quota::Memory | Quota::Handles | Quota::Log) {
+            self.module.processors.make_heavy();
+        }
         if let Some(warning) = quota.warning()
             && let Some(times) = lines.due(Instant::now())
         {

@@ -209,7 +209,7 @@ async fn a_thousand_endless_loops_hold_nobody_up() {
     let node = Node::new();
     let engine = engine_with(|config| config.call_cpu = Duration::from_millis(100));
     let modules = neighbours(&engine, "limits-loops", "\"/spin\"");
-    let server = serve_on(engine, &node, modules, |_| {}).await;
+    let server = serve_on(engine, &node, modules, |c| c.heavy_threads = true).await;
     neighbour(&server, "before").await;
     let mut clients = Vec::new();
     for _ in 0..MANY {

@@ -51,7 +51,7 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
     for (n, (path, quotas, exceeds, logged)) in attacks.into_iter().enumerate() {
         let bad = load(Guest::Web, &format!("quotas-bad-{n}"), &format!("{OPEN}[quotas]\n{quotas}"));
         let server =
-            serve_with(&node, good.iter().chain([&bad]).cloned().collect(), |c| c.workers = None).await;
+            serve_with(&node, good.iter().chain([&bad]).cloned().collect(), |c| c.heavy_threads = true).await;
         let (before, stopped) = (neighbours(&server, || true).await, Cell::new(false));
         let attack = async {
             loop {

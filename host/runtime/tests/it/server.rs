@@ -38,6 +38,8 @@ pub async fn serve_on(
     config.first_body = 0;
     // A client that closes has left.
     config.linger = Duration::ZERO;
+    // On its worker a guest that does not wait has ended before its answer leaves.
+    config.heavy_threads = false;
     change(&mut config);
     let runtime = Runtime::new(engine, node.backend());
     let server = HttpServer::start_with(&runtime, modules, SocketAddr::from(ANY), config).await.unwrap();

@@ -1,0 +1,72 @@
+//! Threads for modules that compute much.
+//!
+//! A guest yields only at a tick, so on a worker each slice of a long call adds milliseconds to the requests of its
+//! neighbours. On another thread the system interrupts it for them. The way there and back would double the cost of a short
+//! call, so only the calls of a module go there that has had a long one lately.
+
+use super::site::Site;
+use crate::error::RunError;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
+use tokio::runtime::{Builder, Runtime};
+use tokio_util::task::AbortOnDropHandle;
+
+/// One for each processor, from when they are first needed.
+#[derive(Default)]
+pub(super) struct HeavyThreads(OnceLock<Option<Runtime>>);
+
+impl HeavyThreads {
+    fn runtime(&self) -> Option<&Runtime> {
+        let start = || {
+            let mut threads = Builder::new_multi_thread();
+            let started = threads
+                .thread_name("numax-heavy")
+                .max_blocking_threads(super::server::READERS)
+                .enable_all()
+                .build();
+            started.inspect_err(|error| tracing::warn!(%error, "long calls get no threads of their own")).ok()
+        };
+        self.0.get_or_init(start).as_ref()
+    }
+}
+
+impl Drop for HeavyThreads {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take().flatten() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// Runs a call of a module when it is its time to begin: here, until the module turns out to be heavy.
+pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
+    threads: Option<Arc<HeavyThreads>>,
+    site: Arc<Site>,
+    call: impl FnOnce(Arc<Site>) -> F + Send + 'static,
+) -> Result<(), RunError> {
+    let of_call = site.clone();
+    let mut call = Box::pin(async move {
+        let mut permit = of_call.module.grant().processors().first().await;
+        let mut call = pin!(call(of_call.clone()));
+        poll_fn(|cx| {
+            let _first = permit.take();
+            call.as_mut().poll(cx)
+        })
+        .await
+    });
+    let here = poll_fn(|cx| {
+        let threads = threads.as_deref().filter(|_| site.module.grant().processors().is_heavy());
+        match threads.and_then(HeavyThreads::runtime) {
+            Some(elsewhere) => Poll::Ready(Err(elsewhere)),
+            None => call.as_mut().poll(cx).map(Ok),
+        }
+    });
+    match here.await {
+        Ok(ended) => ended,
+        Err(elsewhere) => AbortOnDropHandle::new(elsewhere.spawn(call))
+            .await
+            .map_err(|e| RunError::Unavailable(e.to_string()))?,
+    }
+}
