@@ -187,6 +187,8 @@ settings! {
     /// Time for a module's name look-up, and for making its connection
     connect_timeout: Timeout = "10s",
         ["guests", "connect_timeout", "NX_CONNECT_TIMEOUT", "--connect-timeout", "DURATION"];
+    /// Folder that gets a profile of each component for Firefox's profiler when the node ends; without it none
+    profile_guest: Option<PathBuf>, ["guests", "profile", "NX_PROFILE_GUEST", "--profile-guest", "DIR"];
 
     /// Waits before modules start, for the cluster to connect
     wait_before_run: Duration = "0s",

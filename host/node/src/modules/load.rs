@@ -39,6 +39,7 @@ pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> R
     let settings = EngineConfig {
         cache_dir,
         audit: audit_log(config).await?,
+        profile_dir: config.profile_guest.value.clone(),
         max_instances: config.max_instances.value.get(),
         max_memory: config.max_memory.value.map_or(default.max_memory, |size| size.0),
         call_cpu: config.call_cpu.value.0,

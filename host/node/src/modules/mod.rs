@@ -231,6 +231,9 @@ impl Modules {
             // It reports its own failures.
             let _ = tokio::time::timeout(limit, tokio::task::spawn_blocking(move || audit.flush())).await;
         }
+        if let Some(runtime) = self.0.runtime.get() {
+            runtime.engine().write_profiles();
+        }
     }
 }
 

@@ -40,6 +40,8 @@ pub struct EngineConfig {
     pub max_open: usize,
     /// Time for a guest's name look-up, and for making its connection.
     pub connect_timeout: Duration,
+    /// Samples the stacks of components, for [`Engine::write_profiles`](crate::Engine::write_profiles) into this folder.
+    pub profile_dir: Option<PathBuf>,
     /// Guests take time and randomness from here and are held to numbers of instructions. Their instances are allocated on
     /// demand then.
     pub deterministic: Option<Arc<Deterministic>>,
@@ -56,6 +58,7 @@ impl Default for EngineConfig {
             call_cpu: Duration::from_secs(5),
             max_open: 4096,
             connect_timeout: Duration::from_secs(10),
+            profile_dir: None,
             deterministic: None,
         }
     }

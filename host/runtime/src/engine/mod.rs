@@ -9,6 +9,7 @@ mod cache;
 mod config;
 mod pool;
 mod preinit;
+mod profile;
 mod split;
 mod ticker;
 
@@ -22,6 +23,7 @@ use crate::error::StartError;
 use crate::instance::Data;
 use cache::CodeCache;
 use numax_os::process::raise_open_files;
+use profile::Profiles;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wasmtime::component::{Component, InstancePre, Linker};
@@ -41,6 +43,7 @@ struct Inner {
     call_cpu: Duration,
     max_open: u64,
     connect_timeout: Duration,
+    profiles: Option<Profiles>,
     cache: Option<CodeCache>,
     linker: OnceLock<Linker<Data>>,
     deterministic: Option<Arc<Deterministic>>,
@@ -102,6 +105,7 @@ impl Engine {
                 call_cpu: config.call_cpu,
                 max_open: u64::try_from(config.max_open).unwrap_or(u64::MAX).min(raise_open_files() / 4),
                 connect_timeout: config.connect_timeout,
+                profiles: config.profile_dir.map(Profiles::new),
                 cache,
                 linker: OnceLock::new(),
                 deterministic: config.deterministic,
@@ -141,6 +145,15 @@ impl Engine {
     /// Processor time of a call whose policy says nothing.
     pub(crate) fn call_cpu(&self) -> Duration {
         self.inner.call_cpu
+    }
+
+    /// Ends profiling, if it was asked for, and writes `MODULE.profile.json` for each component. Blocking.
+    pub fn write_profiles(&self) {
+        self.inner.profiles.iter().for_each(Profiles::write);
+    }
+
+    pub(crate) fn profiles(&self) -> Option<&Profiles> {
+        self.inner.profiles.as_ref()
     }
 
     /// Sockets and files that instances may have open together.

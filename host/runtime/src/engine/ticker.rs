@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Time between two epochs. It bounds how long a spinning guest holds its thread, and how far a CPU quota is
 /// overshot; at 5 ms the thread's own cost cannot be measured.
-const TICK: Duration = Duration::from_millis(5);
+pub(super) const TICK: Duration = Duration::from_millis(5);
 
 /// Ends its thread when dropped; the thread also ends by itself with the engine.
 pub(super) struct Ticker {

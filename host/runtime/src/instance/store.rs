@@ -78,12 +78,16 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     store.set_max_component_handles(2 * MAX_HANDLES);
     store.set_hostcall_fuel(HOSTCALL_BYTES);
     if store.data().deterministic.is_none() {
-        store.epoch_deadline_callback(move |store| match cpu.tick() {
-            Ok(turn) => Ok(UpdateDeadline::YieldCustom(1, Box::pin(turn))),
-            Err(quota) => {
-                store.data().session.grant().exceeded(Quota::Cpu);
-                Err(RunError::CpuQuota { quota }.into())
+        store.epoch_deadline_callback(move |store| {
+            let Network { runtime, grant } = &store.data().hooks.network;
+            if let Some(profiles) = runtime.engine().profiles() {
+                profiles.sample(grant.name(), &store);
             }
+            let slice = cpu.tick().map_err(|quota| {
+                grant.exceeded(Quota::Cpu);
+                RunError::CpuQuota { quota }
+            })?;
+            Ok(UpdateDeadline::YieldCustom(1, Box::pin(slice)))
         });
     }
     begin_call(&mut store)?;

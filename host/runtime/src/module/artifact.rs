@@ -143,6 +143,9 @@ impl Artifact {
         let name = &self.options.name;
         let compiled =
             engine.compile(&self.component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        if let Some(profiles) = engine.profiles() {
+            profiles.begin(&self.options.name, &compiled);
+        }
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
         let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
         let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;

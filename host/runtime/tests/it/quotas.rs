@@ -122,3 +122,21 @@ async fn instances_with_two_memories_do_not_empty_the_pool() {
     let (error, module) = run("(memory 1)", 2, 5).await;
     assert!(standing(&module, Quota::Instances).exceeded > 0, "{error}");
 }
+
+#[tokio::test]
+async fn a_profile_names_the_function_that_burns_the_time() {
+    let (node, folder) = (Node::new(), tempfile::tempdir().unwrap());
+    let engine = engine_with(|c| {
+        (c.profile_dir, c.call_cpu) = (Some(folder.path().join("new")), Duration::from_millis(30))
+    });
+    let module = load_with(&engine, Guest::Web, "profiled", OPEN, ModuleOptions::default());
+    let server = serve_on(engine.clone(), &node, vec![module], |_| {}).await;
+    get(server.addr(), "/spin").await;
+    engine.write_profiles();
+    let profile = std::fs::read(folder.path().join("new/profiled.profile.json")).unwrap();
+    let thread = &serde_json::from_slice::<serde_json::Value>(&profile).unwrap()["threads"][0];
+    assert!(
+        thread["samples"]["length"].as_u64() > Some(0) && thread.to_string().contains("handle"),
+        "{thread}"
+    );
+}
