@@ -29,21 +29,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
         address,
     )?;
 
-    let servers = [&bare, &fresh, &reused];
-    let mut rps = [const { Vec::new() }; 3];
-    let mut cpu = [const { Vec::new() }; 3];
-    for server in servers {
-        load::run(server.address, CONNECTIONS, Duration::from_secs(1))?; // warm up
-    }
-    for _ in 0..rounds {
-        for (at, server) in servers.into_iter().enumerate() {
-            let before = server.cpu_micros()?;
-            let load = load::run(server.address, CONNECTIONS, Duration::from_secs(seconds))?;
-            let requests = load.requests as f64;
-            rps[at].push(requests / load.took.as_secs_f64());
-            cpu[at].push((server.cpu_micros()? - before) / requests);
-        }
-    }
+    let [rps, cpu] = measure([&bare, &fresh, &reused], rounds, seconds)?;
     let names = ["hello, a fresh instance per request", "hello, instances reused 1,000 times"];
     let mut figures = Vec::new();
     for (at, name) in names.into_iter().enumerate() {
@@ -60,7 +46,31 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     Ok(figures)
 }
 
-fn numax(
+/// Loads servers in turns: the requests a second of each in each round, and its microseconds of CPU for one.
+pub fn measure<const N: usize>(
+    servers: [&Server; N],
+    rounds: usize,
+    seconds: u64,
+) -> Result<[[Vec<f64>; N]; 2]> {
+    let mut rps = [const { Vec::new() }; N];
+    let mut cpu = [const { Vec::new() }; N];
+    for server in servers {
+        load::run(server.address, CONNECTIONS, Duration::from_secs(1))?; // warm up
+    }
+    for _ in 0..rounds {
+        for (at, server) in servers.into_iter().enumerate() {
+            let before = server.cpu_micros()?;
+            let load = load::run(server.address, CONNECTIONS, Duration::from_secs(seconds))?;
+            let requests = load.requests as f64;
+            rps[at].push(requests / load.took.as_secs_f64());
+            cpu[at].push((server.cpu_micros()? - before) / requests);
+        }
+    }
+    Ok([rps, cpu])
+}
+
+/// A node whose instances serve so many requests each.
+pub fn numax(
     product: &Product,
     home: &std::path::Path,
     wasm: &std::path::Path,

@@ -5,6 +5,7 @@ mod http;
 mod load;
 mod product;
 mod report;
+mod runtime;
 mod start;
 
 use anyhow::{Context, Result};
@@ -39,6 +40,7 @@ struct Cli {
 enum Group {
     Guest,
     Http,
+    Runtime,
     Start,
 }
 
@@ -55,6 +57,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Http) {
         figures.extend(http::run(&product, cli.rounds, cli.seconds).context("group http")?);
+    }
+    if wanted(Group::Runtime) {
+        figures.extend(runtime::run(&product, cli.rounds, cli.seconds).context("group runtime")?);
     }
     if wanted(Group::Start) {
         figures.extend(start::run(&product, cli.rounds).context("group start")?);

@@ -62,6 +62,18 @@ impl Product {
 }
 
 impl Server {
+    /// A process that answers nowhere.
+    pub fn of(child: Child) -> Self {
+        Self { child, address: ([0; 4], 0).into() }
+    }
+
+    /// Resident memory of the process that no file backs, in KiB.
+    pub fn anonymous_kib(&self) -> Result<f64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
+        let kib = status.split_whitespace().skip_while(|word| *word != "RssAnon:").nth(1);
+        Ok(kib.context("no RssAnon")?.parse()?)
+    }
+
     /// CPU time that the process has used so far, in microseconds.
     pub fn cpu_micros(&self) -> Result<f64> {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))?;

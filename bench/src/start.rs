@@ -16,12 +16,6 @@ pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
         command.args(["--env", &format!("BENCH_MODE={mode}"), "--env", "BENCH_COUNT=1"]);
         command
     };
-    let millis = |command: &mut Command| -> Result<f64> {
-        let start = Instant::now();
-        let status = command.stdout(Stdio::null()).status()?;
-        ensure!(status.success(), "{command:?} ended with {status}");
-        Ok(start.elapsed().as_secs_f64() * 1e3)
-    };
     millis(&mut module("one-turn", "kept"))?; // compiles, caches, makes the datastore
     let (mut bare, mut without, mut with) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..rounds * 4 {
@@ -34,4 +28,12 @@ pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
         Figure::new("start", "cached command, no datastore", "ms", &without, beside, &bare),
         Figure::new("start", "cached command, one increment committed", "ms", &with, beside, &bare),
     ])
+}
+
+/// How long a command takes, which must succeed.
+pub fn millis(command: &mut Command) -> Result<f64> {
+    let start = Instant::now();
+    let status = command.stdout(Stdio::null()).status()?;
+    ensure!(status.success(), "{command:?} ended with {status}");
+    Ok(start.elapsed().as_secs_f64() * 1e3)
 }
