@@ -16,6 +16,8 @@ mod page;
 mod pn_counters;
 mod registers;
 mod sets;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod turn;
 
