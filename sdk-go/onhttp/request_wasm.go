@@ -1,18 +1,12 @@
 package onhttp
 
 import (
-	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 
 	"numax.dev/sdk/internal/bind/wasi_http_types"
-	"numax.dev/sdk/internal/bind/wasi_io_streams"
+	"numax.dev/sdk/internal/bodies"
 )
-
-// readSize is asked for at least: readers such as io.ReadAll begin with a few hundred bytes, and every call to the host
-// has its price.
-const readSize = 16 << 10
 
 // methods are in the order of the WIT variant; the last case is any other.
 var methods = [...]string{"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH"}
@@ -21,14 +15,8 @@ var methods = [...]string{"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OP
 const smallRequest = 1 << 20
 
 // receive is the request as net/http's server would make it. The body is never nil.
-func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *requestBody, error) {
-	body := &requestBody{}
-	if r := in.Consume(); r.IsOk() {
-		body.body = r.Ok()
-		if s := body.body.Stream(); s.IsOk() {
-			body.stream = s.Ok()
-		}
-	}
+func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *bodies.Reader, error) {
+	body := bodies.NewReader(in.Consume())
 	method := in.Method()
 	name := ""
 	if t := int(method.Tag()); t < len(methods) {
@@ -41,15 +29,8 @@ func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *requestBody, 
 	if err != nil {
 		return nil, body, err
 	}
-	for len(body.rest) <= smallRequest && body.stream != nil {
-		part, err := body.next(readSize)
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, body, err
-		}
-		body.rest = append(body.rest, part...)
+	if err := body.Fill(smallRequest); err != nil {
+		return nil, body, err
 	}
 	fields := in.Headers()
 	for _, field := range fields.Entries() {
@@ -64,65 +45,4 @@ func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *requestBody, 
 		request.ContentLength = n
 	}
 	return request, body, nil
-}
-
-// requestBody reads the body as it comes.
-type requestBody struct {
-	body   *wasi_http_types.IncomingBody
-	stream *wasi_io_streams.InputStream
-	rest   []byte // read and not yet asked for
-}
-
-func (b *requestBody) Read(p []byte) (int, error) {
-	if len(p) == 0 {
-		return 0, nil
-	}
-	if len(b.rest) == 0 {
-		part, err := b.next(max(len(p), readSize))
-		if err != nil {
-			return 0, err
-		}
-		b.rest = part
-	}
-	n := copy(p, b.rest)
-	b.rest = b.rest[n:]
-	return n, nil
-}
-
-// next waits for the next part. At its end the stream is let go, so that nobody waits for it again.
-func (b *requestBody) next(size int) ([]byte, error) {
-	if b.stream == nil {
-		return nil, io.EOF
-	}
-	r := b.stream.BlockingRead(uint64(size))
-	if r.IsOk() {
-		return r.Ok(), nil
-	}
-	err := streamError(r.Err(), io.EOF)
-	b.stream.Drop()
-	b.stream = nil
-	return nil, err
-}
-
-// Close lets the handles go, the stream before the body that it belongs to.
-func (b *requestBody) Close() error {
-	if b.stream != nil {
-		b.stream.Drop()
-		b.stream = nil
-	}
-	if b.body != nil {
-		b.body.Drop()
-		b.body = nil
-	}
-	return nil
-}
-
-// streamError is closed when the stream is, else what the host says.
-func streamError(e wasi_io_streams.StreamError, closed error) error {
-	if e.Tag() == wasi_io_streams.StreamErrorClosed {
-		return closed
-	}
-	cause := e.LastOperationFailed()
-	defer cause.Drop()
-	return fmt.Errorf("http: %s", cause.ToDebugString())
 }

@@ -10,6 +10,7 @@ import * as live from 'numax:runtime/live@0.2.0';
 import * as local from 'numax:runtime/local@0.2.0';
 import * as maps from 'numax:runtime/maps@0.2.0';
 import * as messaging from 'numax:runtime/messaging@0.2.0';
+import * as passwords from 'numax:runtime/passwords@0.2.0';
 import * as pnCounters from 'numax:runtime/pn-counters@0.2.0';
 import * as registers from 'numax:runtime/registers@0.2.0';
 import * as sets from 'numax:runtime/sets@0.2.0';
@@ -17,7 +18,8 @@ import * as timers from 'numax:runtime/timers@0.2.0';
 import * as turn from 'numax:runtime/turn@0.2.0';
 import * as environment from 'wasi:cli/environment@0.2.12';
 
+export { send } from './outgoing.js';
 export {
   changes, cluster, counters, docs, info, lists, live, local, maps,
-  messaging, pnCounters, registers, sets, timers, turn, environment,
+  messaging, passwords, pnCounters, registers, sets, timers, turn, environment,
 };

@@ -308,3 +308,18 @@ export const info: { name(): string; grants(): string[]; node(): string };
 
 /** An id that sorts by time (it needs `random` and `time` in the policy); with a time, the bound of a range: ids made since then come after it. */
 export function id(at?: Date | number): string;
+
+/** Hashes of passwords that are slow on purpose: Argon2id. A call counts as some tens of milliseconds of CPU time. */
+export const passwords: {
+  /** What to store instead of a password of up to 4,096 bytes, with a new salt each time. */
+  hash(password: string): string;
+  /** Whether this is the password of a hash; `invalid` for what is no hash. */
+  verify(password: string, hash: string): boolean;
+};
+
+/**
+ * Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer. Redirects are
+ * not followed. The server may be silent for `timeout` milliseconds, by default 30,000. Errors are `denied`, `invalid` and
+ * `unavailable`. Nothing else runs meanwhile: for streams, and requests side by side, there is the global `fetch`. Tests use that.
+ */
+export function fetch(url: string | URL | Request, init?: RequestInit & { timeout?: number }): Promise<Response>;

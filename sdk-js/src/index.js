@@ -7,5 +7,5 @@ export { watch } from './on/change.js';
 export { subscribe } from './on/message.js';
 export { onPeer } from './on/peer.js';
 export { cron, every } from './on/tick.js';
-export { env, follow, id, info, inTurns, live, peers, publish, turn } from './others.js';
+export { env, fetch, follow, id, info, inTurns, live, passwords, peers, publish, turn } from './others.js';
 export { json } from './values.js';

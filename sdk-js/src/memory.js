@@ -1,6 +1,7 @@
 // numax:runtime in memory, for tests: the functions of the host with its limits and errors, and no policy but what a test
 // denies.
 
+import { createHash, randomUUID } from 'node:crypto';
 import { env } from 'node:process';
 import { MAX, Memory, latest, order, refuse, size } from './node.js';
 import { position } from './positions.js';
@@ -272,3 +273,22 @@ export const live = { follow: (family, pattern) => (check(family, pattern), answ
 export const info = { name: () => 'test', grants: () => [], node: () => here().id };
 export const cluster = { peers: () => Array.from(here().linked, (node) => node.peer('alive')) };
 export const environment = { getEnvironment: () => Object.entries(env) };
+
+/** A hash like the host's, but fast: it protects nothing. */
+function salted(password, salt) {
+  if (size(password) > 4096) refuse('invalid', 'a password has at most 4096 bytes');
+  return `$test$${salt}$${createHash('sha256').update(salt + password).digest('hex')}`;
+}
+
+export const passwords = {
+  hash: (password) => salted(password, randomUUID()),
+  verify(password, hash) {
+    if (!hash.startsWith('$test$')) refuse('invalid', 'this is no hash of a node in memory');
+    return salted(password, hash.split('$')[2]) === hash;
+  },
+};
+
+export function send(request, timeout) {
+  turn.commit();
+  return fetch(request, { redirect: 'manual', signal: AbortSignal.timeout(timeout) });
+}

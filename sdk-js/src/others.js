@@ -40,6 +40,16 @@ export const info = {
   node: () => call(host.info.node),
 };
 
+export const passwords = {
+  hash: (password) => call(host.passwords.hash, string(password, 'a password')),
+  verify: (password, hash) => call(host.passwords.verify, string(password, 'a password'), string(hash, 'a hash')),
+};
+
+export async function fetch(url, { timeout = 30_000, ...init } = {}) {
+  if (!(timeout > 0 && timeout <= 2 ** 31)) throw new NumaxError('invalid', `a timeout of ${timeout} ms`);
+  return call(host.send, new Request(url, init), Math.ceil(timeout));
+}
+
 const settings = () => Object.fromEntries(host.environment.getEnvironment());
 
 export const env = /* @__PURE__ */ new Proxy(

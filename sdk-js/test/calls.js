@@ -13,7 +13,7 @@ const FAMILIES = {
   docs: [numax.doc, numax.docs],
 };
 
-const others = { local: numax.local, turn: numax.turn, info: numax.info, cluster: { peers: numax.peers } };
+const others = { local: numax.local, turn: numax.turn, info: numax.info, passwords: numax.passwords, cluster: { peers: numax.peers } };
 
 /** What has the function, its name, and the rest of its arguments. */
 function find(family, name, [key, ...rest]) {

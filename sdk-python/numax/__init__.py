@@ -21,13 +21,13 @@ from numax._values import Json, Value
 from numax.errors import Denied, HttpError, Invalid, NumaxError, Quota, Unavailable
 from numax.events import Change, Message, cron, every, on_peer, subscribe, watch
 from numax.families import Counter, Doc, List, Map, PnCounter, Register, Set, local
-from numax.http import Request, Response
+from numax.http import Request, Response, fetch
 from numax.many import Counters, Docs, Lists, Maps, PnCounters, Registers, Sets
-from numax.others import Peer, follow, id, in_turns, info, live, peers, publish, turn
+from numax.others import Peer, follow, id, in_turns, info, live, passwords, peers, publish, turn
 
 __all__ = [
     "Change", "Counter", "Counters", "Denied", "Doc", "Docs", "HttpError", "Invalid", "Json", "List", "Lists", "Map", "Maps", "Message",
     "NumaxError", "Peer", "PnCounter", "PnCounters", "Quota", "Register", "Registers", "Request", "Response", "Set", "Sets",
-    "Unavailable", "Value", "cron", "every", "follow", "id", "in_turns", "info", "live", "local", "on_peer", "peers", "publish",
-    "subscribe", "turn", "watch",
+    "Unavailable", "Value", "cron", "every", "fetch", "follow", "id", "in_turns", "info", "live", "local", "on_peer", "passwords",
+    "peers", "publish", "subscribe", "turn", "watch",
 ]

@@ -3,6 +3,7 @@ denies."""
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import re
@@ -393,3 +394,25 @@ live = SimpleNamespace(follow=follow, edit=answering, listen=answering, recheck=
 info = SimpleNamespace(name=lambda: "test", grants=lambda: [], node=lambda: here().id)
 cluster = SimpleNamespace(peers=lambda: [node.peer("alive") for node in here().linked])
 environment = SimpleNamespace(get_environment=lambda: list(os.environ.items()))
+
+
+class passwords:  # noqa: N801
+    """Salted like the host's hashes, but fast: they protect nothing."""
+
+    @staticmethod
+    def hash(password: str, salt: str = "") -> str:
+        if size(password) > 4096:
+            refuse("invalid", "a password has at most 4096 bytes")
+        salt = salt or os.urandom(8).hex()
+        return f"$test${salt}${hashlib.sha256((salt + password).encode()).hexdigest()}"
+
+    @staticmethod
+    def verify(password: str, hash: str) -> bool:
+        if not hash.startswith("$test$"):
+            refuse("invalid", "this is no hash of a node in memory")
+        return passwords.hash(password, hash.split("$")[2]) == hash
+
+
+def send(*_: Any) -> NoReturn:
+    turn.commit()
+    refuse("unavailable", "a node in memory has no network; patch the module's `fetch` with unittest.mock")

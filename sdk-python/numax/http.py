@@ -10,8 +10,8 @@ from typing import Any, TypeAlias, TypeVar
 from urllib.parse import parse_qsl, unquote
 
 from numax import _host
-from numax._values import Value, data, dumps
-from numax.errors import Denied, HttpError
+from numax._values import Data, Value, data, dumps, text
+from numax.errors import Denied, HttpError, Invalid, call
 
 T = TypeVar("T")
 Body: TypeAlias = bytes | str | Iterable[bytes | str]
@@ -117,6 +117,16 @@ class Response:
     def json(self) -> Any:
         """The body read as JSON."""
         return Value(self.text().encode()).json()
+
+
+def fetch(url: str, method: str = "GET", headers: Mapping[str, str] | None = None, body: Data = b"", timeout: float = 30) -> Response:
+    """Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer, with
+    the names of its headers in lower case. Redirects are not followed. The server may be silent for `timeout` seconds. Raises
+    `Denied`, `Invalid` or `Unavailable`."""
+    if not 0 < timeout < 2**31:
+        raise Invalid(f"a timeout of {timeout} s")
+    head = {text(name, "the name of a header").lower(): str(value) for name, value in (headers or {}).items()}
+    return call(_host.send, text(url, "a URL"), text(method, "a method"), head, data(body, "the body"), timeout)
 
 
 def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> Response:

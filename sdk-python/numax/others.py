@@ -106,6 +106,20 @@ info = SimpleNamespace(
 """About this module and its node: `info.name()`, `info.grants()`, `info.node()`."""
 
 
+class passwords:  # noqa: N801
+    """Hashes of passwords that are slow on purpose: Argon2id. A call counts as some tens of milliseconds of CPU time."""
+
+    @staticmethod
+    def hash(password: str) -> str:
+        """What to store instead of a password of up to 4,096 bytes, with a new salt each time."""
+        return call(_host.passwords.hash, text(password, "a password"))
+
+    @staticmethod
+    def verify(password: str, hash: str) -> bool:
+        """Whether this is the password of a hash; `Invalid` for what is no hash."""
+        return call(_host.passwords.verify, text(password, "a password"), text(hash, "a hash"))
+
+
 def id(at: float | None = None) -> str:
     """An id that sorts by time; with a time in seconds, the bound of a range: ids made since then come after it.
     A new one needs `random` and `time` in the policy."""

@@ -16,11 +16,22 @@ FAMILIES: dict[str, Any] = {
     "lists": (numax.List, numax.Lists),
     "docs": (numax.Doc, numax.Docs),
 }
-OTHERS: dict[str, Any] = {"local": numax.local, "turn": numax.turn, "info": numax.info, "cluster": SimpleNamespace(peers=numax.peers)}
+OTHERS: dict[str, Any] = {
+    "local": numax.local, "turn": numax.turn, "info": numax.info, "passwords": numax.passwords,
+    "cluster": SimpleNamespace(peers=numax.peers),
+}
+
+
+def put(url: str, body: str, milliseconds: str) -> str:
+    """For tests of the host alone."""
+    answer = numax.fetch(url, "PUT", {"X-Asked": "1"}, body, int(milliseconds) / 1000)
+    return f"{answer.status} {answer.headers['x-answered']} {len(answer.text())}"
 
 
 def find(family: str, name: str, args: list[Any]) -> tuple[Any, list[Any]]:
     """The function and the rest of its arguments."""
+    if family == "fetch":
+        return put, args
     if family in OTHERS:
         return getattr(OTHERS[family], name), args
     one, many = FAMILIES[family]

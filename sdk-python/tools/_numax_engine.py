@@ -22,13 +22,16 @@ import _strptime  # noqa: F401
 
 from componentize_py_types import Err
 from wit_world.imports import (
-    changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, pn_counters, registers, sets,
-    timers, turn,
+    changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, outgoing_handler, passwords,
+    pn_counters, registers, sets, timers, turn,
 )
 
 INTERFACES = {
     interface.__name__.rpartition(".")[2]: interface
-    for interface in (changes, cluster, counters, docs, info, lists, live, local, maps, messaging, pn_counters, registers, sets, timers, turn)
+    for interface in (
+        changes, cluster, counters, docs, info, lists, live, local, maps, messaging, outgoing_handler, passwords, pn_counters,
+        registers, sets, timers, turn,
+    )
 }
 
 # The real host takes the place of the node in memory.
@@ -38,6 +41,9 @@ vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 from numax import _handlers  # noqa: E402
 from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._incoming import IncomingHandler  # noqa: E402, F401
+from numax._outgoing import send  # noqa: E402
+
+vars(host).update(send=send)
 
 # The standard library is inside componentize-py, and `load` needs it as files.
 for file in Path("/python").rglob("*.py"):

@@ -43,6 +43,8 @@ INTERFACES = {
     "messaging": ["publish", "subscribe"],
     "cluster": ["peers"],
     "info": ["info"],
+    "passwords": ["passwords"],
+    "outgoing-handler": ["fetch"],
 }
 """The interfaces that a component imports when its module uses one of these names of `numax`."""
 

@@ -81,6 +81,7 @@ pub mod local;
 #[cfg(not(target_arch = "wasm32"))]
 mod memory;
 mod others;
+pub mod passwords;
 mod range;
 mod scalars;
 #[cfg(not(target_arch = "wasm32"))]

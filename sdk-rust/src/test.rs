@@ -55,6 +55,34 @@ fn serve(
     ::http::Response::from_parts(head, body)
 }
 
+#[cfg(feature = "http")]
+type Server = Box<dyn FnMut(::http::Request<Vec<u8>>) -> crate::http::Response>;
+
+#[cfg(feature = "http")]
+thread_local!(static SERVER: std::cell::RefCell<Option<Server>> = const { std::cell::RefCell::new(None) });
+
+/// Answers every [`fetch`](crate::http::fetch) of this test. Without it they are `Unavailable`.
+#[cfg(feature = "http")]
+pub fn on_fetch<T: crate::http::IntoResponse>(
+    mut answer: impl FnMut(::http::Request<Vec<u8>>) -> T + 'static,
+) {
+    SERVER.set(Some(Box::new(move |request| answer(request).into_response())));
+}
+
+#[cfg(feature = "http")]
+pub(crate) fn send(
+    request: ::http::Request<Vec<u8>>,
+    _: std::time::Duration,
+) -> crate::Result<::http::Response<crate::Value>> {
+    turn::commit();
+    match SERVER.with_borrow_mut(|server| Some(server.as_mut()?(request))) {
+        Some(answer) => Ok(answer.map(|body| crate::Value(body.read().expect("a body")))),
+        None => Err(crate::Error::Unavailable(
+            "a node in memory has no network; see numax::test::on_fetch".into(),
+        )),
+    }
+}
+
 /// Takes from the module what its policy would grant of a family: `deny("counters")`.
 pub fn deny(family: &str) {
     here(|node| node.denied.insert(family.to_owned()));
@@ -122,7 +150,10 @@ impl Node {
 
     /// The answer to a request that has headers: an app of axum asks for a `content-type` before it reads JSON.
     #[cfg(feature = "http")]
-    pub fn request<B: Into<crate::http::Body>>(&self, request: ::http::Request<B>) -> ::http::Response<Vec<u8>> {
+    pub fn request<B: Into<crate::http::Body>>(
+        &self,
+        request: ::http::Request<B>,
+    ) -> ::http::Response<Vec<u8>> {
         memory::go(self.0);
         let handle = here(|node| node.handlers.http).expect("a handler for HTTP");
         let answer = serve(handle, request.map(Into::into));

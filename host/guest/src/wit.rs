@@ -104,7 +104,7 @@ pub(crate) fn everything() -> String {
 }
 
 /// The worlds that import one interface each.
-pub const IMPORT_WORLDS: [&str; 17] = [
+pub const IMPORT_WORLDS: [&str; 18] = [
     "use-counters",
     "use-pn-counters",
     "use-registers",
@@ -120,6 +120,7 @@ pub const IMPORT_WORLDS: [&str; 17] = [
     "use-messaging",
     "use-cluster",
     "use-info",
+    "use-passwords",
     "use-env",
     "use-http",
 ];

@@ -21,6 +21,7 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     wasi::heads::add_to_linker(&mut l)?;
     api::add_to_linker(&mut l)?;
     crate::compat::add_to_linker(&mut l)?;
+    api::passwords::add_to_linker(&mut l)?;
     Ok(l)
 }
 

@@ -6,14 +6,20 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
+	"net/http"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"numax.dev/sdk"
+	"numax.dev/sdk/fetch"
 	"numax.dev/sdk/info"
+	"numax.dev/sdk/passwords"
 	"numax.dev/sdk/turn"
 )
 
@@ -53,6 +59,24 @@ var families = map[string][2]any{
 var functions = map[string]any{
 	"turn.commit": turn.Commit, "turn.rollback": turn.Rollback, "turn.lock-here": turn.LockHere, "cluster.peers": numax.Peers,
 	"info.name": info.Name, "info.grants": info.Grants, "info.node": info.Node,
+	"passwords.hash": passwords.Hash, "passwords.verify": passwords.Verify, "fetch": put,
+}
+
+// put is for tests of the host alone.
+func put(url, body, milliseconds string) (string, error) {
+	request, err := http.NewRequest("PUT", url, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	request.Header.Set("x-asked", "1")
+	timeout, _ := time.ParseDuration(milliseconds + "ms")
+	answer, err := fetch.Client(timeout).Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer answer.Body.Close()
+	length, err := io.Copy(io.Discard, answer.Body)
+	return fmt.Sprintf("%d %s %d", answer.StatusCode, answer.Header.Get("x-answered"), length), err
 }
 
 // Play makes calls, one after another.

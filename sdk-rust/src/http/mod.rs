@@ -5,12 +5,16 @@
 //! with the answer, and is taken back by an error, whatever its status.
 
 mod body;
+mod fetch;
+#[cfg(target_arch = "wasm32")]
+mod outgoing;
 mod request;
 mod response;
 #[cfg(target_arch = "wasm32")]
 mod wasi;
 
 pub use body::Body;
+pub use fetch::{Fetch, fetch};
 pub use request::{Chunks, RequestExt};
 #[cfg(feature = "axum")]
 pub(crate) use response::parts;

@@ -40,7 +40,8 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     for (name, value) in incoming.headers().entries() {
         request = request.header(name, value);
     }
-    let mut body = Incoming::new(incoming).ok_or_else(|| io::Error::other("its body was taken"))?;
+    let mut body =
+        Incoming::new(incoming.consume(), incoming).ok_or_else(|| io::Error::other("its body was taken"))?;
     let mut bytes = Vec::new();
     let mut room = READ_FIRST;
     while room > 0 && body.part(&mut bytes, room)? {
@@ -52,17 +53,17 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     request.body(Body::of_request(bytes, rest)).map_err(io::Error::other)
 }
 
-/// What of a request is still to come. A stream goes before its body, and that before its request.
-struct Incoming {
+/// What of a request or an answer is still to come. A stream goes before its body, and that before its message.
+pub(super) struct Incoming<M> {
     stream: InputStream,
     _body: raw::IncomingBody,
-    _request: raw::IncomingRequest,
+    _message: M,
 }
 
-impl Incoming {
-    fn new(request: raw::IncomingRequest) -> Option<Self> {
-        let body = request.consume().ok()?;
-        Some(Self { stream: body.stream().ok()?, _body: body, _request: request })
+impl<M> Incoming<M> {
+    pub(super) fn new(body: Result<raw::IncomingBody, ()>, message: M) -> Option<Self> {
+        let body = body.ok()?;
+        Some(Self { stream: body.stream().ok()?, _body: body, _message: message })
     }
 
     /// Adds a part of at most so many bytes; false at the end.
@@ -78,7 +79,7 @@ impl Incoming {
     }
 }
 
-impl Read for Incoming {
+impl<M> Read for Incoming<M> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let mut part = Vec::new();
         while part.is_empty() && !into.is_empty() {
@@ -120,7 +121,7 @@ fn send(out: raw::ResponseOutparam, answer: Response) {
     let _ = raw::OutgoingBody::finish(sink, None);
 }
 
-struct Outgoing(OutputStream);
+pub(super) struct Outgoing(pub(super) OutputStream);
 
 impl Write for Outgoing {
     /// Writes as much as the host has room for, and waits until it has some.

@@ -11,7 +11,7 @@ mod others;
 mod position;
 mod values;
 
-pub(crate) use others::{changes, cluster, info, live, messaging, timers, turn};
+pub(crate) use others::{changes, cluster, info, live, messaging, passwords, timers, turn};
 pub(crate) use values::{counters, local, maps, pn_counters, registers, sets};
 
 use crate::bindings::imports::numax::runtime::common::{Error, KeyPage, Range};

@@ -127,3 +127,30 @@ pub(crate) mod info {
         Ok(here(|node| Node::id(node.number)))
     }
 }
+
+/// Salted like the host's hashes, but fast: they protect nothing.
+pub(crate) mod passwords {
+    use super::*;
+    use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, RandomState};
+
+    fn salted(password: &str, salt: &str) -> Answer<String> {
+        if password.len() > 4096 {
+            return invalid("a password has at most 4096 bytes");
+        }
+        Ok(format!(
+            "$test${salt}${:x}",
+            BuildHasherDefault::<DefaultHasher>::new().hash_one((salt, password))
+        ))
+    }
+
+    pub fn hash(password: &str) -> Answer<String> {
+        salted(password, &RandomState::new().hash_one(0).to_string())
+    }
+
+    pub fn verify(password: &str, hash: &str) -> Answer<bool> {
+        match hash.strip_prefix("$test$").and_then(|rest| rest.split_once('$')) {
+            Some((salt, _)) => Ok(salted(password, salt)? == hash),
+            None => invalid("this is no hash of a node in memory"),
+        }
+    }
+}

@@ -5,7 +5,7 @@ pub mod table;
 
 use numax::{
     Counter, Counters, Doc, Docs, Error, List, Lists, Map, Maps, Place, PnCounter, PnCounters, Range,
-    Register, Registers, Result, Set, Sets, Value as Bytes, info, local, peers, turn,
+    Register, Registers, Result, Set, Sets, Value as Bytes, info, local, passwords, peers, turn,
 };
 use serde_json::{Map as Object, Value, json};
 use table::resolve;
@@ -246,9 +246,21 @@ fn make(call: &str, a: &Arguments) -> Result<Value> {
             "node" => ok(info::node()),
             _ => unknown(),
         },
+        "passwords" => match function {
+            "hash" => ok(passwords::hash(a.text(0))),
+            "verify" => ok(passwords::verify(a.text(0), a.text(1))),
+            _ => unknown(),
+        },
         "cluster" => Ok(json!(peers()?.iter().map(|peer| peer.id.clone()).collect::<Vec<_>>())),
         // For tests of the host alone.
         "trap" => panic!("as told"),
+        "fetch" => {
+            let request = numax::http::fetch(a.text(0)).method("PUT").header("x-asked", "1").body(a.bytes(1));
+            let timeout = std::time::Duration::from_millis(a.text(2).parse().expect("a number"));
+            let answer = request.timeout(timeout).send()?;
+            let (header, body) = (answer.headers()["x-answered"].to_str().ok(), answer.body().len());
+            Ok(json!(format!("{} {} {body}", answer.status().as_u16(), header.unwrap_or_default())))
+        }
         "begin" => {
             Register(a.text(0)).set("begun")?;
             Ok(turn::commit().shown())

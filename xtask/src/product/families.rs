@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 mod table;
 
 /// What a turn answers, each call a function of `wit/` with its arguments: what it gives, or an object with the error.
-fn tell(node: &Node, turn: &Value) -> Result<Vec<Value>> {
+pub fn tell(node: &Node, turn: &Value) -> Result<Vec<Value>> {
     let calls = turn.as_array().into_iter().flatten().filter_map(Value::as_array);
     let calls = calls.map(|call| json!({ "call": call.first(), "args": call.get(1..) }));
     let answers = ask(node, &calls.collect())?;
@@ -45,7 +45,7 @@ fn alike(nodes: &[Node], turn: &Value, good: impl Fn(&[Value]) -> bool) -> Resul
 }
 
 /// The guests of all languages that this machine can build.
-fn guests(bench: &Bench) -> Result<Vec<(String, std::path::PathBuf)>> {
+pub fn guests(bench: &Bench) -> Result<Vec<(String, std::path::PathBuf)>> {
     let languages = bench.guests.iter().map(|(language, _)| *language);
     languages
         .map(|language| Ok((language.name().into(), setup::component(&bench.numax, language.families())?)))

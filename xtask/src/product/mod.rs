@@ -7,6 +7,7 @@ mod convergence;
 mod duplicate;
 mod durability;
 mod families;
+mod fetch;
 mod first_hour;
 mod full_disk;
 mod guide;
@@ -57,6 +58,7 @@ const CASES: &[Case] = &[
     ("four_languages_answer_alike", convergence::same_answers),
     ("every_call_answers_as_the_table_says_in_four_languages", families::every_call),
     ("four_languages_answer_alike_for_every_family", families::every_language),
+    ("four_languages_fetch_alike", fetch::every_language),
     ("yjs_editors_and_guests_hold_one_text", families::yjs_editors),
     ("late_node_that_knows_one_address_gets_everything", convergence::late_node),
     ("partition_heals", convergence::long_absence),

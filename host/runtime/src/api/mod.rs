@@ -13,6 +13,7 @@ mod local;
 mod maps;
 mod messaging;
 mod page;
+pub(crate) mod passwords;
 mod pn_counters;
 mod registers;
 mod sets;

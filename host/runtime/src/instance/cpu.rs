@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::task::JoinError;
 
 /// Processor time of one call from which on its module is heavy.
 const HEAVY: Duration = Duration::from_millis(10);
@@ -34,6 +35,8 @@ pub(crate) struct Processors {
     slices: Arc<Semaphore>,
     /// Time slices of new ones.
     first: Semaphore,
+    /// Work on other threads. It does not yield, so it gets half of the processors.
+    offloaded: Arc<Semaphore>,
     /// Nanoseconds of all calls.
     spent: AtomicU64,
     /// The most that one has had of its quota.
@@ -51,6 +54,7 @@ impl Default for Processors {
             long: AtomicUsize::new(0),
             slices,
             first,
+            offloaded: Arc::new(Semaphore::new(count.div_ceil(2))),
             spent: 0.into(),
             longest: 0.into(),
             heavy: 0.into(),
@@ -169,6 +173,34 @@ impl CpuMeter {
             let mut call = me.call();
             (call.slice, call.queues) = (slice, false);
         })
+    }
+
+    /// Does work for the running call that cannot be interrupted. It gets another thread, and the call pays for it.
+    pub(crate) async fn offload<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, JoinError> {
+        {
+            let mut call = self.call();
+            if !self.long.swap(true, Ordering::Relaxed) {
+                call.poll_began = thread_time();
+            }
+            call.queues = true;
+        }
+        let (permit, processors) =
+            (self.processors.offloaded.clone().acquire_owned().await, self.processors.clone());
+        let done = tokio::task::spawn_blocking(move || {
+            // It goes on when the call is dropped, so it keeps its permit and counts itself.
+            let (_permit, began, done) = (permit, thread_time(), work());
+            let time = thread_time().saturating_sub(began);
+            processors.count(time, time);
+            (done, time)
+        });
+        let (done, mut call) = (done.await, self.call());
+        call.queues = false;
+        let (done, time) = done?;
+        call.used += time;
+        Ok(done)
     }
 
     fn poll_begins(&self) {

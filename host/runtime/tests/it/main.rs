@@ -25,6 +25,7 @@ mod loading;
 mod logs;
 mod node;
 mod outbound;
+mod passwords;
 mod protocols;
 mod quotas;
 mod server;

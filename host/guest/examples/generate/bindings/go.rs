@@ -26,11 +26,8 @@ const RUNTIME: (&str, &str) = ("go.bytecodealliance.org/pkg/wit/", "numax.dev/sd
 pub fn sdk() -> Result<Generated, BuildError> {
     GOFMT.find()?;
     let mut files = world("imports")?;
-    // This world has no exports. Go reads its environment by itself, and calls out in no way yet.
-    files.retain(|(path, _)| {
-        !["wasi_cli_", "wasi_http_outgoing"].iter().any(|p| path.starts_with(p))
-            && !path.ends_with("wit_exports.go")
-    });
+    // This world has no exports. Go reads its environment by itself.
+    files.retain(|(path, _)| !path.starts_with("wasi_cli_") && !path.ends_with("wit_exports.go"));
     for handler in Handler::ALL {
         let name = export_world(handler);
         let folder = name.replace("export-", "exports/");

@@ -91,6 +91,14 @@ pub(super) const NUMAX: &[Interface] = &[
         functions: &[f("peers", Harmless, Grant(Cluster))],
     },
     Interface {
+        name: "numax:runtime/passwords",
+        version: VERSION,
+        functions: &[
+            f("hash", Harmless, Nothing("only computes")),
+            f("verify", Harmless, Nothing("only computes")),
+        ],
+    },
+    Interface {
         name: "numax:runtime/info",
         version: VERSION,
         functions: &[

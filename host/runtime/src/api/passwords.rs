@@ -1,0 +1,84 @@
+//! `numax:runtime/passwords`. It is linked by hand, because it needs the instance's meter, memory and randomness, and nothing
+//! of its session.
+
+use super::Answer;
+use crate::bindings::host::common::{Error, Host as _};
+use crate::instance::Data;
+use crate::session::{SessionError, fits};
+use argon2::password_hash::Error::PasswordInvalid;
+use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
+use wasmtime::StoreContextMut;
+use wasmtime::component::Linker;
+use wasmtime_wasi::p2::bindings::random::random::Host as _;
+
+/// Bytes of a password, and of a hash.
+const MAX_LENGTH: usize = 4096;
+
+/// Bytes of a salt, as RFC 9106 recommends.
+const SALT: u64 = 16;
+
+/// KiB and passes that a hash may ask for. A computation cannot be interrupted, and these keep it below a second.
+const MAX_COST: (u32, u32) = (64 << 10, 10);
+
+pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
+    let mut l = linker.instance("numax:runtime/passwords@0.2.0")?;
+    l.func_wrap_async("hash", |mut cx: StoreContextMut<'_, Data>, (password,): (String,)| {
+        Box::new(async move {
+            let data = cx.data_mut();
+            let salt = data.wasi.random().get_random_bytes(SALT)?;
+            let hash = hash(data, password, salt).await;
+            answer(data, hash)
+        })
+    })?;
+    l.func_wrap_async("verify", |mut cx: StoreContextMut<'_, Data>, (password, hash): (String, String)| {
+        Box::new(async move {
+            let fits = verify(cx.data_mut(), password, hash).await;
+            answer(cx.data_mut(), fits)
+        })
+    })
+}
+
+fn answer<T>(data: &mut Data, answer: Answer<T>) -> wasmtime::Result<(Result<T, Error>,)> {
+    Ok((match answer {
+        Ok(value) => Ok(value),
+        Err(error) => Err(data.session.convert_error(error)?),
+    },))
+}
+
+/// With the library's defaults, which are OWASP's: 19 MiB, two passes.
+async fn hash(data: &mut Data, password: String, salt: Vec<u8>) -> Answer<String> {
+    fits("password", password.len(), MAX_LENGTH)?;
+    let work = move || Argon2::default().hash_password_with_salt(password.as_bytes(), &salt);
+    let hash = compute(data, Params::DEFAULT_M_COST, work).await?;
+    Ok(hash.map_err(|error| SessionError::Unavailable(error.to_string()))?.to_string())
+}
+
+async fn verify(data: &mut Data, password: String, hash: String) -> Answer<bool> {
+    fits("password", password.len(), MAX_LENGTH)?;
+    fits("hash", hash.len(), MAX_LENGTH)?;
+    let no_hash = || SessionError::Invalid("this is no hash of Argon2; the password comes first".to_owned());
+    let hash = PasswordHash::new(&hash).ok().filter(|hash| hash.hash.is_some()).ok_or_else(no_hash)?;
+    let (cost, (memory, passes)) = (Params::try_from(&hash).map_err(|_| no_hash())?, MAX_COST);
+    if cost.m_cost() > memory || cost.t_cost() > passes {
+        return Err(SessionError::Invalid(format!("a hash may ask for m={memory} and t={passes} at most")));
+    }
+    match compute(data, cost.m_cost(), move || Argon2::default().verify_password(password.as_bytes(), &hash))
+        .await?
+    {
+        Ok(()) => Ok(true),
+        Err(PasswordInvalid) => Ok(false),
+        Err(_) => Err(no_hash()),
+    }
+}
+
+/// Does work that takes so many KiB. Those are taken when it begins: many may wait for a processor.
+async fn compute<T: Send + 'static>(
+    data: &mut Data,
+    kib: u32,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Answer<T> {
+    let mut memory = data.memory.lend(0).map_err(|error| SessionError::Quota(error.to_string()))?;
+    let done = data.cpu.offload(move || memory.resize(u64::from(kib) << 10).then(work)).await;
+    let done = done.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+    done.ok_or_else(|| SessionError::Quota("the module's share of the node's memory; try again".to_owned()))
+}

@@ -1,0 +1,19 @@
+// Package fetch sends requests to the origins under network.outbound in the policy. Each ends the turn, and other goroutines rest
+// while it waits. Errors are numax.ErrDenied, ErrInvalid and ErrUnavailable. Tests use http.DefaultTransport.
+package fetch
+
+import (
+	"net/http"
+	"time"
+)
+
+// Client sends requests to servers that may be silent for so long; 0 is 30 s. Redirects are not followed.
+func Client(timeout time.Duration) *http.Client {
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &http.Client{Transport: transport{timeout}, CheckRedirect: stay}
+}
+
+// Get is that of Client(0). The caller closes the answer's body.
+func Get(url string) (*http.Response, error) { return Client(0).Get(url) }
+
+type transport struct{ timeout time.Duration }

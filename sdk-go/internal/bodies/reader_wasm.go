@@ -1,0 +1,99 @@
+package bodies
+
+import (
+	"fmt"
+	"io"
+
+	"numax.dev/sdk/internal/bind/wasi_http_types"
+	"numax.dev/sdk/internal/bind/wasi_io_streams"
+	"numax.dev/sdk/internal/wit/types"
+)
+
+// readSize is asked for at least: readers such as io.ReadAll begin with a few hundred bytes, and every call to the host
+// has its price.
+const readSize = 16 << 10
+
+// Reader reads a body as it comes.
+type Reader struct {
+	body   *wasi_http_types.IncomingBody
+	stream *wasi_io_streams.InputStream
+	rest   []byte // read and not yet asked for
+}
+
+// NewReader reads what a message's Consume has given.
+func NewReader(body types.Result[*wasi_http_types.IncomingBody, types.Unit]) *Reader {
+	b := &Reader{}
+	if body.IsOk() {
+		b.body = body.Ok()
+		if s := b.body.Stream(); s.IsOk() {
+			b.stream = s.Ok()
+		}
+	}
+	return b
+}
+
+// Fill waits for the end, or for more than so many bytes.
+func (b *Reader) Fill(size int) error {
+	for len(b.rest) <= size && b.stream != nil {
+		part, err := b.next(readSize)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		b.rest = append(b.rest, part...)
+	}
+	return nil
+}
+
+func (b *Reader) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	if len(b.rest) == 0 {
+		part, err := b.next(max(len(p), readSize))
+		if err != nil {
+			return 0, err
+		}
+		b.rest = part
+	}
+	n := copy(p, b.rest)
+	b.rest = b.rest[n:]
+	return n, nil
+}
+
+// next waits for the next part. At its end the stream is let go, so that nobody waits for it again.
+func (b *Reader) next(size int) ([]byte, error) {
+	if b.stream == nil {
+		return nil, io.EOF
+	}
+	r := b.stream.BlockingRead(uint64(size))
+	if r.IsOk() {
+		return r.Ok(), nil
+	}
+	err := streamError(r.Err(), io.EOF)
+	b.stream.Drop()
+	b.stream = nil
+	return nil, err
+}
+
+// Close lets the handles go, the stream before the body that it belongs to.
+func (b *Reader) Close() error {
+	if b.stream != nil {
+		b.stream.Drop()
+		b.stream = nil
+	}
+	if b.body != nil {
+		b.body.Drop()
+		b.body = nil
+	}
+	return nil
+}
+
+// streamError is closed when the stream is, else what the host says.
+func streamError(e wasi_io_streams.StreamError, closed error) error {
+	if e.Tag() == wasi_io_streams.StreamErrorClosed {
+		return closed
+	}
+	cause := e.LastOperationFailed()
+	defer cause.Drop()
+	return fmt.Errorf("http: %s", cause.ToDebugString())
+}

@@ -1,0 +1,83 @@
+package bodies
+
+import (
+	"io"
+
+	"numax.dev/sdk/internal/bind/wasi_http_types"
+	"numax.dev/sdk/internal/bind/wasi_io_poll"
+	"numax.dev/sdk/internal/bind/wasi_io_streams"
+	"numax.dev/sdk/internal/wit/types"
+)
+
+// Writer writes a body.
+type Writer struct {
+	body   *wasi_http_types.OutgoingBody
+	stream *wasi_io_streams.OutputStream
+	ready  *wasi_io_poll.Pollable
+}
+
+// NewWriter writes what a message's Body has given.
+func NewWriter(body types.Result[*wasi_http_types.OutgoingBody, types.Unit]) (o Writer) {
+	if body.IsOk() {
+		o.body = body.Ok()
+		if r := o.body.Write(); r.IsOk() {
+			o.stream = r.Ok()
+		}
+	}
+	return o
+}
+
+// Write sends as much at a time as the host has room for, and waits when it has none. Other goroutines rest meanwhile.
+func (o *Writer) Write(p []byte) error {
+	if o.stream == nil {
+		return io.ErrClosedPipe
+	}
+	for len(p) > 0 {
+		room := o.stream.CheckWrite()
+		if room.IsErr() {
+			return streamError(room.Err(), io.ErrClosedPipe)
+		}
+		n := int(min(room.Ok(), uint64(len(p))))
+		if n == 0 {
+			if o.ready == nil {
+				o.ready = o.stream.Subscribe()
+			}
+			o.ready.Block()
+			continue
+		}
+		if r := o.stream.Write(p[:n]); r.IsErr() {
+			return streamError(r.Err(), io.ErrClosedPipe)
+		}
+		p = p[n:]
+	}
+	return nil
+}
+
+// Flush waits until the host has taken what was written.
+func (o *Writer) Flush() error {
+	if o.stream == nil {
+		return io.ErrClosedPipe
+	}
+	if r := o.stream.BlockingFlush(); r.IsErr() {
+		return streamError(r.Err(), io.ErrClosedPipe)
+	}
+	return nil
+}
+
+// Finish lets the handles go, children before what they belong to.
+func (o *Writer) Finish(complete bool) {
+	if o.ready != nil {
+		o.ready.Drop()
+	}
+	if o.stream != nil {
+		o.stream.Drop()
+	}
+	if o.body == nil {
+		return
+	}
+	if complete {
+		wasi_http_types.OutgoingBodyFinish(o.body, types.None[*wasi_http_types.Fields]())
+	} else {
+		o.body.Drop() // unfinished: the other side sees a broken body
+	}
+}
