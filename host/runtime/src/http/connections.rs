@@ -17,6 +17,9 @@ use wasmtime_wasi_http::{Error, WasiBody};
 /// How often a connection that waits to be let in looks for one that has become idle.
 const RETRY: Duration = Duration::from_millis(20);
 
+/// How often a stream does that before it is refused. Unlike a connection it holds memory meanwhile.
+const ATTEMPTS: usize = 5;
+
 /// Stands for the time since when a connection is idle while it is not.
 const BUSY: u64 = u64::MAX;
 
@@ -49,6 +52,12 @@ struct State {
     answered: AtomicBool,
     /// Whose request it has.
     grant: Mutex<Option<Arc<ModuleGrant>>>,
+    /// Of a stream, its connection.
+    carrier: Option<Arc<State>>,
+    /// Its streams that count in a module's share. Only those keep it from being idle.
+    carried: AtomicU64,
+    /// It was told to close, so the next who needs room chooses another.
+    closing: AtomicBool,
     close: Notify,
 }
 
@@ -56,7 +65,15 @@ impl State {
     /// Since when nothing has happened that would keep it open; [`BUSY`] if something does.
     fn idle_since(&self, now: u64) -> u64 {
         let silent = self.waits.iter().map(|since| long(since, now)).min().unwrap_or(BUSY);
-        self.idle.load(Ordering::Relaxed).min(silent)
+        match self.carried.load(Ordering::Relaxed) {
+            0 => self.idle.load(Ordering::Relaxed).min(silent),
+            _ => silent,
+        }
+    }
+
+    /// Connections that its request keeps busy.
+    fn weight(&self) -> u64 {
+        1 + u64::from(self.carrier.is_some())
     }
 
     /// Since when its answer has been endless.
@@ -159,6 +176,10 @@ impl Connections {
                 break room;
             }
         };
+        self.enter(room, None)
+    }
+
+    fn enter(self: &Arc<Self>, room: OwnedSemaphorePermit, carrier: Option<Arc<State>>) -> Connection {
         let state = Arc::new(State {
             idle: AtomicU64::new(self.now()),
             waits: [AtomicU64::new(BUSY), AtomicU64::new(BUSY)],
@@ -167,6 +188,9 @@ impl Connections {
             over: AtomicBool::new(false),
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
+            carrier,
+            carried: AtomicU64::new(0),
+            closing: AtomicBool::new(false),
             close: Notify::new(),
         });
         let id = self.next.fetch_add(1, Ordering::Relaxed);
@@ -176,7 +200,17 @@ impl Connections {
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        self.close(|_| true, State::idle_since);
+        if !self.close_stale() {
+            self.close(|_| true, State::idle_since);
+        }
+    }
+
+    /// Closes what has been idle for long, else an idle stream: streams cost their client nothing, and must not push out
+    /// connections that are about to ask.
+    fn close_stale(&self) -> bool {
+        let now = self.now();
+        self.close(|state| state.idle_since(now).saturating_add(SILENCE) <= now, State::idle_since)
+            || self.close(|state| state.carrier.is_some(), State::idle_since)
     }
 
     /// Closes one of a module's requests: that which has waited longest for its client, else the oldest
@@ -197,10 +231,14 @@ impl Connections {
 
     fn close(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
         let (now, open) = (self.now(), self.open());
-        let idle = open.values().map(|state| (since(state, now), state));
+        let idle = open
+            .values()
+            .filter(|state| !state.closing.load(Ordering::Relaxed))
+            .map(|state| (since(state, now), state));
         let longest =
             idle.filter(|(since, state)| *since != BUSY && may(state)).min_by_key(|(since, _)| *since);
         if let Some((_, state)) = longest {
+            state.closing.store(true, Ordering::Relaxed);
             state.close.notify_one();
         }
         longest.is_some()
@@ -224,6 +262,7 @@ impl Connection {
             if self.state.idle_since(now) != BUSY || self.state.endless_since(now) != BUSY {
                 return;
             }
+            self.state.closing.store(false, Ordering::Relaxed);
         }
     }
 
@@ -232,9 +271,19 @@ impl Connection {
         &self.all
     }
 
-    /// Whether it carries streams of HTTP/2 from now on. Those give way by themselves, and it is idle only without any.
-    pub(super) fn carries(&self, streams: bool) {
-        self.state.idle.store(if streams { BUSY } else { self.all.now() }, Ordering::Relaxed);
+    /// Lets one of its streams in, if there is room or can be made soon. Streams do not queue for it, as thousands of them
+    /// would stand before the next connection.
+    pub(super) async fn admit_stream(&self) -> Option<Connection> {
+        for _ in 0..ATTEMPTS {
+            if let Ok(room) = self.all.room.clone().try_acquire_owned() {
+                return Some(self.all.enter(room, Some(self.state.clone())));
+            }
+            if !self.all.close_stale() {
+                break;
+            }
+            tokio::time::sleep(RETRY).await;
+        }
+        None
     }
 
     /// A poll of its task begins.
@@ -247,11 +296,11 @@ impl Connection {
         Silence { all: self.all.clone(), state: self.state.clone(), side }
     }
 
-    /// A request has come; it lasts until the answer to it is dropped, and keeps so many connections busy.
-    pub(super) fn begin(self: &Arc<Self>, weight: u64) -> Request {
+    /// A request has come; it lasts until the answer to it is dropped.
+    pub(super) fn begin(self: &Arc<Self>) -> Request {
         self.state.over.store(false, Ordering::Relaxed);
         self.state.asked.store(true, Ordering::Relaxed);
-        Request { connection: self.clone(), weight }
+        Request { connection: self.clone() }
     }
 }
 
@@ -265,7 +314,6 @@ impl Drop for Connection {
 /// room.
 pub(super) struct Request {
     connection: Arc<Connection>,
-    weight: u64,
 }
 
 impl Request {
@@ -273,7 +321,7 @@ impl Request {
     /// the module's requests makes room. False if none can.
     pub(super) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
-        while !all.quiet.take(&grant.held().connections, self.weight) {
+        while !all.quiet.take(&grant.held().connections, state.weight()) {
             if !all.make_room(grant).await {
                 return false;
             }
@@ -282,6 +330,9 @@ impl Request {
         state.endless.store(all.now().saturating_add(time), Ordering::Relaxed);
         state.idle.store(BUSY, Ordering::Relaxed);
         *state.grant() = Some(grant.clone());
+        if let Some(carrier) = &state.carrier {
+            carrier.carried.fetch_add(1, Ordering::Relaxed);
+        }
         true
     }
 
@@ -313,7 +364,11 @@ impl Drop for Request {
     fn drop(&mut self) {
         let Connection { all, state, .. } = &*self.connection;
         if let Some(grant) = state.grant().take() {
-            all.quiet.give_back(&grant.held().connections, self.weight);
+            all.quiet.give_back(&grant.held().connections, state.weight());
+            if let Some(carrier) = &state.carrier {
+                carrier.idle.store(all.now(), Ordering::Relaxed);
+                carrier.carried.fetch_sub(1, Ordering::Relaxed);
+            }
         }
         state.endless.store(BUSY, Ordering::Relaxed);
         state.over.store(true, Ordering::Relaxed);
@@ -354,7 +409,7 @@ mod tests {
     async fn what_has_not_been_sent_keeps_a_connection_open() {
         let all = Connections::new(1);
         let connection = Arc::new(all.admit().await);
-        let request = connection.begin(1);
+        let request = connection.begin();
         let policy = numax_policy::Policy::default_denied();
         assert!(
             request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await
@@ -370,10 +425,26 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
+        let all = Connections::new(3);
+        let (carrier, young) = (all.admit().await, all.admit().await);
+        // However slowly this test runs.
+        young.state.idle.store(BUSY / 2, Ordering::Relaxed);
+        carrier.state.idle.store(BUSY / 4, Ordering::Relaxed);
+        let stream = carrier.admit_stream().await.unwrap();
+        stream.state.idle.store(BUSY / 2 + 1, Ordering::Relaxed);
+        let closing = || [&stream, &carrier, &young].map(|it| it.state.closing.load(Ordering::Relaxed));
+        assert!(carrier.admit_stream().await.is_none());
+        assert_eq!(closing(), [true, false, false]);
+        all.close_idle();
+        assert_eq!(closing(), [true, true, false]);
+    }
+
+    #[tokio::test]
     async fn the_one_that_has_been_idle_longest_makes_room() {
         let all = Connections::new(2);
         let first = Arc::new(all.admit().await);
-        let busy = first.begin(1);
+        let busy = first.begin();
         let policy = numax_policy::Policy::default_denied();
         assert!(
             busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await

@@ -1,22 +1,22 @@
 //! HTTP/2, on h2 itself. A client can stall one stream by flow control while its socket stays lively, and hyper would neither
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
-use super::body::Incoming;
-use super::connections::{Connection, Connections, Side};
+use super::connections::{Connection, Side};
 use super::protocol::Stream;
+use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
 use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
-use h2::{Error, Reason, RecvStream, SendStream};
+use h2::{Error, Reason, SendStream};
 use http::header::{COOKIE, DATE};
 use http::{HeaderMap, HeaderValue, Method, Request, Response};
-use http_body::{Body, Frame, SizeHint};
+use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::Poll;
 use std::time::{Duration, SystemTime};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -31,16 +31,13 @@ const STREAMS: u32 = 100;
 /// does not read holds up no other stream.
 const WINDOW: u32 = 64 << 10;
 
-/// How long a stream waits for room on a full server. Unlike a connection it holds memory meanwhile.
-const ADMISSION: Duration = Duration::from_millis(100);
-
 /// How long a client without streams has to take note that its connection ends.
 const FAREWELL: Duration = Duration::from_secs(1);
 
 pub(super) async fn serve(
     worker: &Arc<Worker>,
     stream: Stream,
-    connection: &Connection,
+    connection: &Arc<Connection>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
     let handshake = Builder::new()
@@ -53,7 +50,6 @@ pub(super) async fn serve(
     let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
     let (mut streams, mut ending) = (JoinSet::new(), false);
     loop {
-        connection.carries(!streams.is_empty());
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
             biased;
@@ -62,8 +58,9 @@ pub(super) async fn serve(
             () = idle, if streams.is_empty() => if ending { return Ok(()) },
             next = h2.accept() => {
                 let Some((request, respond)) = next.transpose()? else { return Ok(()) };
-                connection.carries(true);
-                streams.spawn(admit(worker.clone(), connection.all().clone(), request, respond));
+                let length = content_length(request.headers());
+                let request = request.map(|stream| Received::new(stream, length));
+                streams.spawn(admit(worker.clone(), connection.clone(), request, respond));
                 // One request, and then the other connections.
                 tokio::task::yield_now().await;
                 continue;
@@ -77,11 +74,11 @@ pub(super) async fn serve(
 /// Serves a stream until it ends, or another one needs its room.
 async fn admit(
     worker: Arc<Worker>,
-    all: Arc<Connections>,
-    request: Request<RecvStream>,
+    connection: Arc<Connection>,
+    request: Request<Received>,
     mut respond: SendResponse<Bytes>,
 ) {
-    let Ok(room) = timeout(ADMISSION, all.admit()).await.map(Arc::new) else {
+    let Some(room) = connection.admit_stream().await.map(Arc::new) else {
         return respond.send_reset(Reason::REFUSED_STREAM);
     };
     let ended = tokio::select! {
@@ -96,17 +93,16 @@ async fn admit(
 async fn exchange(
     worker: &Worker,
     room: &Arc<Connection>,
-    mut request: Request<RecvStream>,
+    mut request: Request<Received>,
     respond: &mut SendResponse<Bytes>,
 ) -> Result<(), Error> {
-    // It keeps its own room busy, and that of its connection.
-    let busy = room.begin(2);
+    let busy = room.begin();
     join_cookies(request.headers_mut());
-    let (is_head, announced) = (request.method() == Method::HEAD, content_length(request.headers()));
+    let is_head = request.method() == Method::HEAD;
     let answer = tokio::select! {
         biased;
         _ = poll_fn(|cx| respond.poll_reset(cx)) => return Ok(()),
-        answer = worker.answer(request.map(|stream| Received { stream, announced }), &busy) => answer,
+        answer = worker.answer(request, &busy) => answer,
     };
     let (mut head, body) = answer.into_parts();
     if let Ok(now) = HeaderValue::try_from(httpdate::fmt_http_date(SystemTime::now())) {
@@ -174,40 +170,5 @@ fn join_cookies(headers: &mut HeaderMap) {
         && let Ok(joined) = HeaderValue::try_from(cookies.join(&b"; "[..]))
     {
         headers.insert(COOKIE, joined);
-    }
-}
-
-/// The body of a request.
-struct Received {
-    stream: RecvStream,
-    /// Its length, until it is first read.
-    announced: Option<u64>,
-}
-
-impl Incoming for Received {}
-
-impl Body for Received {
-    type Data = Bytes;
-    type Error = Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
-        self.announced = None;
-        Poll::Ready(match ready!(self.stream.poll_data(cx)?) {
-            Some(bytes) => {
-                Some(self.stream.flow_control().release_capacity(bytes.len()).map(|()| Frame::data(bytes)))
-            }
-            None => ready!(self.stream.poll_trailers(cx)?).map(|trailers| Ok(Frame::trailers(trailers))),
-        })
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.stream.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.announced.map(SizeHint::with_exact).unwrap_or_default()
     }
 }

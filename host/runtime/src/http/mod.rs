@@ -14,6 +14,7 @@ mod files;
 mod heavy;
 mod http2;
 mod protocol;
+mod received;
 mod reply;
 mod request;
 mod router;

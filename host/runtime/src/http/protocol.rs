@@ -83,7 +83,7 @@ async fn serve_http1(
         .max_buf_size(worker.config.max_head);
     let (worker, asked) = (worker.clone(), connection.clone());
     let service = service_fn(move |request| {
-        let (worker, busy) = (worker.clone(), asked.begin(1));
+        let (worker, busy) = (worker.clone(), asked.begin());
         async move {
             busy.give_way().await;
             let answer = worker.answer(request, &busy).await;

@@ -228,6 +228,9 @@ impl Worker {
             }
             plain(StatusCode::BAD_GATEWAY, "the module answered with an error")
         });
+        if response.status().is_informational() {
+            return plain(StatusCode::BAD_GATEWAY, "the module's answer has a status that is not final");
+        }
         let bodiless = bodiless || !has_body(response.status());
         if !bodiless
             && content_length(response.headers()) == Some(0)
@@ -269,7 +272,7 @@ fn passed(head: &Option<Head>) -> bool {
 }
 
 pub(super) fn has_body(status: StatusCode) -> bool {
-    !(status.is_informational() || status == StatusCode::NO_CONTENT || status == StatusCode::NOT_MODIFIED)
+    !(status == StatusCode::NO_CONTENT || status == StatusCode::NOT_MODIFIED)
 }
 
 pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {

@@ -65,6 +65,7 @@ async fn streams_are_served_side_by_side_and_end_with_their_clients() {
     assert!(text(ask(&client, "POST", "/echo", large.as_bytes()).await).await == Ok(large));
     assert_eq!(text(ask(&client, "HEAD", "/bytes?10", b"").await).await.unwrap(), "");
     assert_eq!(ask(&client, "POST", "/echo", &vec![0; 2 << 20]).await.status(), 413);
+    assert_eq!(ask(&client, "GET", "/continue", b"").await.status(), 502);
     drop(open);
     server.idle().await;
 }

@@ -65,6 +65,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let error = (0..).find_map(|n| numax::Map("m").set(n.to_string(), value.as_slice()).err());
                 answer(out, 500, &format!("{error:?}"));
             }
+            "/continue" => answer(out, 100, ""),
             "/forget" => std::mem::forget(out),
             "/spin" => loop {
                 std::hint::black_box(());
