@@ -39,6 +39,9 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
 }
 
 fn answer<T>(data: &mut Data, answer: Answer<T>) -> wasmtime::Result<(Result<T, Error>,)> {
+    if data.deterministic.is_none() {
+        data.cpu.check().map_err(|quota| data.session.out_of_cpu(quota))?;
+    }
     Ok((match answer {
         Ok(value) => Ok(value),
         Err(error) => Err(data.session.convert_error(error)?),

@@ -3,14 +3,14 @@
 use super::page::within;
 use crate::bindings::host::common::Range;
 use crate::session::{ModuleGrant, Session};
-use crate::{Allocation, Backend, Engine, EngineConfig, PeerView, Runtime};
+use crate::{Allocation, Backend, Bus, Engine, EngineConfig, Runtime};
 use numax_crdt::{Key, Kind, NodeId};
 use numax_policy::Policy;
 use numax_replica::{Draft, Replica, ReplicaConfig};
 use numax_store::{MemDisk, MemGenerations};
 use std::sync::Arc;
 
-struct Alone(Replica);
+struct Alone(Replica, Bus);
 
 #[async_trait::async_trait]
 impl Backend for Alone {
@@ -22,8 +22,8 @@ impl Backend for Alone {
         Ok(self.0.node())
     }
 
-    fn peers(&self) -> Vec<PeerView> {
-        Vec::new()
+    fn bus(&self) -> &Bus {
+        &self.1
     }
 }
 
@@ -45,7 +45,8 @@ async fn session() -> Session {
     let engine = Engine::new(EngineConfig { allocation: Allocation::OnDemand, ..EngineConfig::default() });
     let policy = Policy::parse("[capabilities]\nregisters = ['2999']", "test").unwrap();
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), policy, None));
-    Session::new(grant, &Runtime::new(engine.unwrap(), Arc::new(Alone(replica))))
+    let cpu = Arc::new(crate::instance::CpuMeter::new(None, Arc::default(), Arc::default()));
+    Session::new(grant, &Runtime::new(engine.unwrap(), Arc::new(Alone(replica, Bus::default()))), cpu)
 }
 
 #[tokio::test]

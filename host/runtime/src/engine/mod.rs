@@ -24,6 +24,7 @@ use crate::instance::Data;
 use cache::CodeCache;
 use numax_os::process::raise_open_files;
 use profile::Profiles;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wasmtime::component::{Component, InstancePre, Linker};
@@ -48,7 +49,7 @@ struct Inner {
     linker: OnceLock<Linker<Data>>,
     deterministic: Option<Arc<Deterministic>>,
     // Ends its thread when the engine goes.
-    _ticker: Option<ticker::Ticker>,
+    ticker: Option<ticker::Ticker>,
 }
 
 impl Engine {
@@ -109,7 +110,7 @@ impl Engine {
                 cache,
                 linker: OnceLock::new(),
                 deterministic: config.deterministic,
-                _ticker: ticker,
+                ticker,
             }),
         })
     }
@@ -150,6 +151,11 @@ impl Engine {
     /// Ends profiling, if it was asked for, and writes `MODULE.profile.json` for each component. Blocking.
     pub fn write_profiles(&self) {
         self.inner.profiles.iter().for_each(Profiles::write);
+    }
+
+    /// Counts the ticks of the epoch thread. It stands still in a run that repeats.
+    pub(crate) fn ticks(&self) -> Arc<AtomicU64> {
+        self.inner.ticker.as_ref().map(|ticker| ticker.ticks.clone()).unwrap_or_default()
     }
 
     pub(crate) fn profiles(&self) -> Option<&Profiles> {

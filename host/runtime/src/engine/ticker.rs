@@ -2,6 +2,8 @@
 //! quota be looked at.
 
 use crate::error::StartError;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
@@ -12,22 +14,27 @@ pub(super) const TICK: Duration = Duration::from_millis(5);
 /// Ends its thread when dropped; the thread also ends by itself with the engine.
 pub(super) struct Ticker {
     _stop: Sender<()>,
+    /// The epoch, which wasmtime shows to guests' code alone.
+    pub(super) ticks: Arc<AtomicU64>,
 }
 
 impl Ticker {
     pub(super) fn start(engine: &wasmtime::Engine) -> Result<Ticker, StartError> {
         let weak = engine.weak();
         let (stop, stopped) = channel();
+        let ticks = Arc::<AtomicU64>::default();
+        let counted = ticks.clone();
         std::thread::Builder::new()
             .name("numax-epoch".into())
-            .spawn(move || run(&weak, &stopped))
+            .spawn(move || run(&weak, &counted, &stopped))
             .map_err(|e| StartError::Engine(format!("cannot start the epoch thread: {e}")))?;
-        Ok(Ticker { _stop: stop })
+        Ok(Ticker { _stop: stop, ticks })
     }
 }
 
-fn run(engine: &wasmtime::EngineWeak, stopped: &Receiver<()>) {
+fn run(engine: &wasmtime::EngineWeak, ticks: &AtomicU64, stopped: &Receiver<()>) {
     while matches!(stopped.recv_timeout(TICK), Err(RecvTimeoutError::Timeout)) {
+        ticks.fetch_add(1, Ordering::Relaxed);
         match engine.upgrade() {
             Some(engine) => engine.increment_epoch(),
             None => return,

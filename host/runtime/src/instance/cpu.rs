@@ -116,6 +116,9 @@ pub(crate) struct CpuMeter {
     /// The running call has outlasted a tick.
     long: AtomicBool,
     call: Mutex<Call>,
+    /// The engine's ticks, and their number when the running poll began.
+    ticks: Arc<AtomicU64>,
+    polled: AtomicU64,
 }
 
 /// A long call.
@@ -135,8 +138,19 @@ struct Call {
 }
 
 impl CpuMeter {
-    pub(crate) fn new(quota: Option<Duration>, processors: Arc<Processors>) -> CpuMeter {
-        CpuMeter { quota, processors, long: AtomicBool::new(false), call: Mutex::default() }
+    pub(crate) fn new(
+        quota: Option<Duration>,
+        processors: Arc<Processors>,
+        ticks: Arc<AtomicU64>,
+    ) -> CpuMeter {
+        CpuMeter {
+            quota,
+            processors,
+            long: AtomicBool::new(false),
+            call: Mutex::default(),
+            ticks,
+            polled: 0.into(),
+        }
     }
 
     fn call(&self) -> MutexGuard<'_, Call> {
@@ -147,22 +161,34 @@ impl CpuMeter {
         self.long.load(Ordering::Relaxed)
     }
 
-    /// The epoch has moved on while the guest runs: how to wait for its next slice.
+    /// Whether the running poll has lasted for a whole tick.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.ticks.load(Ordering::Relaxed) > self.polled.load(Ordering::Relaxed) + 1
+    }
+
+    /// Holds the running call to its quota from now on.
     ///
     /// # Errors
     /// The quota, if it is used up.
-    pub(crate) fn tick(self: &Arc<Self>) -> Result<impl Future<Output = ()> + Send + use<>, Duration> {
+    pub(crate) fn check(&self) -> Result<(), Duration> {
         let now = thread_time();
         let mut call = self.call();
         if !self.long.swap(true, Ordering::Relaxed) {
             call.poll_began = now;
         }
+        let used = call.used + now.saturating_sub(call.poll_began);
+        self.quota.filter(|quota| used > *quota).map_or(Ok(()), Err)
+    }
+
+    /// The epoch has moved on while the guest runs: how to wait for its next slice.
+    ///
+    /// # Errors
+    /// As [`CpuMeter::check`].
+    pub(crate) fn tick(self: &Arc<Self>) -> Result<impl Future<Output = ()> + Send + use<>, Duration> {
+        self.check()?;
+        let mut call = self.call();
         if !std::mem::replace(&mut call.computes, true) {
             self.processors.long.fetch_add(1, Ordering::Relaxed);
-        }
-        let used = call.used + now.saturating_sub(call.poll_began);
-        if let Some(quota) = self.quota.filter(|quota| used > *quota) {
-            return Err(quota);
         }
         call.queues = true;
         let me = self.clone();
@@ -251,6 +277,7 @@ impl<F: Future + Unpin> Future for Metered<F> {
         if self.meter.is_long() {
             self.meter.poll_begins();
         }
+        self.meter.polled.store(self.meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
         let began = thread_time();
         let result = Pin::new(&mut self.call).poll(cx);
         let now = thread_time();
@@ -276,7 +303,7 @@ mod tests {
     use super::*;
 
     fn meter(quota: Option<Duration>) -> Arc<CpuMeter> {
-        Arc::new(CpuMeter::new(quota, Arc::default()))
+        Arc::new(CpuMeter::new(quota, Arc::default(), Arc::default()))
     }
 
     /// A call that has used so much and then waits for so long.
@@ -316,8 +343,9 @@ mod tests {
     #[tokio::test]
     async fn new_calls_wait_only_while_long_ones_fill_the_processors() {
         let processors = Arc::new(Processors::default());
-        let meters: Vec<_> =
-            (0..processors.count).map(|_| Arc::new(CpuMeter::new(None, processors.clone()))).collect();
+        let meters: Vec<_> = (0..processors.count)
+            .map(|_| Arc::new(CpuMeter::new(None, processors.clone(), Arc::default())))
+            .collect();
         let calls: Vec<_> = meters.iter().map(|meter| metered(meter, std::future::ready(()))).collect();
         assert!(processors.first().await.is_none());
         for meter in &meters {

@@ -6,7 +6,7 @@ mod memory;
 mod stack;
 mod store;
 
-pub(crate) use cpu::{Processors, metered};
+pub(crate) use cpu::{CpuMeter, Processors, metered};
 pub(crate) use data::Data;
 pub(crate) use memory::{DEFAULT_MEMORY, Lent};
 pub(crate) use stack::FRAME;

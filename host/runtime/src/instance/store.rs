@@ -47,11 +47,11 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let engine = runtime.engine();
     let deterministic = engine.deterministic().cloned();
     let grant = module.grant();
-    let session = Session::new(grant.clone(), runtime);
     let quota = grant.policy().quotas().cpu_ms_per_run.map(Duration::from_millis);
     // A command is started by the operator, who sees how long it takes. All else is asked for by others.
     let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.call_cpu()));
-    let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone()));
+    let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.ticks()));
+    let session = Session::new(grant.clone(), runtime, cpu.clone());
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
     let network = Network { runtime: runtime.clone(), grant: grant.clone() };
@@ -83,10 +83,7 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
             if let Some(profiles) = runtime.engine().profiles() {
                 profiles.sample(grant.name(), &store);
             }
-            let slice = cpu.tick().map_err(|quota| {
-                grant.exceeded(Quota::Cpu);
-                RunError::CpuQuota { quota }
-            })?;
+            let slice = cpu.tick().map_err(|quota| store.data().session.out_of_cpu(quota))?;
             Ok(UpdateDeadline::YieldCustom(1, Box::pin(slice)))
         });
     }

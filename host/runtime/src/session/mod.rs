@@ -10,6 +10,7 @@ mod error;
 mod grant;
 mod locks;
 mod outbox;
+mod preempt;
 mod quota;
 mod registrations;
 
@@ -22,7 +23,7 @@ pub use registrations::{Registrations, Timer, Watch, When};
 use crate::backend::Backend;
 use crate::bus::Message;
 use crate::error::RunError;
-use crate::instance::Lent;
+use crate::instance::{CpuMeter, Lent};
 use crate::runtime::Runtime;
 use crate::turn::Gate;
 use bytes::Bytes;
@@ -68,6 +69,7 @@ pub struct Session {
     memory: Lent,
     /// What the turn has published.
     outbox: Vec<Message>,
+    cpu: Arc<CpuMeter>,
     /// What the turn has locked.
     locks: BTreeMap<String, Lock>,
     /// There while `lifecycle.init` runs.
@@ -84,12 +86,13 @@ struct Open {
 
 impl Session {
     /// A session that has not done anything yet.
-    pub(crate) fn new(grant: Arc<ModuleGrant>, runtime: &Runtime) -> Session {
+    pub(crate) fn new(grant: Arc<ModuleGrant>, runtime: &Runtime, cpu: Arc<CpuMeter>) -> Session {
         let (gate, writer) = (Gate::new(), next_writer());
         Session {
             memory: Lent::nothing(runtime.shares().clone(), grant.clone()),
             grant,
             backend: runtime.backend().clone(),
+            cpu,
             gate,
             writer,
             open: None,
@@ -346,6 +349,8 @@ impl Session {
         &mut self,
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
+        // The error ends the guest on its way there: see `check_cpu`.
+        self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         // Before the step, which cannot be taken back alone: so the count lags by one write.
         self.count_memory()?;
         let open = self.open().await?;

@@ -36,19 +36,25 @@ impl LineLog {
         for piece in bytes.split_inclusive(|b| *b == b'\n').flat_map(|line| line.chunks(MAX_LINE)) {
             partial.extend_from_slice(piece);
             if piece.ends_with(b"\n") || partial.len() >= MAX_LINE {
-                self.0.say(&partial);
+                let said = self.0.say(&partial);
                 partial.clear();
+                if !said {
+                    return;
+                }
             }
         }
     }
 }
 
 impl Inner {
-    fn say(&self, line: &[u8]) {
-        if self.grant.may_log_bytes(line.len()) {
+    /// False if the module has logged too much.
+    fn say(&self, line: &[u8]) -> bool {
+        let may = self.grant.may_log_bytes(line.len());
+        if may {
             let text = String::from_utf8_lossy(line);
             tracing::info!(target: "numax::guest", module = %self.grant.name(), stream = self.stream, "{}", text.trim_end());
         }
+        may
     }
 }
 

@@ -140,3 +140,17 @@ async fn a_profile_names_the_function_that_burns_the_time() {
         "{thread}"
     );
 }
+
+#[tokio::test]
+async fn calls_in_a_row_without_a_loop_are_held_to_the_quota() {
+    let text = format!(
+        r#"(module (import "nx" "hash_sha256" (func $hash (param i32 i32 i32 i32) (result i32)))
+            (memory (export "memory") 32) (func (export "run") {}))"#,
+        "(drop (call $hash (i32.const 0) (i32.const 1000000) (i32.const 0) (i32.const 32)))".repeat(3000)
+    );
+    let (node, engine, policy) = (Node::new(), new_engine(10), policy("[quotas]\ncpu_ms_per_run = 20"));
+    let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
+    let module = artifact.unwrap().load(&engine).unwrap();
+    let ended = Runtime::new(engine, node.backend()).run_command(&module).await;
+    assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{ended:?}");
+}
