@@ -19,7 +19,7 @@ pub const VERSION: &str = "0.2.0";
 /// The files of `numax:runtime` itself.
 const NUMAX: &[(&str, &str)] = files!(
     "changes.wit" "cluster.wit" "common.wit" "counters.wit" "docs.wit" "lifecycle.wit" "lists.wit" "live.wit" "local.wit"
-    "maps.wit" "messaging.wit" "registers.wit" "sets.wit" "timers.wit" "turn.wit" "worlds.wit"
+    "maps.wit" "messaging.wit" "passwords.wit" "registers.wit" "sets.wit" "timers.wit" "turn.wit" "worlds.wit"
 );
 
 /// The WASI packages it uses, one file each. A package stands after those it uses: that is the order to parse them in.
