@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
@@ -25,10 +24,12 @@ def send(url: str, method: str, headers: dict[str, str], body: bytes, timeout: f
     except (Err, ValueError):
         raise Invalid("the request has a URL, a method or a header that cannot be sent") from None
     with coming:
-        # The answer says why a body was not taken.
-        with suppress(Err), sink:
+        try:
             with sink.write() as stream:
                 _write(stream, body)
+        except Err:
+            sink.__exit__(None, None, None)  # the answer says why it was not taken
+        else:
             _types.OutgoingBody.finish(sink, None)
         with coming.subscribe() as ready:
             ready.block()
