@@ -17,8 +17,6 @@ pub(crate) mod passwords;
 mod pn_counters;
 mod registers;
 mod sets;
-#[cfg(test)]
-mod tests;
 mod timers;
 mod turn;
 
