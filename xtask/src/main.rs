@@ -9,6 +9,7 @@ mod demo;
 mod dependencies;
 mod dist;
 mod foreground;
+mod fuzz;
 mod guests;
 mod lan;
 mod others;
@@ -56,6 +57,8 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
+    /// Fuzz the decoders of what other nodes send.
+    Fuzz(fuzz::Options),
     /// Generate every binding from `wit/` again.
     Bindings,
     /// The static program in an archive, with its hash and its installer.
@@ -63,6 +66,9 @@ enum Command {
 }
 
 fn main() -> ExitCode {
+    if let Some(status) = fuzz::as_wrapper() {
+        return status;
+    }
     let done = match Cli::parse().command {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test::run(&options),
@@ -73,6 +79,7 @@ fn main() -> ExitCode {
         Command::Dist(options) => dist::run(&options),
         Command::Bench { rest } => bench(&rest),
         Command::Sim { rest } => passed_on("numax-sim", &rest),
+        Command::Fuzz(options) => fuzz::run(&options),
         Command::Bindings => setup::toolchain().and_then(|()| setup::bindings()),
     };
     match done {

@@ -17,6 +17,8 @@ mod credentials;
 pub mod discovery;
 mod files;
 mod frame;
+#[doc(hidden)]
+pub mod fuzz;
 pub mod identity;
 pub mod join;
 mod net;

@@ -15,7 +15,7 @@ mod events;
 mod handle;
 mod link;
 mod outbox;
-mod ready;
+pub(crate) mod ready;
 mod report;
 mod shared;
 mod table;

@@ -90,7 +90,7 @@ pub(super) async fn hear(connection: &Arc<dyn Connection>) -> Result<Ready, Clos
     Ok(Ready { instance, cluster, rest })
 }
 
-fn decode(frame: &[u8]) -> Option<(u64, ClusterName)> {
+pub(crate) fn decode(frame: &[u8]) -> Option<(u64, ClusterName)> {
     let (instance, rest) = frame.strip_prefix(&[READY])?.split_first_chunk()?;
     let (length, rest) = rest.split_first()?;
     let name = str::from_utf8(rest.get(..usize::from(*length))?).ok()?;

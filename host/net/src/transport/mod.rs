@@ -7,7 +7,7 @@ mod half_open;
 mod quic;
 mod race;
 mod settings;
-mod tcp;
+pub(crate) mod tcp;
 
 use std::{
     fmt, io,

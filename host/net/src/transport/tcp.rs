@@ -3,7 +3,7 @@
 //! The multiplexer is our own because it must send lower classes first, which neither `h2` nor `yamux` does.
 
 mod connection;
-mod record;
+pub(crate) mod record;
 mod streams;
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};

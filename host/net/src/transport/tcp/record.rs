@@ -7,7 +7,7 @@ pub(super) const MAX_DATA: usize = 16 * 1024 - HEAD;
 const HEAD: usize = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Record {
+pub(crate) enum Record {
     /// The next bytes of the sender's stream of a class. The first such record opens it.
     Data(u8, Bytes),
     /// The end of the sender's stream of a class.
@@ -36,7 +36,7 @@ impl Record {
     }
 
     /// Takes the first record, if all of it is there.
-    pub(super) fn decode(input: &mut BytesMut) -> Result<Option<Self>, String> {
+    pub(crate) fn decode(input: &mut BytesMut) -> Result<Option<Self>, String> {
         let Some(&[kind, class, high, low]) = input.first_chunk() else { return Ok(None) };
         let length = usize::from(u16::from_be_bytes([high, low]));
         if input.len() < HEAD + length {

@@ -1,0 +1,56 @@
+//! Fuzz targets: one for each decoder of bytes that come from other nodes. See the README beside this crate.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a target fails by panicking")]
+
+mod data;
+mod protocol;
+mod transport;
+
+use bytes::Bytes;
+use numax_net::fuzz as net;
+
+/// Something to be fuzzed.
+pub struct Target {
+    /// Its name on the command line, and that of its folder in the corpus.
+    pub name: &'static str,
+    /// Takes any input, and says whether it was accepted. Panics when a promise is broken.
+    pub run: fn(Bytes) -> bool,
+    /// Inputs that are accepted.
+    pub seeds: fn() -> Vec<Bytes>,
+}
+
+/// All targets, from the socket inwards.
+pub const TARGETS: &[Target] = &[
+    Target { name: "records", run: net::records, seeds: transport::record_seeds },
+    Target { name: "frames", run: transport::frames, seeds: transport::frame_seeds },
+    Target { name: "ready", run: net::ready, seeds: transport::ready_seeds },
+    Target { name: "certificate", run: net::certificate, seeds: net::certificate_seeds },
+    Target { name: "revocations", run: net::revocations, seeds: net::revocation_seeds },
+    Target { name: "address", run: transport::address, seeds: transport::address_seeds },
+    Target { name: "message", run: protocol::message, seeds: protocol::message_seeds },
+    Target { name: "step", run: protocol::step, seeds: protocol::step_seeds },
+    Target { name: "batch", run: data::batch, seeds: data::batches },
+    Target { name: "page", run: data::page, seeds: data::pages },
+    Target { name: "text", run: data::text, seeds: data::text_seeds },
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seeds_are_accepted_and_what_failed_once_does_no_more() {
+        for Target { name, run, seeds } in TARGETS {
+            assert!(!seeds().is_empty(), "{name} has no seeds");
+            for seed in seeds() {
+                assert!(run(seed.clone()), "{name} refuses its seed {seed:?}");
+                run(seed.slice(..seed.len() / 2));
+            }
+            let found = std::fs::read_dir(format!("{}/corpus/{name}", env!("CARGO_MANIFEST_DIR")));
+            for file in found.into_iter().flatten().map(|entry| entry.unwrap().path()) {
+                println!("{}", file.display());
+                run(std::fs::read(file).unwrap().into());
+            }
+        }
+    }
+}

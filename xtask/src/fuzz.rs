@@ -1,0 +1,86 @@
+//! `cargo xtask fuzz`: libFuzzer on the targets of `fuzz/`.
+//!
+//! This program is also the compiler's wrapper that instruments our crates. Cargo keeps what such a wrapper makes apart,
+//! and takes all dependencies from the ordinary build.
+
+use crate::{setup, shell};
+use anyhow::{Context, Result, ensure};
+use std::process::{Command, ExitCode};
+
+/// Set while this program is the wrapper.
+const WRAPPING: &str = "NUMAX_FUZZ_WRAPPER";
+
+/// What libFuzzer needs to see which branches and comparisons an input reaches.
+const COVERAGE: [&str; 5] = [
+    "-Cpasses=sancov-module",
+    "-Cllvm-args=-sanitizer-coverage-level=3",
+    "-Cllvm-args=-sanitizer-coverage-inline-8bit-counters",
+    "-Cllvm-args=-sanitizer-coverage-pc-table",
+    "-Cllvm-args=-sanitizer-coverage-trace-compares",
+];
+
+/// Options of `cargo xtask fuzz`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// The targets to run; all when none is named.
+    targets: Vec<String>,
+    /// For how long each runs.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    seconds: u32,
+}
+
+/// Runs the compiler, if cargo has called this program in its place.
+pub fn as_wrapper() -> Option<ExitCode> {
+    std::env::var_os(WRAPPING)?;
+    let mut arguments = std::env::args_os().skip(1);
+    let mut rustc = Command::new(arguments.next()?);
+    rustc.args(arguments);
+    // Not build scripts, which are linked without libFuzzer.
+    if std::env::var("CARGO_CRATE_NAME").is_ok_and(|name| name.starts_with("numax")) {
+        rustc.args(COVERAGE);
+    }
+    Some(if rustc.status().is_ok_and(|status| status.success()) {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
+}
+
+/// Builds the fuzzer and runs the targets one after the other.
+pub fn run(options: &Options) -> Result<()> {
+    setup::toolchain()?;
+    let mut build = shell::cargo();
+    build.args(["build", "--package", "numax-fuzz", "--features", "libfuzzer"]);
+    shell::run(build.env(WRAPPING, "1").env("RUSTC_WORKSPACE_WRAPPER", std::env::current_exe()?))?;
+    let learnt = shell::target_dir().join("fuzz");
+    std::fs::create_dir_all(&learnt)?;
+    let fuzzer = || shell::program(shell::target_dir().join("debug/numax-fuzz"));
+    let all = shell::output(fuzzer().current_dir(&learnt))?;
+    let all: Vec<String> = all.lines().map(str::to_owned).collect();
+    let mut failed = Vec::new();
+    for target in if options.targets.is_empty() { &all } else { &options.targets } {
+        ensure!(all.contains(target), "there is no target {target}; there are {}", all.join(", "));
+        let found = format!("fuzz/corpus/{target}/");
+        std::fs::create_dir_all(shell::root().join(&found))?;
+        let run = fuzzer()
+            .env("NUMAX_FUZZ", target)
+            .args([format!("-max_total_time={}", options.seconds), format!("-artifact_prefix={found}")])
+            .args(["-timeout=20", "-rss_limit_mb=1024"])
+            .arg(learnt.join(target))
+            .output()
+            .context("the fuzzer does not start")?;
+        let said = String::from_utf8_lossy(&run.stderr);
+        let figures = said.lines().rfind(|line| line.contains(" cov: ")).unwrap_or_default();
+        println!("{target}: {figures}");
+        if !run.status.success() {
+            println!("{}", &said[said.find(figures).unwrap_or(0) + figures.len()..]);
+        }
+        failed.extend((!run.status.success()).then_some(found));
+    }
+    ensure!(
+        failed.is_empty(),
+        "inputs that fail are in {}; `cargo test -p numax-fuzz` replays them",
+        failed.join(", ")
+    );
+    Ok(())
+}
