@@ -63,11 +63,17 @@ fn median(rounds: u32, round: impl FnMut(u32) -> Result<Duration>) -> Result<Dur
     all.get(all.len() / 2).copied().context("no rounds")
 }
 
-/// Asks once; the answer must have these words.
+/// Asks until the answer has these words: a save may be seen as two changes, of which the first is an empty file.
 fn expect(url: &str, words: &str) -> Result<()> {
-    let (_, body) = ask("GET", url, "")?;
-    ensure!(body.contains(words), "{url} answers {body:?}, not {words:?}");
-    Ok(())
+    let began = Instant::now();
+    loop {
+        let (_, body) = ask("GET", url, "")?;
+        if body.contains(words) {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < crate::cluster::AGREE, "{url} answers {body:?}, not {words:?}");
+        thread::sleep(Duration::from_millis(5));
+    }
 }
 
 struct Author<'a> {

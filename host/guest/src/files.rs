@@ -40,8 +40,9 @@ fn copy(from: &Path, to: &Path, root: &Path) -> io::Result<()> {
         if about.is_dir() && !entry.is_symlink() {
             copy(&entry, &there, root)?;
         } else if about.is_file() && entry.canonicalize()?.starts_with(root) {
+            // Times of files move in ticks: a copy of the same time may be older than the last edit.
             let same =
-                |old: fs::Metadata| Ok(old.len() == about.len() && old.modified()? >= about.modified()?);
+                |old: fs::Metadata| Ok(old.len() == about.len() && old.modified()? > about.modified()?);
             if !fs::metadata(&there).and_then(same).unwrap_or(false) {
                 fs::copy(&entry, &there)?;
             }
