@@ -87,6 +87,11 @@ impl Node {
         Self::new(&self.numax, &self.home, name, Path::new(module))
     }
 
+    /// Adds a further module.
+    pub fn module(&mut self, module: &Path) {
+        self.command.push(module.display().to_string());
+    }
+
     /// Adds a flag with its value.
     pub fn flag(&mut self, flag: &str, value: impl std::fmt::Display) {
         self.command.extend([flag.into(), value.to_string()]);

@@ -23,15 +23,13 @@ pub const CURL: Tool = ("curl", "curl");
 pub const VDE: [Tool; 2] = [("vde_switch", "vde-switch"), ("wirefilter", "vde-wirefilter")];
 const ALWAYS: [Tool; 3] = [("unshare", "util-linux"), ("ip", "iproute2"), ("nft", "nftables")];
 
-/// Installs what is missing where that can be done; says why this machine cannot have a LAN with these tools.
-pub fn obstacle(tools: &[Tool]) -> Option<String> {
-    let works =
-        |command: &mut Command| command.stdin(Stdio::null()).output().is_ok_and(|out| out.status.success());
-    if !works(&mut sh("test $(id -u) = 0")) {
-        return Some("network namespaces need root".into());
-    }
-    let missing =
-        ALWAYS.iter().chain(tools).filter(|(program, _)| !works(&mut sh(&format!("command -v {program}"))));
+fn works(command: &mut Command) -> bool {
+    command.stdin(Stdio::null()).output().is_ok_and(|out| out.status.success())
+}
+
+/// Installs the tools that are missing; says why that cannot be done.
+pub fn install(tools: &[Tool]) -> Option<String> {
+    let missing = tools.iter().filter(|(program, _)| !works(&mut sh(&format!("command -v {program}"))));
     let packages = missing.map(|(_, package)| *package).collect::<Vec<_>>().join(" ");
     if !packages.is_empty() {
         eprintln!("   installing {packages}");
@@ -41,6 +39,17 @@ pub fn obstacle(tools: &[Tool]) -> Option<String> {
         if !works(sh(&install).env("DEBIAN_FRONTEND", "noninteractive")) {
             return Some(format!("it needs {packages}, which apt-get did not install"));
         }
+    }
+    None
+}
+
+/// Installs what is missing where that can be done; says why this machine cannot have a LAN with these tools.
+pub fn obstacle(tools: &[Tool]) -> Option<String> {
+    if !works(&mut sh("test $(id -u) = 0")) {
+        return Some("network namespaces need root".into());
+    }
+    if let Some(why) = install(&[&ALWAYS, tools].concat()) {
+        return Some(why);
     }
     let trial = format!(
         "set -e; {}; {}; nft add rule bridge lan loss numgen random mod 2 0 drop",

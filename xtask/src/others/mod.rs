@@ -1,17 +1,18 @@
 //! `cargo xtask test --others`: tests against programs of others, and those that need root.
 //!
-//! What a machine cannot do is said and skipped. Each case runs in a process with namespaces of its own, in which it may
+//! What a machine cannot do is said and skipped. Each case of a network runs in a process with namespaces of its own, in which it may
 //! build a [`Lan`](crate::lan::hosts::Lan), and with which all that it started ends.
 
 mod discovery;
+mod guests;
 mod guide;
 mod transport;
 
 use crate::lan::hosts::Process;
 use crate::lan::network::{self, CURL, DNSMASQ, Tool};
-use crate::{lan, shell};
+use crate::{lan, setup, shell};
 use anyhow::{Context, Result, ensure};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// Name, the programs of others that it needs, and the test.
@@ -27,6 +28,14 @@ const CASES: &[Case] = &[
     ("mdns_example", &[CURL], guide::discovery_lan),
     ("mdns_on_one_machine", &[], discovery::mdns_on_one_machine),
     ("mdns_without_interface", &[], discovery::mdns_without_interface),
+];
+
+/// The same for a test that is given the program. It has no namespaces, because it builds from registries.
+type GuestCase = (&'static str, &'static [Tool], fn(&Path) -> Result<()>);
+
+const GUESTS: &[GuestCase] = &[
+    ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
+    ("other_hosts", &[], guests::other_hosts),
 ];
 
 /// Options of `cargo xtask test --others`.
@@ -51,7 +60,8 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
     }
     let start = Instant::now();
     let is_late = || options.within.is_some_and(|seconds| start.elapsed().as_secs() >= seconds);
-    let names: Vec<_> = CASES.iter().map(|(name, ..)| *name).collect();
+    let names: Vec<_> =
+        CASES.iter().map(|(name, ..)| *name).chain(GUESTS.iter().map(|(name, ..)| *name)).collect();
     ensure!(
         names.iter().any(|name| name.contains(filter)),
         "no test is called so; there are: {}",
@@ -85,6 +95,26 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
             Some(status) if status.success() => passed += 1,
             Some(_) => failed.push(*name),
             None => not_reached.push(*name),
+        }
+    }
+    for (name, tools, test) in GUESTS.iter().filter(|(name, ..)| name.contains(filter)) {
+        if is_late() {
+            not_reached.push(*name);
+        } else if let Some(why) = network::install(tools) {
+            eprintln!("   skipped: {name} ({why})");
+            skipped += 1;
+        } else {
+            let numax = options
+                .program
+                .as_deref()
+                .map_or_else(setup::numax, |path| Ok(std::path::absolute(path)?))?;
+            match shell::step(&format!("others: {name}"), || test(&numax)) {
+                Ok(()) => passed += 1,
+                Err(error) => {
+                    eprintln!("{error:#}");
+                    failed.push(*name);
+                }
+            }
         }
     }
     println!("others: {passed} passed, {} failed, {skipped} skipped", failed.len());

@@ -1,0 +1,118 @@
+//! Guests that the tools of others build: apps for Spin and wasmCloud, and a core module in C.
+
+use crate::cluster::{AGREE, Node};
+use crate::shell;
+use anyhow::{Result, ensure};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+/// The apps of `xtask/other-hosts` that run: name, store, and the answer once each node has had a POST with its name.
+const RUNNING: [(&str, &str, &str); 8] = [
+    ("spin_greeting", "default", "hello hello"),
+    ("spin_notes", "notes", "abc"),
+    ("spin_report", "default", "3"),
+    ("spin_seats", "seats", "abc"),
+    ("spin_stock", "default", "-6"),
+    ("wasmcloud_greeting", "default", "hello"),
+    ("wasmcloud_tags", "tags", "abc"),
+    ("wasmcloud_visits", "default", "3"),
+];
+
+/// The others, with what `numax check` must say.
+const REFUSED: [(&str, &str); 2] = [
+    ("spin_sqlite", "fermyon:spin/sqlite@2.0.0: unknown"),
+    ("wasmcloud_broker", "wasmcloud:messaging/consumer@0.2.0: unknown"),
+];
+
+/// Builds the apps, and gives their folder.
+fn build_apps() -> Result<PathBuf> {
+    let target = shell::target_dir().join("other-hosts");
+    // The two SDKs pin versions of the crate `wasi` that exclude each other, so they cannot share a workspace.
+    for host in ["spin", "wasmcloud"] {
+        let mut cargo = shell::cargo();
+        cargo
+            .args(["build", "--locked", "--examples", "--target=wasm32-wasip2", "--target-dir"])
+            .arg(&target);
+        shell::run(cargo.arg(format!("--manifest-path=xtask/other-hosts/{host}/Cargo.toml")))?;
+    }
+    Ok(target.join("wasm32-wasip2/debug/examples"))
+}
+
+/// Apps for other hosts share their stores over three nodes, under the policies that `policy init` writes.
+pub fn other_hosts(numax: &Path) -> Result<()> {
+    let (built, home) = (build_apps()?, tempfile::tempdir()?);
+    let wasm = |name: &str| built.join(name).with_extension("wasm");
+    for (name, words) in REFUSED {
+        let checked = Command::new(numax).arg("check").arg(wasm(name)).output()?;
+        let said = String::from_utf8_lossy(&checked.stdout);
+        ensure!(!checked.status.success() && said.contains(words), "{name}: {said}");
+    }
+    for (index, (name, store, _)) in RUNNING.into_iter().enumerate() {
+        let least = shell::output(Command::new(numax).args(["policy", "init", "--stdout"]).arg(wasm(name)))?;
+        let grants = least.replace("\"default\"", &format!("{store:?}"));
+        // One of them answers `/`, which shows that a node is ready.
+        let route = if index == 0 { "*" } else { name };
+        let policy = format!("{grants}\nenv = ['greeting']\n[http]\nroutes = ['/{route}']\n");
+        fs::write(wasm(name).with_extension("policy.toml"), policy)?;
+    }
+
+    let mut nodes: Vec<Node> = Vec::new();
+    for name in ["a", "b", "c"] {
+        let [first, others @ ..] = RUNNING.map(|(name, ..)| wasm(name));
+        let mut node = Node::new(numax, home.path(), name, &first)?;
+        others.iter().for_each(|module| node.module(module));
+        node.flag("--env", "greeting=hello");
+        node.join(&Vec::from_iter(nodes.iter().map(|node| node.cluster)));
+        node.start()?;
+        node.ready()?;
+        // Until an app is loaded, the first one answers in its place.
+        until(&node, "all apps", || Ok(node.log().contains("listening on http")))?;
+        nodes.push(node);
+    }
+    for node in &nodes {
+        for (name, ..) in RUNNING {
+            let answer = node.post(&format!("/{name}?{}", node.name), &node.name)?;
+            ensure!(answer.status == 200, "{name}: {answer:?}\n{}", node.tail());
+        }
+    }
+    for node in &nodes {
+        for (name, _, wanted) in RUNNING {
+            until(node, &format!("{wanted:?} from {name}"), || {
+                Ok(node.ask("GET", &format!("/{name}"))?.body == wanted)
+            })?;
+        }
+        ensure!(node.log().contains("somebody is greeted"), "wasi:logging left no line:\n{}", node.tail());
+    }
+    Ok(())
+}
+
+fn until(node: &Node, what: &str, holds: impl Fn() -> Result<bool>) -> Result<()> {
+    // Long enough to compile all apps on a busy machine.
+    let deadline = Instant::now() + 5 * AGREE;
+    while !holds()? {
+        ensure!(
+            Instant::now() < deadline,
+            "node {} still lacks {what}; its log:\n{}",
+            node.name,
+            node.tail()
+        );
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    Ok(())
+}
+
+/// A core module that clang builds runs under its least policy, and finds its values again.
+pub fn legacy_c(numax: &Path) -> Result<()> {
+    let home = tempfile::tempdir()?;
+    let mut clang = shell::program("clang");
+    clang.args(["--target=wasm32", "-O2", "-nostdlib", "-Wl,--no-entry", "host/runtime/tests/legacy/old.c"]);
+    shell::run(clang.arg("-o").arg(home.path().join("old.wasm")))?;
+    let run = |line: &str| shell::output(Command::new(numax).args(line.split(' ')).current_dir(home.path()));
+    run("policy init old.wasm")?;
+    run("run old.wasm")?;
+    let values = run("run old.wasm --print-pncounter old:stock --print-rga old:list")?;
+    ensure!(values.trim() == "old:stock = -10000000000\nold:list = [a, b]", "{values}");
+    Ok(())
+}
