@@ -17,6 +17,8 @@ pub(crate) mod passwords;
 mod pn_counters;
 mod registers;
 mod sets;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod turn;
 

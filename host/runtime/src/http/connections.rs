@@ -425,6 +425,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
+        let all = Connections::new(3);
+        let (carrier, young) = (all.admit().await, all.admit().await);
+        // However slowly this test runs.
+        young.state.idle.store(BUSY / 2, Ordering::Relaxed);
+        carrier.state.idle.store(BUSY / 4, Ordering::Relaxed);
+        let stream = carrier.admit_stream().await.unwrap();
+        stream.state.idle.store(BUSY / 2 + 1, Ordering::Relaxed);
+        let closing = || [&stream, &carrier, &young].map(|it| it.state.closing.load(Ordering::Relaxed));
+        assert!(carrier.admit_stream().await.is_none());
+        assert_eq!(closing(), [true, false, false]);
+        all.close_idle();
+        assert_eq!(closing(), [true, true, false]);
+    }
+
+    #[tokio::test]
     async fn the_one_that_has_been_idle_longest_makes_room() {
         let all = Connections::new(2);
         let first = Arc::new(all.admit().await);
