@@ -174,7 +174,8 @@ fn what_is_in_force_is_a_file_that_says_why() {
     std::fs::write(&file, ALL).unwrap();
     let inputs = inputs(&[], &[("NX_DURABILITY", "none")], Some(file.clone()));
     let shown = in_force(&inputs, false).unwrap();
-    let line = format!("durability = \"none\"  # NX_DURABILITY; {}:17 says \"fsync\"\n", file.display());
+    let at = 1 + ALL.lines().position(|line| line.starts_with("durability")).unwrap();
+    let line = format!("durability = \"none\"  # NX_DURABILITY; {}:{at} says \"fsync\"\n", file.display());
     assert!(shown.contains(&line) && shown.contains("cache_rows = 10  #"), "{shown}");
 
     let values = |config: NodeConfig| (config.peers.value, config.cache_rows.value, config.modules);

@@ -261,9 +261,14 @@ async fn who_holds_a_lock_reads_and_writes_with_nobody_in_between() {
     assert_eq!(seen, ["0", "1"]);
 }
 
-/// Commit points that this guest cannot reach: `outbound`, `folders` and `commands` try them.
-const UNREACHABLE: &[&str] =
-    &["wasi:filesystem/types#", "wasi:sockets/tcp#", "wasi:sockets/udp#", "wasi:cli/exit#"];
+/// Commit points that this guest cannot reach: `outbound`, `folders`, `commands` and `compat` try them.
+const UNREACHABLE: &[&str] = &[
+    "wasi:filesystem/types#",
+    "wasi:sockets/tcp#",
+    "wasi:sockets/udp#",
+    "wasi:cli/exit#",
+    "wasi:keyvalue/atomics#",
+];
 
 #[tokio::test]
 async fn a_turn_holds_a_hundred_locks_and_no_more() {

@@ -101,7 +101,7 @@ fn a_broken_run_becomes_small() {
     let plan = Plan::new(seeds, planted.scenario, None);
     let shrunk = shrink(&plan, Some(planted.bug), Budget { runs: 400 }).unwrap();
     let (before, after) = (plan.entries.len(), shrunk.plan.entries.len());
-    assert!(after * 10 < before && after < 20, "from {before} entries to {after}");
+    assert!(after * 10 < before && after < 20, "from {before} entries to {after} in {} runs", shrunk.runs);
     assert_eq!(run_with(&shrunk.plan, Some(planted.bug)), shrunk.outcome);
     assert!(run(&shrunk.plan).violations.is_empty());
     assert!(shrink(&plan, None, Budget::default()).is_none(), "nothing is wrong with it");
