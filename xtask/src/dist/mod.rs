@@ -1,5 +1,6 @@
 //! `cargo xtask dist`: what people install. One static program in an archive, and an installer that knows the archive's hash.
 
+mod licences;
 pub mod mirror;
 
 use crate::shell;
@@ -96,5 +97,6 @@ fn lay_out(program: &Path, prefix: &Path) -> Result<PathBuf> {
         fs::write(place(path)?, shell::output(shell::program(&numax).args(["completions", name]))?)?;
     }
     fs::copy(shell::root().join("LICENSE"), place("share/doc/numax/LICENSE")?)?;
+    fs::write(place("share/doc/numax/THIRD-PARTY")?, licences::of_dependencies(TARGET)?)?;
     Ok(numax)
 }
