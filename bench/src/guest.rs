@@ -16,7 +16,7 @@ const MODES: [(&str, &str, u64); 3] = [
 ];
 const SPREAD: usize = 10_000;
 
-/// Increments per second in each way, at durability `interval`, on sled.
+/// Increments per second in each way, at durability `interval`.
 pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
     let wasm = product.guest("increments")?;
     let home = tempfile::tempdir()?;
@@ -27,7 +27,7 @@ pub fn run(product: &Product, rounds: usize) -> Result<Vec<Figure>> {
             guest.push(component(product, &wasm, &home.path().join(format!("{mode}-{round}")), mode, count)?);
             native.push(replica(&home.path().join(format!("{mode}-{round}-native")), mode, count)?);
         }
-        let what = format!("{what} (interval, sled)");
+        let what = format!("{what} (interval)");
         figures.push(Figure::new("guest", &what, "op/s", &guest, "replica without wasm", &native));
     }
     Ok(figures)

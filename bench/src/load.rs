@@ -4,6 +4,8 @@ use anyhow::{Result, ensure};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
 use hyper::Request;
+use hyper::client::conn::http1;
+use hyper::header::HeaderValue;
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -23,7 +25,7 @@ pub fn run(address: SocketAddr, connections: usize, time: Duration) -> Result<Lo
     runtime.block_on(async move {
         let start = Instant::now();
         let tasks: Vec<_> =
-            (0..connections).map(|_| tokio::spawn(connection(address, start + time))).collect();
+            (0..connections).map(|_| tokio::spawn(until(address, "/", start + time))).collect();
         let mut requests = 0;
         for task in tasks {
             requests += task.await??;
@@ -32,18 +34,46 @@ pub fn run(address: SocketAddr, connections: usize, time: Duration) -> Result<Lo
     })
 }
 
-async fn connection(address: SocketAddr, end: Instant) -> Result<u64> {
-    let stream = TcpStream::connect(address).await?;
-    stream.set_nodelay(true)?;
-    let (mut sender, driver) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(driver);
-    let mut requests = 0;
+/// Asks for a path on one connection until `end`; how often.
+pub async fn until(address: SocketAddr, path: &'static str, end: Instant) -> Result<u64> {
+    let (mut client, mut requests) = (Client::connect(address).await?, 0);
     while Instant::now() < end {
-        let request = Request::get("/").header("host", "bench").body(Empty::<Bytes>::new())?;
-        let answer = sender.send_request(request).await?;
-        ensure!(answer.status() == 200, "the server answered {}", answer.status());
-        ensure!(!answer.into_body().collect().await?.to_bytes().is_empty(), "the body is empty");
+        client.get(path, None).await?;
         requests += 1;
     }
     Ok(requests)
+}
+
+/// In an answer, the batch that the request wrote; in a request, a batch that the node is to wait for.
+const BATCH: &str = "numax-batch";
+
+/// One connection.
+pub struct Client(http1::SendRequest<Empty<Bytes>>);
+
+impl Client {
+    pub async fn connect(address: SocketAddr) -> Result<Self> {
+        let stream = TcpStream::connect(address).await?;
+        stream.set_nodelay(true)?;
+        let (sender, driver) = http1::handshake(TokioIo::new(stream)).await?;
+        tokio::spawn(driver);
+        Ok(Self(sender))
+    }
+
+    /// The body of the answer, given once the node has the batch `after`, and the batch that the answer names.
+    pub async fn get(
+        &mut self,
+        path: &str,
+        after: Option<&HeaderValue>,
+    ) -> Result<(Bytes, Option<HeaderValue>)> {
+        let mut request = Request::get(path).header("host", "bench");
+        if let Some(batch) = after {
+            request = request.header(BATCH, batch);
+        }
+        self.0.ready().await?;
+        let (mut head, body) = self.0.send_request(request.body(Empty::new())?).await?.into_parts();
+        ensure!(head.status == 200, "the server answered {}", head.status);
+        let body = body.collect().await?.to_bytes();
+        ensure!(!body.is_empty(), "the body is empty");
+        Ok((body, head.headers.remove(BATCH)))
+    }
 }

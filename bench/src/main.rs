@@ -1,9 +1,13 @@
 //! `cargo xtask bench`: every hot path beside its limit, in the same run.
 
+mod cluster;
 mod guest;
 mod http;
 mod load;
+mod mesh;
+mod nodes;
 mod product;
+mod quic;
 mod report;
 mod runtime;
 mod start;
@@ -20,7 +24,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask bench")]
 struct Cli {
-    /// The groups to run; all when none is named.
+    /// The groups to run; when none is named, all but `cluster`, which starts 200 processes.
     groups: Vec<Group>,
     /// Where the figures go as JSON.
     #[arg(long, default_value = "target/bench/results.json")]
@@ -38,8 +42,10 @@ struct Cli {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Group {
+    Cluster,
     Guest,
     Http,
+    Nodes,
     Runtime,
     Start,
 }
@@ -63,6 +69,12 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Start) {
         figures.extend(start::run(&product, cli.rounds).context("group start")?);
+    }
+    if wanted(Group::Nodes) {
+        figures.extend(nodes::run(&product, cli.rounds, cli.seconds).context("group nodes")?);
+    }
+    if cli.groups.contains(&Group::Cluster) {
+        figures.extend(cluster::run(&product).context("group cluster")?);
     }
     print!("{}", report::table(&figures));
     if let Some(dir) = cli.json.parent() {

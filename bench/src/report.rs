@@ -58,6 +58,12 @@ pub fn median(runs: &[f64]) -> f64 {
     sorted.get(sorted.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
+/// What 99 in 100 stay below; NaN of none.
+pub fn p99(mut all: Vec<f64>) -> f64 {
+    all.sort_by(f64::total_cmp);
+    all.get(all.len() * 99 / 100).copied().unwrap_or(f64::NAN)
+}
+
 /// All figures as a table for people.
 pub fn table(figures: &[Figure]) -> String {
     let mut out = String::new();

@@ -1,0 +1,83 @@
+//! Group `cluster`: what a batch costs a node among 200 members, beside the same among 5.
+//!
+//! Both clusters write equally often, all their nodes in turn. What a node needs while nobody writes is taken off, and so is
+//! the cost of writing, which is that of a node without peers.
+
+use crate::load::Client;
+use crate::mesh::Mesh;
+use crate::product::{Product, Server};
+use crate::report::Figure;
+use anyhow::Result;
+use std::time::{Duration, Instant};
+
+/// Between two batches. Two processors do not carry many more to 200 processes.
+const GAP: Duration = Duration::from_millis(100);
+
+/// Batches that are measured: one of each writer.
+const BATCHES: u32 = 200;
+
+pub fn run(product: &Product) -> Result<Vec<Figure>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let of = |members| runtime.block_on(measure(&Mesh::start(product, members)?));
+    let (alone, few, many) = (of(1)?, of(5)?, of(200)?);
+    let received = |cost: &Cost| [(cost.batch - alone.batch) / (cost.members - 1.0)];
+    let idle = |cost: &Cost| [cost.idle / cost.members];
+    Ok(vec![
+        Figure::new(
+            "cluster",
+            "CPU for a received batch, 200 members",
+            "us",
+            &received(&many),
+            "5 members",
+            &received(&few),
+        ),
+        Figure::new(
+            "cluster",
+            "CPU of an idle node, 200 members",
+            "us/s",
+            &idle(&many),
+            "5 members",
+            &idle(&few),
+        ),
+    ])
+}
+
+/// Microseconds of CPU, of all members together.
+struct Cost {
+    members: f64,
+    /// For a second in which nobody writes.
+    idle: f64,
+    /// For a batch, beyond that.
+    batch: f64,
+}
+
+async fn measure(mesh: &Mesh) -> Result<Cost> {
+    let cpu = || mesh.nodes.iter().map(Server::cpu_micros).sum::<Result<f64>>();
+    // A writer's first batches find its tree; meanwhile links end that only served for joining.
+    let first = 4 * mesh.nodes.len();
+    write(mesh, first).await?;
+    mesh.agree(first as u64).await?;
+
+    let (before, start) = (cpu()?, Instant::now());
+    write(mesh, BATCHES as usize).await?;
+    let (between, took) = (cpu()?, start.elapsed());
+    mesh.agree(first as u64 + u64::from(BATCHES)).await?;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    let calm = cpu()?;
+    tokio::time::sleep(took / 2).await;
+    let idle = 2.0 * (cpu()? - calm);
+    Ok(Cost {
+        members: mesh.nodes.len() as f64,
+        idle: idle / took.as_secs_f64(),
+        batch: (between - before - idle) / f64::from(BATCHES),
+    })
+}
+
+async fn write(mesh: &Mesh, batches: usize) -> Result<()> {
+    for node in mesh.nodes.iter().cycle().take(batches) {
+        let next = tokio::time::sleep(GAP);
+        Client::connect(node.address).await?.get("/1", None).await?;
+        next.await;
+    }
+    Ok(())
+}

@@ -1,0 +1,49 @@
+//! A cluster of processes on loopback that run the guest `turns`.
+
+use crate::load::Client;
+use crate::product::{Product, Server, free_address};
+use anyhow::{Result, ensure};
+use std::time::{Duration, Instant};
+
+/// The nodes; they end with this.
+pub struct Mesh {
+    pub nodes: Vec<Server>,
+    _home: tempfile::TempDir,
+}
+
+impl Mesh {
+    /// Starts nodes that know only the first.
+    pub fn start(product: &Product, count: usize) -> Result<Self> {
+        let (wasm, home) = (product.guest("turns")?, tempfile::tempdir()?);
+        let (first, mut nodes) = (free_address()?.to_string(), Vec::new());
+        for number in 0..count {
+            let (mut command, address) = (product.command(), free_address()?);
+            command.current_dir(&home).env("XDG_DATA_HOME", home.path()).arg("run").arg(&wasm);
+            command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]);
+            match number {
+                0 => command.args(["--listen", &first]),
+                _ => command.args(["--listen", "127.0.0.1:0", "--discovery", "bootstrap", "--peer", &first]),
+            };
+            nodes.push(Product::serve(&mut command, address)?);
+        }
+        Ok(Self { nodes, _home: home })
+    }
+
+    /// Waits until every node has so many turns.
+    pub async fn agree(&self, turns: u64) -> Result<()> {
+        let start = Instant::now();
+        for node in &self.nodes {
+            let mut client = Client::connect(node.address).await?;
+            while count(&client.get("/", None).await?.0)? != turns {
+                ensure!(start.elapsed() < Duration::from_secs(60), "a node does not come to {turns} turns");
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The turns that an answer counts.
+pub fn count(body: &[u8]) -> Result<u64> {
+    Ok(str::from_utf8(body)?.parse()?)
+}
