@@ -29,7 +29,8 @@ pub struct Node {
     command: Vec<String>,
     environment: Vec<(String, PathBuf)>,
     home: PathBuf,
-    numax: PathBuf,
+    /// The program of its next start.
+    pub numax: PathBuf,
     child: Option<Child>,
     /// Locks that keep other nodes off its ports.
     _ports: [File; 2],

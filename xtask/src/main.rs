@@ -18,6 +18,7 @@ mod setup;
 mod shell;
 mod small_disk;
 mod test;
+mod upgrade;
 
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
@@ -40,6 +41,8 @@ enum Command {
     Chaos(chaos::Options),
     /// Real nodes in network namespaces, under loss, delay and cuts: figures beside their bars. Needs root.
     Lan(lan::Options),
+    /// Two builds in one cluster: each node is replaced under load, and put back.
+    Upgrade(upgrade::Options),
     /// Whole-product tests alone: real processes, real guests (part of `test`).
     Product(product::Options),
     /// Licences, origins and known holes of what comes in with dependencies (part of `test`).
@@ -74,6 +77,7 @@ fn main() -> ExitCode {
         Command::Test(options) => test::run(&options),
         Command::Chaos(options) => chaos::run(&options),
         Command::Lan(options) => lan::run(&options),
+        Command::Upgrade(options) => upgrade::run(&options),
         Command::Product(options) => product::run(&options),
         Command::Dependencies => dependencies::check(),
         Command::Dist(options) => dist::run(&options),

@@ -62,6 +62,9 @@ const CASES: &[Case] = &[
     ("yjs_editors_and_guests_hold_one_text", families::yjs_editors),
     ("late_node_that_knows_one_address_gets_everything", convergence::late_node),
     ("partition_heals", convergence::long_absence),
+    ("nodes_are_replaced_in_turn_under_load", |bench| {
+        crate::upgrade::in_turn([&bench.numax, &bench.numax], bench.rust()?, &bench.home)
+    }),
     ("sigkill_loses_nothing_acknowledged_interval", durability::sigkill_interval),
     ("sigkill_loses_nothing_acknowledged_fsync", durability::sigkill_fsync),
     ("sigterm_ends_in_order", durability::sigterm),
