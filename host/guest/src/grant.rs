@@ -20,6 +20,7 @@ pub fn add<'a>(policy: &str, lines: impl IntoIterator<Item = &'a str>) -> Result
         let parsed = DeTable::parse(line).map_err(|e| format!("{line}: {}", e.message()))?;
         flatten(line, parsed.get_ref(), &mut Vec::new(), &mut grants);
     }
+    read_and_write_as_one(&mut grants);
     let mut text = policy.to_owned();
     for (path, elements) in &grants {
         let keys = path.first().is_some_and(|name| Values::ALL.iter().any(|values| values.name() == name));
@@ -49,6 +50,18 @@ fn flatten(line: &str, table: &DeTable<'_>, path: &mut Vec<String>, grants: &mut
             _ => drop(grants.entry(path.clone()).or_default().insert(text(value.span()))),
         }
         path.pop();
+    }
+}
+
+/// The same keys for reading and for writing are a plain list, as a person would write it.
+fn read_and_write_as_one(grants: &mut Grants) {
+    for values in Values::ALL {
+        let [read, write] = ["read", "write"].map(|access| vec![values.name().to_owned(), access.to_owned()]);
+        if grants.get(&read) == grants.get(&write)
+            && let Some(keys) = grants.remove(&read).and(grants.remove(&write))
+        {
+            grants.entry(vec![values.name().to_owned()]).or_default().extend(keys);
+        }
     }
 }
 
@@ -168,6 +181,14 @@ mod tests {
              [http]\nroutes = [\"/a\"]\n"
         );
         assert_eq!(add(&added, lines).unwrap(), added, "twice is once");
+    }
+
+    #[test]
+    fn reading_and_writing_the_same_keys_is_a_list() {
+        let lines = ["counters = { write = [\"a\"] }", "counters = { read = [\"a\"] }"];
+        assert_eq!(add("", lines).unwrap(), "\n\n[capabilities]\ncounters = [\"a\"]\n");
+        let added = add(&add("", [lines[0]]).unwrap(), lines).unwrap();
+        assert!(added.ends_with("counters = { write = [\"a\"], read = [\"a\"] }\n"), "{added}");
     }
 
     #[test]

@@ -94,11 +94,11 @@ impl Reader<'_> {
         loop {
             let ended = self.shell(&line)?.output()?;
             let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
-            ensure!(ended.status.success(), "{line}: {}\n{said}", ended.status);
-            if said.contains(wanted) {
+            // No reader types as fast as this, and finds a node that is still starting.
+            if ended.status.success() && said.contains(wanted) {
                 return Ok(());
             }
-            ensure!(began.elapsed() < AGREE, "{line} prints:\n{said}");
+            ensure!(began.elapsed() < AGREE, "{line} ends with {} and prints:\n{said}", ended.status);
             std::thread::sleep(Duration::from_millis(50));
         }
     }

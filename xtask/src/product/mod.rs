@@ -93,21 +93,21 @@ pub fn run(options: &Options) -> Result<()> {
             shell::step(&format!("build the {} guest", language.name()), || setup::guest(&numax, language))?;
         guests.push((language, wasm));
     }
-    let (mut passed, mut failed) = (0, 0);
+    let (mut passed, mut failed) = (0, Vec::new());
     for (name, case) in CASES.iter().filter(|(name, _)| name.contains(&options.filter)) {
         let home = tempfile::Builder::new().prefix("numax-product-").tempdir()?;
         let bench = Bench { numax: numax.clone(), guests: guests.clone(), home: home.path().to_path_buf() };
         match shell::step(&format!("product: {name}"), || case(&bench)) {
             Ok(()) => passed += 1,
             Err(error) => {
-                failed += 1;
+                failed.push(*name);
                 eprintln!("   FAILED {error:#}");
             }
         }
     }
-    println!("product: {passed} passed, {failed} failed");
-    if failed > 0 {
-        bail!("{failed} whole-product tests failed");
+    println!("product: {passed} passed, {} failed", failed.len());
+    if !failed.is_empty() {
+        bail!("these whole-product tests failed: {}", failed.join(", "));
     }
     Ok(())
 }
