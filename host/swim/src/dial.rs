@@ -94,7 +94,7 @@ impl Swim {
         }
     }
 
-    /// Dials somebody who seems dead, or an address where nobody was found who lives: this joins what fell apart.
+    /// Dials somebody who is gone, or an address where nobody was found who lives: this joins what fell apart.
     pub(crate) fn seek(&mut self, fx: &mut Vec<Effect>) {
         self.backed_off.retain(|_, until| *until > self.now);
         fx.extend(self.table.forget(self.now).map(|node| Effect::Forgot { node }));

@@ -22,10 +22,16 @@ const LATE_MS: u64 = 200;
 /// The same thing is reported, and another process under our id is answered, once in so many milliseconds.
 const AGAIN_MS: u64 = 60_000;
 
+/// How far ahead of this node's clock a life may have begun: a thousand years. The bound moves with the time, so that there is
+/// soon a life above any that a liar names.
+const AHEAD_MS: u64 = 1_000 * 365 * 86_400_000;
+
 /// Membership, as one node sees it.
 #[derive(Debug)]
 pub struct Swim {
     pub(crate) node: NodeId,
+    /// When this process began, by its own clock.
+    began: u64,
     pub(crate) life: Life,
     pub(crate) profile: Arc<Profile>,
     pub(crate) leaving: bool,
@@ -64,6 +70,7 @@ impl Swim {
     pub fn new(node: NodeId, began: u64, profile: Profile, seed: u64) -> Self {
         Self {
             node,
+            began,
             life: Life { began, renewed: 0 },
             profile: Arc::new(profile),
             leaving: false,
@@ -208,6 +215,9 @@ impl Swim {
     }
 
     fn claimed(&mut self, peer: NodeId, claim: &Claim, fx: &mut Vec<Effect>) {
+        if claim.life.began.saturating_sub(self.began) > self.now.plus(AHEAD_MS).0 {
+            return;
+        }
         if claim.node == self.node {
             return self.claimed_of_us(claim, fx);
         }
@@ -249,10 +259,6 @@ impl Swim {
     fn claimed_of_us(&mut self, claim: &Claim, fx: &mut Vec<Effect>) {
         let accused = !matches!(claim.says, Says::Alive(_));
         if self.leaving || claim.life < self.life || (claim.life == self.life && !accused) {
-            return;
-        }
-        if claim.life.next() <= claim.life {
-            // Somebody lied, and left us no greater one.
             return;
         }
         if claim.life > self.life {

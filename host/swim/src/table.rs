@@ -274,7 +274,7 @@ impl Table {
 
     /// Those that are gone and may come back.
     pub(crate) fn lost(&self) -> Vec<NodeId> {
-        self.iter().filter(|(_, member)| member.state == State::Dead).map(|(node, _)| node).collect()
+        self.iter().filter(|(_, member)| !member.state.lives()).map(|(node, _)| node).collect()
     }
 
     /// What we say of a member. A life that the hearer may not know is introduced first.

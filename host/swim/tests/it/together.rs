@@ -2,7 +2,7 @@
 
 use crate::world::{World, id, pair};
 use numax_crdt::NodeId;
-use numax_swim::{Event, Profile, Report, State};
+use numax_swim::{Claim, Event, Life, Message, Profile, Report, Says, State};
 
 /// So many nodes that know only the first.
 fn star(nodes: u8) -> World {
@@ -141,11 +141,36 @@ fn two_processes_with_one_key_do_not_outdo_each_other_for_ever() {
         lives.push(life);
         life.renewed += 1;
         let profile = Profile::new("twin".into(), vec![], Default::default()).unwrap();
-        let says = numax_swim::Says::Alive(profile.into());
-        let claims = numax_swim::Message::Claims(vec![numax_swim::Claim { node, life, says }]);
+        let says = Says::Alive(profile.into());
+        let claims = Message::Claims(vec![Claim { node, life, says }]);
         world.give(id(0), Event::Message { peer: id(2), message: claims });
         world.run(1);
     }
     assert_eq!(world.reports, [(node, Report::Twin)]);
     assert!(lives[9].renewed <= lives[0].renewed + 11, "{lives:?}");
+}
+
+#[test]
+fn a_node_that_said_goodbye_is_found_again_when_its_only_contact_is_gone() {
+    let mut world = star(3);
+    world.kill(id(0));
+    world.give(id(1), Event::Leave);
+    world.run(1);
+    world.kill(id(1));
+    world.run(60);
+    world.start(1, &[0]);
+    world.run(20);
+    assert!(world.whole());
+}
+
+#[test]
+fn no_lie_is_too_great_to_be_refuted() {
+    for began in [1 << 44, u64::MAX] {
+        let mut world = star(3);
+        let claim = |says| Claim { node: id(1), life: Life { began, renewed: u32::MAX }, says };
+        let lie = Message::Claims(vec![claim(Says::Alive(Default::default())), claim(Says::Left)]);
+        world.give(id(0), Event::Message { peer: id(2), message: lie });
+        world.run(5);
+        assert!(world.whole(), "{began}");
+    }
 }
