@@ -37,6 +37,14 @@ impl Cluster {
         self.forget(link, fx);
     }
 
+    /// Two processes with one key take turns on a link. Without a pause neither would keep it long enough to get anything.
+    pub(crate) fn give_way(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+        let Some(peer) = self.links.get(&link).map(|state| state.peer) else { return };
+        let until = self.now.plus(self.rng.random_range(1_000..2_000));
+        self.tell_members(numax_swim::Event::BackOff { peer, until }, fx);
+        self.forget(link, fx);
+    }
+
     pub(crate) fn malformed(&mut self, link: LinkId, detail: String, fx: &mut Vec<Effect>) {
         self.refuse(link, WireError::Malformed { detail }, fx);
     }

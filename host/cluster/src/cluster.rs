@@ -117,6 +117,7 @@ impl Cluster {
             Event::Facts(facts) => self.describe(self.swim.profile().addresses().to_vec(), facts, fx),
             Event::LinkUp { link, peer, dialed } => self.link_up(link, peer, dialed, fx),
             Event::LinkDown { link } => self.forget(link, fx),
+            Event::LinkRefused { link } => self.give_way(link, fx),
             Event::Frame { link, message } => self.message(link, message, fx),
             Event::BadFrame { link, error } => self.refuse(link, error, fx),
             Event::Backlog(links) => {

@@ -8,7 +8,7 @@ use numax_wire::{ProtocolRange, SUPPORTED};
 pub struct Identity {
     /// Hash of the node's public key.
     pub node: NodeId,
-    /// Hash of the authority's public key.
+    /// Hash of the authority's public key and the cluster's name.
     pub cluster_id: [u8; 32],
     /// A name for people.
     pub name: String,

@@ -49,6 +49,12 @@ pub enum Event {
         /// Its number.
         link: LinkId,
     },
+    /// A connection is gone because the peer's transport does not want it: it has given the link to another process with
+    /// this node's key, for one.
+    LinkRefused {
+        /// Its number.
+        link: LinkId,
+    },
     /// A message came.
     Frame {
         /// By which link.

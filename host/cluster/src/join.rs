@@ -6,11 +6,16 @@ use crate::event::{Effect, LinkId, Millis};
 use crate::link::Link;
 use numax_crdt::VersionVector;
 
+/// For how long after its start a node that has met only empty ones waits for one with data, in milliseconds: new nodes
+/// that are started together may find each other first.
+const AMONG_EMPTY_MS: u64 = 1_000;
+
 /// What modules wait for.
 #[derive(Debug)]
 pub(crate) struct Joining {
     /// Whether they have to wait at all.
     waits: bool,
+    started: Millis,
     /// When there was a peer last, or the node started.
     since: Millis,
     /// The first peer that said what it has, and that.
@@ -19,7 +24,7 @@ pub(crate) struct Joining {
 
 impl Joining {
     pub(crate) fn new(waits: bool, now: Millis) -> Self {
-        Self { waits, since: now, first: None }
+        Self { waits, started: now, since: now, first: None }
     }
 
     /// That peer may be gone for good, with things that nobody else has.
@@ -34,6 +39,7 @@ impl Cluster {
         let Some(state) = self.links.get_mut(&link) else { return };
         state.compared = true;
         if let Some(joining) = &mut self.joining {
+            joining.first.take_if(|(_, vector)| vector.is_empty());
             joining.first.get_or_insert_with(|| (link, state.known.clone()));
         }
         self.go_on(fx);
@@ -46,6 +52,7 @@ impl Cluster {
         }
         let waits = joining.waits
             && match &joining.first {
+                Some((_, vector)) if vector.is_empty() => self.now.since(joining.started) < AMONG_EMPTY_MS,
                 Some((_, vector)) => self.transfer.is_some() || !self.own.covers_vector(vector),
                 None => joining.since.plus(self.config.join_patience_ms) > self.now,
             };

@@ -51,6 +51,8 @@ pub(crate) struct Link {
     pub(crate) no_state_until: Millis,
     /// Bytes that wait in the transport.
     pub(crate) backlog: u64,
+    /// A push was dropped, and the peer may still be catching up.
+    pub(crate) dropped: bool,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -92,6 +94,7 @@ impl Link {
             incoming: Assembly::default(),
             no_state_until: Millis(0),
             backlog: 0,
+            dropped: false,
             ingesting: 0,
             serving: Serving::default(),
         }

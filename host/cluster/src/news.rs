@@ -15,7 +15,7 @@ const TELL_MS: u64 = 3 * TICK_MS;
 
 /// For how long an origin that has advanced is news: until every link has had its turn. This keeps the work from growing
 /// with all origins that there ever were.
-const RECENT_MS: u64 = 10_000;
+pub(crate) const RECENT_MS: u64 = 10_000;
 
 /// What there is to tell.
 #[derive(Debug, Default)]
@@ -38,7 +38,9 @@ impl Cluster {
     /// This node has all batches of an origin up to this one.
     pub(crate) fn advanced(&mut self, Dot { origin, seq }: Dot) {
         self.own.set_max(origin, seq);
-        if self.recent.origins.insert(origin, (seq, self.now)).is_none() {
+        self.recent.origins.insert(origin, (seq, self.now));
+        // Aliases are few and never freed, and most origins that a node catches up with write no more.
+        if !self.caught_up.covers(Dot { origin, seq }) {
             self.aliases.add(origin);
         }
         self.recent.last = Some(self.now);

@@ -77,7 +77,10 @@ impl Cluster {
 
     fn push_to(&mut self, link: LinkId, batches: &[&(Dot, Bytes)], fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
-        if state.backlog > self.config.backlog_bytes {
+        // Behind a gap pushes cannot be applied, and on a slow line they would crowd out the pages that fill it.
+        let mending = state.backlog > self.config.backlog_bytes / 8 || state.serving.has_more();
+        state.dropped = state.backlog > self.config.backlog_bytes || (state.dropped && mending);
+        if state.dropped {
             let batches = batches.len() as u64;
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }

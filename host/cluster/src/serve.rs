@@ -36,6 +36,11 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
+    /// Whether the peer is being served, or is in the middle of our log.
+    pub(crate) fn has_more(&self) -> bool {
+        self.is_busy() || self.cursor.is_some()
+    }
+
     /// Whether a request waits for its turn, or an answer for room.
     pub(crate) fn is_busy(&self) -> bool {
         self.waiting.is_some() || self.sending.is_some()

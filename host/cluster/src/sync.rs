@@ -4,6 +4,7 @@ use crate::Cluster;
 use crate::digest::{digest, in_parts, part};
 use crate::event::{Effect, LinkId, Millis};
 use crate::link::{Asked, Link};
+use crate::news::RECENT_MS;
 use crate::push::Source;
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
@@ -17,6 +18,9 @@ const PULLS_AT_ONCE: usize = 4;
 /// While batches flow, digests always differ, and are answered with news. One in so many gets the vector all the same,
 /// for what is no longer news.
 const VECTOR_EVERY: u32 = 8;
+
+/// Origins that a peer may claim to have: more than fit into the one frame that a vector has to travel in.
+const MAX_ORIGINS: usize = 1_000_000;
 
 /// A page of batches that we wait for. No other peer is asked for its origins meanwhile: a node that comes back after a
 /// long absence would get everything from everybody.
@@ -35,7 +39,13 @@ impl Cluster {
         if !links.is_empty()
             && let Some(link) = links.get(self.rng.random_range(0..links.len()))
         {
-            self.send_digest(*link, fx);
+            // Among idle nodes digests are equal, and one part says that as well as a thousand.
+            match self.recent.within(RECENT_MS, self.now) {
+                true => self.send_digest(*link, fx),
+                false => {
+                    fx.push(Effect::Send { link: *link, message: Message::Digest(in_parts(&self.own, 1)) })
+                }
+            }
         }
     }
 
@@ -70,6 +80,9 @@ impl Cluster {
     pub(crate) fn peer_vector(&mut self, link: LinkId, vector: &VersionVector, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         state.known.merge(vector);
+        if state.known.len() > MAX_ORIGINS {
+            return self.malformed(link, format!("more than {MAX_ORIGINS} origins"), fx);
+        }
         self.expect(link, vector);
         self.compared(link, fx);
     }

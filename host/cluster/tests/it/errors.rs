@@ -2,6 +2,7 @@
 
 use crate::node::{Node, closed, origin};
 use numax_cluster::{Config, Effect, Event, LinkId};
+use numax_swim::{Claim, Life, Profile, Says};
 use numax_wire::{Message, ProtocolRange, SUPPORTED, WireError};
 
 #[test]
@@ -59,4 +60,21 @@ fn who_floods_with_requests_is_told_when_to_come_back_and_others_are_served() {
         assert_eq!(error.to_string(), "too many requests; come back in 5000 ms");
         assert!(matches!(node.frame(3, Message::Digest(vec![7]))[..], [Effect::Send { .. }]));
     }
+}
+
+#[test]
+fn who_has_to_give_way_to_a_twin_leaves_it_the_link_for_a_second() {
+    let (mut node, peer) = (Node::new(1, Config::default()), origin(2).node);
+    node.ready(2, 2, &[]);
+    let profile = Profile::new("two".into(), vec!["there:1".into()], Default::default()).unwrap();
+    let alive = Claim { node: peer, life: Life::default(), says: Says::Alive(profile.into()) };
+    node.frame(2, Message::Members(numax_swim::Message::Claims(vec![alive])));
+    node.pass(1_500);
+    node.aside.clear();
+    node.step(Event::LinkRefused { link: LinkId(2) });
+    let dialled = |node: &Node| node.aside.iter().any(|effect| matches!(effect, Effect::Dial { .. }));
+    node.pass(999);
+    assert!(!dialled(&node));
+    node.pass(10_000);
+    assert!(dialled(&node));
 }

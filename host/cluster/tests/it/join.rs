@@ -29,7 +29,8 @@ fn it_has_caught_up_with_others_that_are_empty_and_when_there_is_nobody() {
     let mut node = new();
     node.step(Event::LinkUp { link: LinkId(2), peer: crate::node::origin(2).node, dialed: true });
     node.frame(2, Message::Hello(crate::node::hello(2)));
-    assert_eq!(node.frame(2, Message::Digest(digest(&vector(&[])))), [Effect::CaughtUp]);
+    assert_eq!(node.frame(2, Message::Digest(digest(&vector(&[])))), []);
+    assert!((0..3).any(|_| node.round().contains(&Effect::CaughtUp)));
 
     let mut node = new();
     assert_eq!(node.next_effects(), [Effect::CaughtUp]);
@@ -48,4 +49,13 @@ fn it_has_caught_up_with_others_that_are_empty_and_when_there_is_nobody() {
         effects = node.round();
     }
     assert!(effects == [Effect::CaughtUp] && node.now >= Millis(29_000));
+}
+
+#[test]
+fn two_new_nodes_that_meet_first_still_wait_for_the_data_of_an_old_one() {
+    let mut node = new();
+    let mut effects = node.ready(2, 2, &[]);
+    effects.extend(node.ready(3, 3, &[(3, 5)]));
+    effects.extend((0..15).flat_map(|_| node.round()));
+    assert!(!effects.contains(&Effect::CaughtUp));
 }

@@ -76,8 +76,10 @@ fn a_long_queue_drops_pushes_in_both_directions() {
     node.step(Event::Backlog(vec![(LinkId(2), 101)]));
     let effects = node.apply(&[batch(1, 1, 5)]);
     assert_eq!(effects, [dropped()]);
+    node.step(Event::Backlog(vec![(LinkId(2), 99)]));
+    assert_eq!(node.apply(&[batch(1, 2, 5)]), [dropped()], "the line is left to what fills the gap");
     node.step(Event::Backlog(vec![(LinkId(2), 0)]));
-    assert_eq!(pushed_to(&node.apply(&[batch(1, 2, 5)])), [2]);
+    assert_eq!(pushed_to(&node.apply(&[batch(1, 3, 5)])), [2]);
 
     // One may always be under way, however large; a second one waits for the first.
     let [ingest] = node.frame(2, Message::Push(vec![batch(2, 1, 2_000).1])).try_into().unwrap();

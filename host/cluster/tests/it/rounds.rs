@@ -78,3 +78,12 @@ fn what_was_missed_or_taken_back_is_made_good_with_the_next_round() {
     let [Effect::Send { message, .. }] = &effects[..] else { panic!("{effects:?}") };
     assert_eq!(*message, Message::Digest(digest(&vector(&[(1, 1), (3, 1)]))));
 }
+
+#[test]
+fn an_idle_node_sends_one_digest_however_many_origins_it_has() {
+    let mut node = Node::new(1, Config::default());
+    node.vector = (0..5_000).map(|start| (Origin { start, ..origin(3) }, 1)).collect();
+    node.ready(2, 2, &[]);
+    let effects = node.round();
+    assert!(matches!(sent(&effects)[..], [(2, Message::Digest(parts))] if parts.len() == 1));
+}

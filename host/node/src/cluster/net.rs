@@ -2,7 +2,7 @@
 
 use numax_cluster::{Event, LinkId};
 use numax_crdt::NodeId;
-use numax_net::{CloseCode, NetEvent, NetHandle, PeerAddr};
+use numax_net::{CloseCode, Closed, NetEvent, NetHandle, PeerAddr};
 use numax_wire::WireError;
 
 /// What the protocol hears of an event of the network; none if it is only for people.
@@ -14,7 +14,10 @@ pub(super) fn event(event: NetEvent) -> Option<Event> {
         }
         NetEvent::LinkDown { link, reason } => {
             tracing::info!(link, "link down: {reason}");
-            Some(Event::LinkDown { link: LinkId(link) })
+            Some(match reason {
+                Closed::Peer { code: CloseCode::REFUSED, .. } => Event::LinkRefused { link: LinkId(link) },
+                _ => Event::LinkDown { link: LinkId(link) },
+            })
         }
         NetEvent::Frame { link, class: _, bytes } => {
             let link = LinkId(link);
