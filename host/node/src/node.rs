@@ -47,7 +47,14 @@ impl Node {
         let bus = Bus::default();
         let cluster = match config.clustered() {
             true => Some(Arc::new(ClusterHandle::start(config, &datastore, &bus).await?)),
-            false => None,
+            false => {
+                if numax_net::join::first_peers(datastore.path()).is_ok_and(|peers| !peers.is_empty()) {
+                    tracing::warn!(
+                        "this node has joined a cluster, and runs alone without --listen or --peer"
+                    );
+                }
+                None
+            }
         };
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));

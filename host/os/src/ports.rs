@@ -5,6 +5,15 @@ use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::{PoisonError, RwLock};
 
+/// Keeps what waits unsent in a TCP socket below so many bytes, where the system can.
+#[cfg(feature = "async")]
+pub fn limit_unsent(socket: &socket2::Socket, bytes: u32) {
+    #[cfg(target_os = "linux")]
+    let _ = socket.set_tcp_notsent_lowat(bytes);
+    #[cfg(not(target_os = "linux"))]
+    let _ = (socket, bytes);
+}
+
 /// Whether listeners set `SO_REUSEADDR`, to get an address on which connections of an earlier process still end. Windows
 /// gives it to them anyway, and would let others take their port.
 pub const REUSE_ADDRESS: bool = cfg!(unix);

@@ -54,6 +54,9 @@ pub(crate) struct JoinArgs {
     token: String,
     #[command(flatten)]
     data: DataArgs,
+    /// Joins with a datastore that was in use: its data then goes to all nodes
+    #[arg(long)]
+    with_data: bool,
     /// Prints the node and its cluster as JSON
     #[arg(long)]
     json: bool,
@@ -127,6 +130,13 @@ fn cluster_here() -> Result<Option<ClusterName>, Failure> {
 
 pub(crate) fn join(args: &JoinArgs) -> Result<(), Failure> {
     let (token, datastore) = (args.token.parse::<Token>().map_err(Failure::usage)?, args.data.dir()?);
+    let used = numax_replica::engine_of(&datastore).map_err(Failure::failed)?.is_some();
+    if used && !args.with_data && !datastore.join(FOLDER).join(CERTIFICATE_FILE).exists() {
+        return Err(Failure::failed(format!(
+            "{} was in use outside of this cluster, and its data would go to all nodes; name a new folder with --data, or say --with-data",
+            datastore.display()
+        )));
+    }
     let joined = block_on(async {
         let joined = numax_net::join::join(&args.address, &token, &datastore).await;
         joined.map_err(|error| Failure::failed(format!("cannot join at {}: {error}", args.address)))

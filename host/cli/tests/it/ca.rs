@@ -101,3 +101,16 @@ fn an_address_for_others_needs_ones_own_certificate() {
         run(folder.path(), &args).expect(1, &["numax ca init", "numax ca issue --ca ./ca --datastore data"]);
     }
 }
+
+#[test]
+fn a_datastore_that_was_in_use_joins_only_when_told_to() {
+    let folder = tempfile::tempdir().unwrap();
+    run(folder.path(), &["run", "--listen", "127.0.0.1:0", "--print-gcounter", "k", "--settle-for", "1ms"])
+        .expect(0, &[]);
+    let token = format!("{0}.{0}.0", "0".repeat(32));
+    let join = ["join", "127.0.0.1:1", "--token", &token];
+    run(folder.path(), &join).expect(1, &["its data would go to all nodes", "--with-data"]);
+    for more in ["--with-data", "--data=new"] {
+        run(folder.path(), &[&join[..], &[more]].concat()).expect(1, &["cannot join at"]);
+    }
+}

@@ -17,6 +17,7 @@ const LEFT_OUT: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(super) struct Contacts {
+    pub(super) refused: super::refused::Refused,
     state: Mutex<State>,
     /// Held from a change until its event is queued, so that the last event has the latest list.
     telling: tokio::sync::Mutex<()>,

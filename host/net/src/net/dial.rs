@@ -4,7 +4,7 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use numax_crdt::NodeId;
@@ -28,7 +28,10 @@ pub(super) async fn once(shared: &Arc<Shared>, target: &PeerAddr) -> Option<Node
         return Some(peer);
     }
     let revoked = target.node.is_some_and(|peer| shared.trust.borrow().revoked.contains(peer));
-    if revoked || shared.contacts.is_left_out(target) {
+    if revoked
+        || shared.contacts.is_left_out(target)
+        || shared.contacts.refused.pauses(target, Instant::now())
+    {
         return None;
     }
     let mut addresses = match resolve(target, shared.config.timing.handshake).await {
@@ -70,6 +73,9 @@ async fn found(shared: &Shared, address: &PeerAddr, peer: NodeId) {
 }
 
 fn failed(shared: &Shared, target: &PeerAddr, addr: Option<SocketAddr>, problem: Problem) {
+    if matches!(&problem, Problem::Refused(why) if !matches!(why, Refusal::Timeout | Refusal::Handshake(_))) {
+        shared.contacts.refused.note(target, Instant::now());
+    }
     let worth_telling = match &problem {
         Problem::Unreachable(_) | Problem::Unresolved(_) => {
             shared.contacts.is_missed(target, shared.links().is_empty())

@@ -16,6 +16,7 @@ mod handle;
 mod link;
 mod outbox;
 pub(crate) mod ready;
+mod refused;
 mod report;
 mod shared;
 mod table;

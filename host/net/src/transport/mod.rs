@@ -153,6 +153,11 @@ pub enum DialError {
     Refused(#[from] Refusal),
 }
 
+/// Streams of a lower rank go first. Class 255, the link's own, carries revocations, and comes before class 0.
+fn rank(class: u8) -> u8 {
+    class.wrapping_add(1)
+}
+
 /// An IPv4 peer on a socket for both families appears as IPv6; people and rules know it as IPv4.
 fn canonical(addr: SocketAddr) -> SocketAddr {
     SocketAddr::new(addr.ip().to_canonical(), addr.port())

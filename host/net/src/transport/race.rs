@@ -109,7 +109,7 @@ impl Transport for Race {
             order.reverse();
         }
         let mut waiting = order.into_iter().filter_map(|(protocol, transport)| Some((protocol, transport?)));
-        let (mut attempts, mut failures) = (Attempts::new(), Vec::new());
+        let (mut attempts, mut failures, mut refusal) = (Attempts::new(), Vec::new(), None);
         loop {
             if let Some((protocol, transport)) = waiting.next() {
                 let limit = self.limit;
@@ -121,7 +121,7 @@ impl Transport for Race {
             }
             let Ok(ended) = timeout(self.head_start, attempts.join_next()).await else { continue };
             let Some(Ok((protocol, result))) = ended else {
-                return Err(DialError::Unreachable(failures.join(", ")));
+                return Err(refusal.unwrap_or_else(|| DialError::Unreachable(failures.join(", "))));
             };
             match result {
                 Ok(connection) => {
@@ -136,10 +136,8 @@ impl Transport for Race {
                 Err(DialError::Unreachable(why) | DialError::Refused(Refusal::Handshake(why))) => {
                     failures.push(format!("over {} {why}", protocol.carrier()));
                 }
-                Err(refused) => {
-                    tokio::spawn(dismiss(attempts));
-                    return Err(refused);
-                }
+                // A stranger may sit there too.
+                Err(refused) => refusal = refusal.or(Some(refused)),
             }
         }
     }

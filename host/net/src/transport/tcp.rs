@@ -179,7 +179,7 @@ fn bind(addr: SocketAddr) -> io::Result<TcpListener> {
 /// Best effort: without these options frames are later, not lost.
 fn tune(stream: &TcpStream) {
     let _ = stream.set_nodelay(true);
-    let _ = SockRef::from(stream).set_tcp_notsent_lowat(UNSENT);
+    numax_os::ports::limit_unsent(&SockRef::from(stream), UNSENT);
 }
 
 fn tls_error(error: &io::Error) -> Option<&rustls::Error> {

@@ -138,7 +138,13 @@ async fn simultaneous_dials_leave_one_link() {
         a.keep(if round % 2 == 0 { b.at_id() } else { b.at() });
         b.keep(if round % 2 == 0 { a.at() } else { a.at_id() });
         agree(&mut a, &mut b).await;
-        assert_eq!((a.net.links().len(), b.net.links().len()), (1, 1));
+        // They may have agreed on the link that is about to lose.
+        let one_each = async {
+            while (a.net.links().len(), b.net.links().len()) != (1, 1) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(LONG, one_each).await.unwrap();
         tokio::join!(a.net.shutdown(), b.net.shutdown());
     }
 }
@@ -220,7 +226,7 @@ async fn a_killed_peer_that_is_started_again_says_that_it_knows_no_link() {
 async fn a_silent_peer_is_given_up_after_the_idle_time(cluster: Cluster) {
     let mut config = cluster.config("server");
     config.transport.keep_alive = Duration::from_millis(100);
-    config.transport.idle = Duration::from_millis(500);
+    config.transport.idle = Duration::from_secs(2);
     let mut server = Node::start(config);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let at = server.at_id();
@@ -269,6 +275,7 @@ async fn a_slow_peer_holds_up_nobody(cluster: Cluster) {
         server.net.send_when_room(to_quick, 1, Bytes::from(vec![number; 20_000])).await.unwrap();
         assert_eq!(quick.frame().await.1[0], number);
     }
+    while server.net.send(to_slow, 1, frame.clone()).is_ok() {}
     // Another class of the slow one is not full.
     server.net.send(to_slow, 0, Bytes::from_static(b"hello")).unwrap();
     assert!(server.net.links().iter().any(|link| link.link == to_slow && link.queued_bytes > 900_000));

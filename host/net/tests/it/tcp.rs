@@ -131,3 +131,19 @@ async fn members_are_served_during_a_flood() {
     member.net.send(link, 0, "still here".into()).unwrap();
     assert_eq!(server.frame().await.1, "still here");
 }
+
+#[tokio::test]
+async fn a_stranger_who_answers_over_udp_does_not_hide_the_node_on_tcp() {
+    let (cluster, foreign) = (Cluster::over(Protocol::Tcp), Cluster::over(Protocol::Quic));
+    let (server, _stranger) = loop {
+        let server = cluster.start("server");
+        if let Ok(stranger) =
+            Net::start(NetConfig { listen: Some(server.addr()), ..foreign.config("stranger") })
+        {
+            break (server, stranger);
+        }
+    };
+    let mut config = both(&cluster, "client");
+    (config.transport.head_start, config.timing.handshake) = (LONG, LONG);
+    assert_eq!(Node::start(config).net.dial(&server.at()).await, Some(server.id()));
+}

@@ -178,7 +178,7 @@ async fn an_allow_list_keeps_others_out() {
     a.increment("k", 1).await;
     friend.reaches("k", 1).await;
     assert_eq!(other.value("k").await, 0);
-    assert_eq!(a.node.peers().len(), 1);
+    a.sees(&[&a, &friend]).await;
     for node in [a, friend, other] {
         node.stop().await;
     }

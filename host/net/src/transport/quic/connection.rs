@@ -60,7 +60,7 @@ impl Connection for QuicConnection {
     async fn open(&self, class: u8) -> Result<Box<dyn SendStream>, Closed> {
         let mut stream = self.quinn.open_uni().await.map_err(|e| self.why(&e))?;
         // A failure here is that of the connection, which the write below reports.
-        let _ = stream.set_priority(-i32::from(class));
+        let _ = stream.set_priority(-i32::from(crate::transport::rank(class)));
         match stream.write_all(&[class]).await {
             Ok(()) => Ok(Box::new(QuicSend(stream))),
             Err(_) => Err(self.closed().await),

@@ -63,7 +63,7 @@ impl Streams {
         Some(Some(std::mem::take(&mut stream.bytes).freeze()))
     }
 
-    /// The record to send next: credit first, then the lowest class that has something and may send it.
+    /// The record to send next: credit first, then the class of lowest rank that has something and may send it.
     pub(super) fn next_record(&mut self) -> Option<Record> {
         if let Some((class, stream)) =
             self.receiving.iter_mut().find(|(_, stream)| stream.taken >= WINDOW / 4)
@@ -71,18 +71,21 @@ impl Streams {
             let credit = u32::try_from(std::mem::take(&mut stream.taken)).unwrap_or(u32::MAX);
             return Some(Record::Credit(*class, credit));
         }
-        self.sending.iter_mut().find_map(|(class, stream)| {
-            let Some(piece) = stream.pieces.front_mut() else {
-                return std::mem::take(&mut stream.ends).then_some(Record::End(*class));
-            };
-            let room = Some(WINDOW - stream.in_flight).filter(|room| *room > 0)?;
-            let data = piece.split_to(piece.len().min(room).min(MAX_DATA));
-            if piece.is_empty() {
-                stream.pieces.pop_front();
-            }
-            stream.in_flight += data.len();
-            Some(Record::Data(*class, data))
-        })
+        let ready = self.sending.iter_mut().filter(|(_, stream)| match stream.pieces.is_empty() {
+            true => stream.ends,
+            false => stream.in_flight < WINDOW,
+        });
+        let (class, stream) = ready.min_by_key(|(class, _)| crate::transport::rank(**class))?;
+        let Some(piece) = stream.pieces.front_mut() else {
+            stream.ends = false;
+            return Some(Record::End(*class));
+        };
+        let data = piece.split_to(piece.len().min(WINDOW - stream.in_flight).min(MAX_DATA));
+        if piece.is_empty() {
+            stream.pieces.pop_front();
+        }
+        stream.in_flight += data.len();
+        Some(Record::Data(*class, data))
     }
 
     /// Takes in a record of the peer; an error ends the connection.
@@ -134,6 +137,8 @@ mod tests {
         here.send(1, &[vec![0; WINDOW + 1].into()], false);
         there.receive(here.next_record().unwrap()).unwrap();
         here.send(0, &["ping".into()], false);
+        here.send(255, &["revoked".into()], false);
+        assert_eq!(here.next_record(), Some(Record::Data(255, "revoked".into())));
         assert_eq!(here.next_record(), Some(Record::Data(0, "ping".into())));
         here.send(2, &["late".into()], false);
         while let Some(record) = here.next_record() {
