@@ -71,9 +71,10 @@ pub(crate) fn pages() -> Vec<Bytes> {
     turn(&mut core);
     core.flush(true).unwrap();
     let (knows, needs) = (VersionVector::default(), VersionVector::default());
-    match core
-        .begin_read(Read::State(PageRequest { from: Bytes::new(), knows, needs, max_bytes: 1 << 20 }), 0)(
-    ) {
+    match core.begin_read(
+        Read::State(PageRequest { from: Bytes::new(), knows, needs, abridged: false, max_bytes: 1 << 20 }),
+        0,
+    )() {
         Ok(Told::State(page)) => vec![page],
         other => panic!("{other:?}"),
     }

@@ -62,7 +62,8 @@ pub(crate) fn message_seeds() -> Vec<Bytes> {
         Message::Prune(vec![origin.node]),
         Message::Graft(vec![origin.node]),
         Message::Pull { id: 1, from: Some(vector) },
-        Message::PullState { id: 2, from: Bytes::new(), vectors: Some(Vectors::default()) },
+        Message::PullState { id: 2, from: Bytes::new(), vectors: Some(Vectors::default()), abridged: true },
+        Message::Rows(numax_wire::RowsDigest { vector: 1, rows: [2; 32] }),
         Message::Fleeting(Fleeting {
             publisher: origin,
             number: 1,

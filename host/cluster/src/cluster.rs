@@ -1,6 +1,7 @@
 //! The state machine: events to effects.
 
 use crate::close::Failures;
+use crate::compare::Comparison;
 use crate::event::{Effect, Event, LinkId, Millis, PeerView};
 use crate::fleeting::Publishers;
 use crate::join::Joining;
@@ -58,6 +59,7 @@ pub struct Cluster {
     pub(crate) ingests: BTreeMap<u64, Ingest>,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     pub(crate) reads: BTreeMap<u64, (LinkId, u64, Answer)>,
+    pub(crate) comparison: Comparison,
     pub(crate) joining: Option<Joining>,
     pub(crate) failures: BTreeMap<NodeId, Failures>,
     /// The last number given to a request, ours to peers included.
@@ -91,6 +93,7 @@ impl Cluster {
             transfer: None,
             ingests: BTreeMap::new(),
             reads: BTreeMap::new(),
+            comparison: Comparison::default(),
             joining: None,
             failures: BTreeMap::new(),
             last_request: 0,
@@ -184,6 +187,7 @@ impl Cluster {
             Ok(Told::Ingested(done)) => self.ingested(request, Ok(done), fx),
             Ok(Told::Log(page)) => self.log_read(request, page, fx),
             Ok(Told::State(page)) => self.state_read(request, page, fx),
+            Ok(Told::Digest { vector, rows, bytes }) => self.rows_read(request, &vector, rows, bytes, fx),
             Ok(Told::Progress { vector, transfer }) => {
                 // This corrects what was missed or rolled back, too.
                 self.own = vector;
@@ -194,6 +198,7 @@ impl Cluster {
                     self.state_taken(request, Ok(transfer), fx);
                 }
             }
+            Err(_) if self.comparison.reading == Some(request) => self.comparison.reading = None,
             Err(reason) if self.reads.contains_key(&request) => self.not_read(request, reason, fx),
             Err(reason) if self.ingests.contains_key(&request) => self.ingested(request, Err(reason), fx),
             Err(reason) => self.state_taken(request, Err(reason), fx),
@@ -204,9 +209,9 @@ impl Cluster {
         let Some(state) = self.links.get_mut(&link) else { return };
         let peer = state.peer;
         state.requests += u32::from(match message {
-            Message::Digest(_) | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => {
-                true
-            }
+            Message::Digest(_)
+            | Message::Rows(_)
+            | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => true,
             Message::Pull { .. } | Message::PullState { .. } => state.serving.is_busy(),
             _ => false,
         });
@@ -228,6 +233,7 @@ impl Cluster {
             Message::Members(message) => self.tell_members(swim::Event::Message { peer, message }, fx),
             Message::Digest(parts) => self.peer_digest(link, &parts, fx),
             Message::Vector(vector) => self.peer_vector(link, &vector, fx),
+            Message::Rows(digest) => self.peer_rows(link, digest, fx),
             Message::News(news) => self.peer_news(link, news, fx),
             Message::Aliases { first, origins } => self.peer_aliases(link, first, origins, fx),
             Message::AliasesKnown(count) => {
@@ -238,8 +244,8 @@ impl Cluster {
             Message::Fleeting(message) => self.fleeting(link, message, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
             Message::Pull { id, from } => self.asked(link, id, Wanted::Log(from), fx),
-            Message::PullState { id, from, vectors } => {
-                self.asked(link, id, Wanted::State { from, vectors }, fx);
+            Message::PullState { id, from, vectors, abridged } => {
+                self.asked(link, id, Wanted::State { from, vectors, abridged }, fx);
             }
             Message::Piece { id, at, of, bytes } => self.piece(link, id, (at, of), bytes, fx),
         }
@@ -287,6 +293,7 @@ impl Cluster {
         self.missing.adapt();
         self.publishers.forget_silent(self.now);
         self.ask_somebody(fx);
+        self.compare_rows(fx);
         self.go_on(fx);
     }
 }

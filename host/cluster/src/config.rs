@@ -26,6 +26,8 @@ pub struct Config {
     /// The mean time between two anti-entropy rounds in milliseconds; each is up to a fifth shorter or longer, so that
     /// nodes do not fall into step.
     pub sync_interval_ms: u64,
+    /// How long nothing must be written before nodes compare their rows, in milliseconds.
+    pub compare_after_ms: u64,
     /// How long a new link may take to say hello, in milliseconds.
     pub hello_timeout_ms: u64,
     /// How long a page of batches may take before another peer is asked too, in milliseconds. Late answers are still
@@ -60,6 +62,7 @@ impl Default for Config {
         Self {
             protocol: SUPPORTED,
             sync_interval_ms: 1_000,
+            compare_after_ms: 10_000,
             hello_timeout_ms: 10_000,
             pull_patience_ms: 5_000,
             silence_ms: 30_000,

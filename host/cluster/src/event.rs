@@ -190,6 +190,11 @@ pub enum Report {
     },
     /// No peer's log reaches back to what this node lacks: their state is transferred.
     TransferBegins,
+    /// A peer has the same batches and other rows: its state is transferred, and what either has is kept.
+    RowsDiffer {
+        /// Which.
+        peer: NodeId,
+    },
     /// No peer can go on with a state transfer.
     TransferStartsOver,
     /// A state transfer is complete.

@@ -20,7 +20,7 @@
 //! as state (`state`): rows, page by page, each from any peer that has them.
 //!
 //! Version vectors suffice because batches are numbered without gaps per origin and applied in causal order: a vector
-//! names exactly the set of batches that a node has.
+//! names exactly the set of batches that a node has. Only cloned memory breaks that, which `compare` finds.
 //!
 //! # What bounds cost
 //! A node asks for the next page when the last one is applied. It reads at most one page for a link and a few at once.
@@ -33,6 +33,7 @@
 
 mod close;
 mod cluster;
+mod compare;
 mod config;
 mod digest;
 mod event;

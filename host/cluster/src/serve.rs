@@ -17,6 +17,7 @@ pub(crate) enum Wanted {
         from: Bytes,
         /// None for those of the request before.
         vectors: Option<Vectors>,
+        abridged: bool,
     },
 }
 
@@ -79,10 +80,10 @@ impl Cluster {
                 let nothing = Answer::Batches { batches: Vec::new(), end: End::Done };
                 (Read::Log { after, cursor, max_bytes }, nothing)
             }
-            Wanted::State { from, vectors } => {
+            Wanted::State { from, vectors, abridged } => {
                 vectors.into_iter().for_each(|vectors| serving.vectors = vectors);
                 let Vectors { knows, needs } = serving.vectors.clone();
-                (Read::State(PageRequest { from, knows, needs, max_bytes }), Answer::State(None))
+                (Read::State(PageRequest { from, knows, needs, abridged, max_bytes }), Answer::State(None))
             }
         };
         self.reads.insert(request, (link, id, nothing));

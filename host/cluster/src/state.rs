@@ -25,6 +25,10 @@ pub(crate) struct Transfer {
     pub(crate) is_next: bool,
     /// Where a page was asked for last.
     pub(crate) sender: Option<LinkId>,
+    /// Whose page the replica was given last.
+    giver: Option<LinkId>,
+    /// The peer whose rows differ from ours. While it is there no other is asked, who may have the same as we.
+    differs: Option<LinkId>,
     /// The peer that has our vectors already.
     pub(crate) informed: Option<LinkId>,
     /// The request under which a page is being taken, or the transfer finished.
@@ -42,6 +46,8 @@ impl Transfer {
             has_begun,
             is_next: true,
             sender: None,
+            giver: None,
+            differs: None,
             informed: None,
             taking: None,
             failing_since: None,
@@ -65,6 +71,14 @@ impl Cluster {
         }
     }
 
+    /// A peer has other rows under the same vector.
+    pub(crate) fn unite_with(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+        let request = self.next_request();
+        let transfer = Transfer::new(TransferState::default(), true);
+        self.transfer = Some(Transfer { differs: Some(link), taking: Some(request), ..transfer });
+        fx.push(Effect::Ask { request, ask: Ask::Unite });
+    }
+
     /// Gives up what was transferred.
     fn abandon(&mut self, fx: &mut Vec<Effect>) {
         let request = self.next_request();
@@ -80,7 +94,11 @@ impl Cluster {
         match (&self.transfer, state) {
             (Some(transfer), _) if transfer.taking.is_some() => {}
             (Some(transfer), Some(state)) if transfer.has_begun && transfer.state == state => {}
-            (_, Some(state)) => self.transfer = Some(Transfer::new(state, true)),
+            (before, Some(state)) => {
+                let (giver, differs) =
+                    before.as_ref().map_or((None, None), |before| (before.giver, before.differs));
+                self.transfer = Some(Transfer { giver, differs, ..Transfer::new(state, true) });
+            }
             (Some(transfer), None) if transfer.has_begun => self.transfer = None,
             _ => {}
         }
@@ -97,7 +115,10 @@ impl Cluster {
         let Some(transfer) = self.transfer.as_mut().filter(|transfer| transfer.taking.is_none()) else {
             return;
         };
-        if transfer.state.finishing {
+        // The batches that a page waits for may have gone with its sender, for good: another page takes its place.
+        let is_orphan =
+            transfer.state.waits && transfer.giver.is_some_and(|link| !self.links.contains_key(&link));
+        if transfer.state.finishing && !is_orphan {
             transfer.taking = Some(request);
             return fx.push(Effect::Ask { request, ask: Ask::FinishTransfer });
         }
@@ -120,6 +141,9 @@ impl Cluster {
         let able =
             |(_, link): &(&LinkId, &Link)| link.free() && link.no_state_until <= self.now && of_use(link);
         let mut able: Vec<(&LinkId, &Link)> = self.links.iter().filter(able).collect();
+        if let Some(differs) = transfer.differs.filter(|link| self.links.contains_key(link)) {
+            able.retain(|(link, _)| **link == differs);
+        }
         able.shuffle(&mut self.rng);
         let sum = |vector: &VersionVector| vector.iter().map(|(_, seq)| u128::from(seq)).sum::<u128>();
         // The first page decides what there is to know, and comes from who has most.
@@ -133,7 +157,7 @@ impl Cluster {
         if !transfer.has_begun {
             transfer.state.knows.clone_from(&self.own);
         }
-        let TransferState { from, knows, needs, .. } = transfer.state.clone();
+        let TransferState { from, knows, needs, abridged, .. } = transfer.state.clone();
         // Both stay as they are from the second page on.
         let vectors = (transfer.informed != Some(link)).then_some(Vectors { knows, needs });
         transfer.informed = (!is_first).then_some(link);
@@ -143,7 +167,7 @@ impl Cluster {
             let state_from = Some(from.clone());
             state.asked = Some(Asked { id: request, heard: self.now, state_from });
         }
-        fx.push(Effect::Send { link, message: Message::PullState { id: request, from, vectors } });
+        fx.push(Effect::Send { link, message: Message::PullState { id: request, from, vectors, abridged } });
     }
 
     /// A peer has sent the page of its state that begins at `from`; none if it cannot.
@@ -159,7 +183,7 @@ impl Cluster {
         let Some(transfer) = self.transfer.as_mut().filter(wanted) else { return self.go_on(fx) };
         match page {
             Some(page) => {
-                transfer.taking = Some(request);
+                (transfer.taking, transfer.giver) = (Some(request), Some(link));
                 fx.push(Effect::Ask { request, ask: Ask::TakePage(page) });
             }
             None => {
@@ -192,6 +216,7 @@ impl Cluster {
         let taken = |transfer: &&mut Transfer| transfer.taking == Some(request);
         let Some(transfer) = self.transfer.as_mut().filter(taken) else { return };
         transfer.taking = None;
+        self.comparison.forget();
         // The datastore drops what waits when it turns to other rows.
         self.received = VersionVector::default();
         match outcome {
@@ -217,6 +242,10 @@ impl Cluster {
             Err(reason) => {
                 let sender = transfer.sender;
                 fx.push(Effect::Report(Report::IngestFailed { reason }));
+                if transfer.differs.is_some() && transfer.state.from.is_empty() {
+                    // The replica may not be uniting, and a plain merge would remove what only one side has.
+                    return self.abandon(fx);
+                }
                 sender.into_iter().for_each(|sender| self.no_state_from(sender, fx));
             }
         }

@@ -16,6 +16,8 @@ pub enum Ask {
     FinishTransfer,
     /// Discard what was received.
     AbandonTransfer,
+    /// Begin a state transfer that keeps what either side has, unless one is under way.
+    Unite,
 }
 
 /// What the protocol reads. Nobody waits for that, or it for others.
@@ -32,6 +34,8 @@ pub enum Read {
     },
     /// A page of this node's state; answered by [`Told::State`].
     State(PageRequest),
+    /// A digest of all rows, which reads them all; answered by [`Told::Digest`].
+    Digest,
     /// How far the datastore is; answered by [`Told::Progress`].
     Progress,
 }
@@ -45,6 +49,15 @@ pub enum Told {
     Log(Option<LogPage>),
     /// A page, encoded.
     State(Bytes),
+    /// What all rows come to.
+    Digest {
+        /// The batches that are in them.
+        vector: VersionVector,
+        /// Equal where the replicated rows are.
+        rows: [u8; 32],
+        /// About how much was read for it.
+        bytes: u64,
+    },
     /// How far the datastore is.
     Progress {
         /// What it has, or will have when the transfer ends.
@@ -87,6 +100,8 @@ pub struct PageRequest {
     pub knows: VersionVector,
     /// What the pages before covered: so must this one.
     pub needs: VersionVector,
+    /// Whether a hash may stand for the rows that the receiver covers.
+    pub abridged: bool,
     /// About how many bytes; at least one row.
     pub max_bytes: usize,
 }
@@ -100,6 +115,8 @@ pub struct TransferState {
     pub knows: VersionVector,
     /// What senders must cover, because it is not in the log here.
     pub needs: VersionVector,
+    /// Whether the next page may be [abridged](PageRequest::abridged).
+    pub abridged: bool,
     /// A page is being merged, or all have been received.
     pub finishing: bool,
     /// The page that is being merged covers batches that this node lacks: they have to come first.

@@ -192,3 +192,17 @@ pub fn merged(
     out.sort_unstable_by_key(|write| Reverse(write.rank()));
     Some(out)
 }
+
+/// The rule for replicas that differ although they cover the same batches, because two batches had one dot: every write of
+/// either stays, and of two under one dot the greater. None when the other left out a value.
+pub fn united(ours: &[Write], theirs: Vec<RemoteWrite>) -> Option<Vec<Write>> {
+    let mut out = ours.to_vec();
+    for (dot, content) in theirs {
+        let (hlc, value) = content?;
+        out.push(Write { dot, hlc, value });
+    }
+    out.sort_unstable_by(|a, b| (b.dot, b.hlc, &b.value).cmp(&(a.dot, a.hlc, &a.value)));
+    out.dedup_by_key(|write| write.dot);
+    out.sort_unstable_by_key(|write| Reverse(write.rank()));
+    Some(out)
+}

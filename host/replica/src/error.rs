@@ -255,3 +255,8 @@ impl From<CoreError> for OpenError {
         }
     }
 }
+
+/// A request that would fail again if it were repeated.
+pub(crate) fn invalid(why: &str) -> CoreError {
+    CoreError::Refused(CommitError::Invalid(why.to_string()))
+}

@@ -18,7 +18,7 @@ pub(crate) struct Places {
 }
 
 impl Places {
-    /// Under a name that is drawn at each opening.
+    /// Under a random name.
     pub(crate) fn new(random: u64) -> Self {
         Self { name: random >> 16, inserted: 0, named: BTreeMap::new() }
     }

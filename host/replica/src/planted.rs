@@ -15,6 +15,11 @@ pub enum Planted {
     OldOrigin,
     /// A process that finds its origin elsewhere goes on under it.
     Stubborn,
+
+    /// Nothing is taken from an origin any more under which two contents were seen.
+    Quarantine,
+    /// Of concurrent writes to a register or a field only the greatest is kept.
+    OnlyTheGreatest,
     /// A process begins without the heads that are on its disk.
     LostHeads,
     /// Batches do not wait for what their writer had seen.

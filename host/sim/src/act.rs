@@ -67,6 +67,12 @@ impl World<'_> {
 
     fn report(&mut self, node: usize, report: &Report) {
         self.trace.note((self.now, "report", node, std::mem::discriminant(report)));
+        if let Report::RowsDiffer { peer } = report
+            && !self.plan.twins
+        {
+            self.oracle
+                .violation("convergence", format!("node {node} has the vector of {peer} and other rows"));
+        }
         // A peer that ends before it says hello, or whose hello is lost, is no news; nor is a copy of this node.
         if let Report::Refused { error, .. } = report
             && !matches!(error, WireError::NoHello | WireError::SameNode)
@@ -331,6 +337,7 @@ impl World<'_> {
             let fsync = self.config.durability == Durability::Fsync;
             dot.into_iter().for_each(|dot| self.oracle.acknowledged(node, dot, fsync));
         }
+        self.inspect_leaving(node, &effects.leaving);
         let leaving =
             effects.leaving.iter().filter_map(|applied| Some((applied.dot?, applied.bytes.clone())));
         let leaving: Vec<_> = leaving.collect();

@@ -1,11 +1,11 @@
 //! What the plan says happens, and what goes wrong with it.
 
-use crate::node::Storage;
+use crate::node::{Asker, Storage};
 use crate::plan::{Crash, Step};
 use crate::world::{What, World};
-use numax_crdt::VersionVector;
-use numax_replica::Durability;
+use numax_crdt::{Ask, VersionVector};
 use numax_replica::core::machine::Event;
+use numax_replica::{Durability, Request};
 use numax_store::FaultPlan;
 
 /// How long a peer may be silent before its connections break, in milliseconds: the transport's idle time.
@@ -55,6 +55,8 @@ impl World<'_> {
             Step::Copy { node } => self.copy(*node),
             Step::Restore { node } => self.restore(*node),
             Step::Clone { node, of } => self.clone_of(*node, *of),
+            // The protocol did not ask, and learns of it in its next round.
+            Step::Unite { node } => self.enqueue(*node, Asker::Protocol(u64::MAX), Request::Peer(Ask::Unite)),
             Step::Wipe { node } => self.wipe(*node),
             Step::Full { node, bytes } => {
                 self.set_disk(*node, FaultPlan { space_left: Some(*bytes), ..FaultPlan::default() });

@@ -123,6 +123,21 @@ impl World<'_> {
         }
     }
 
+    /// A batch leaves only when a power cut would spare its node-local part. Waiting for a power cut to show it would
+    /// take hundreds of runs: it has to come within one sync, and the next turn covers its traces.
+    pub(crate) fn inspect_leaving(&mut self, node: usize, leaving: &[Arc<Applied>]) {
+        let Some(Node { life: Some(life), storage, .. }) = self.nodes.get(node) else { return };
+        let synced = life.store.core.synced_position();
+        for applied in leaving.iter().filter(|applied| !applied.remote && applied.position > synced) {
+            if let Some((dot, _)) = storage.locals.last().filter(|(dot, _)| Some(*dot) == applied.dot) {
+                self.oracle.violation(
+                    "turns",
+                    format!("node {node} sends {dot} before its node-local part is synced"),
+                );
+            }
+        }
+    }
+
     /// A process writes under one origin: that of the one before, if that ended in order and nothing happened since.
     pub(crate) fn inspect_origin(&mut self, node: usize, dot: Dot) {
         let twins = self.plan.twins;
@@ -214,6 +229,11 @@ impl World<'_> {
         first.is_some() && vectors.all(|vector| vector == first)
     }
 
+    /// Whether all nodes that run have the same rows.
+    pub(crate) fn have_equal_rows(&self) -> bool {
+        self.lives().map(|life| life.store.core.state_hash().ok()).collect::<BTreeSet<_>>().len() == 1
+    }
+
     /// What stands between the nodes and agreement, for a report.
     pub(crate) fn disagreement(&self) -> String {
         let of = |(index, node): (usize, &Node)| match &node.life {
@@ -250,8 +270,7 @@ impl World<'_> {
             }
             self.oracle.complete(node, &vector);
         }
-        // Two batches under one name: whoever has which keeps it.
-        if !self.plan.twins && hashes.windows(2).any(|pair| pair.first() != pair.last()) {
+        if hashes.windows(2).any(|pair| pair.first() != pair.last()) {
             self.oracle.violation("convergence", "equal vectors, but not equal states".into());
         }
         let Some(life) = self.nodes.iter().find_map(|node| node.life.as_ref()) else { return };

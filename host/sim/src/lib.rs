@@ -53,6 +53,8 @@ pub enum Bug {
     Core(Planted),
     /// In the protocol: what a push lost stays lost.
     NoAntiEntropy,
+    /// In the protocol: rows that differ under equal vectors stay so.
+    Apart,
     /// The right to go on under an origin is given away more than once.
     ContinuedTwice,
     /// Remote times are adopted however far ahead they are.
@@ -65,6 +67,7 @@ pub fn run_with(plan: &Plan, bug: Option<Bug>) -> Outcome {
     // Small pages and queues, so that there are many and they are full.
     let mut protocol = numax_cluster::Config {
         page_bytes: 2_000,
+        compare_after_ms: 2_000,
         piece_bytes: 700,
         ingest_bytes: 20_000,
         backlog_bytes: 20_000,
@@ -85,6 +88,7 @@ pub fn run_with(plan: &Plan, bug: Option<Bug>) -> Outcome {
         Some(Bug::Core(planted)) => config.planted = Some(planted),
         Some(Bug::NoAntiEntropy) => protocol.sync_interval_ms = 1 << 40,
         Some(Bug::ContinuedTwice) => continued_twice = true,
+        Some(Bug::Apart) => protocol.compare_after_ms = 1 << 40,
         Some(Bug::AnyClock) => config.max_skew_ms = u64::MAX,
         None => {}
     }

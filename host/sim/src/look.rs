@@ -29,7 +29,7 @@ impl World<'_> {
                 if let Some((key, before, now)) = shrunk {
                     let key = String::from_utf8_lossy(&key);
                     let detail = format!("node {node} read {before} of the counter {key}, now {now}");
-                    self.oracle.violation("counters", detail);
+                    self.oracle.violation("state", detail);
                 }
             }
             Err(error) => self.unreadable(node, &error),

@@ -1,24 +1,5 @@
-//! What must hold, whatever happens.
-//!
-//! 1. **Convergence**: after quiescence all nodes have the same vector and the same state.
-//! 2. **Durability**: what a node said is committed it has again when it comes back, and what any node has when the faults
-//!    end, all have in the end. A power cut may take what was not synced, an old copy what came after it, unless others
-//!    have it.
-//! 3. **Once**: no node applies a batch twice, and a dot has one content everywhere.
-//! 4. **Order**: a vector grows without gaps while its node lives, covers nothing without all that its writer had, and says
-//!    what is in the log.
-//! 5. **State**: a reader sees what guests did in the batches that its node has, by what each of them had seen
-//!    ([`model`](crate::model)): nothing lost, and nothing removed that comes back. What a reader sees of a counter that
-//!    only grows never shrinks.
-//! 6. **Turns**: of a turn everything is there or nothing, its node-local part as well.
-//! 7. **Clocks**: times of an origin grow, are not further ahead than its node's clock ever was and may be, and who
-//!    writes over something reads what it wrote.
-//! 8. **Origins**: a process that goes on where the one before ended in order goes on under its origin.
-//! 9. **Reopening**: a datastore opens again wherever its process ended.
-//! 10. **Bounds**: what waits in memory stays within its limits.
-//!
-//! Where the memory of processes is copied, two batches come under one dot. Then only this is promised: what is written
-//! after all copies have met reaches everybody.
+//! What must hold, whatever happens. The promises are listed in `docs/design/simulation.md`, under the words that violations
+//! carry.
 
 use crate::model::{Deeds, Known, Visible, visible_of};
 use crate::trace::fingerprint;

@@ -74,10 +74,13 @@ pub struct PlantedBug {
 }
 
 /// Every planted bug.
-pub const PLANTED: [PlantedBug; 27] = [
+pub const PLANTED: [PlantedBug; 30] = [
     planted("old-origin", Bug::Core(Planted::OldOrigin), Scenario::Restore, 40),
     planted("continued-twice", Bug::ContinuedTwice, Scenario::Restore, 60),
     planted("stubborn", Bug::Core(Planted::Stubborn), Scenario::Twins, 40),
+    planted("quarantine", Bug::Core(Planted::Quarantine), Scenario::Twins, 40),
+    planted("apart", Bug::Apart, Scenario::Twins, 40),
+    planted("only-the-greatest", Bug::Core(Planted::OnlyTheGreatest), Scenario::Mix, 40),
     planted("lost-heads", Bug::Core(Planted::LostHeads), Scenario::Mix, 40),
     planted("no-causality", Bug::Core(Planted::NoCausality), Scenario::Mix, 40),
     planted("double-apply", Bug::Core(Planted::DoubleApply), Scenario::Mix, 40),
@@ -94,7 +97,7 @@ pub const PLANTED: [PlantedBug; 27] = [
     planted("half-turns", Bug::Core(Planted::HalfTurns), Scenario::Join, 400),
     planted("any-sender", Bug::Core(Planted::AnySender), Scenario::Join, 100),
     planted("unchecked", Bug::Core(Planted::Unchecked), Scenario::Disk, 40),
-    planted("early-leave", Bug::Core(Planted::EarlyLeave), Scenario::Crash, 150),
+    planted("early-leave", Bug::Core(Planted::EarlyLeave), Scenario::Crash, 40),
     planted("bare-trim", Bug::Core(Planted::BareTrim), Scenario::Join, 60),
     planted("skipped-fsync", Bug::Core(Planted::SkippedFsync), Scenario::Crash, 40),
     planted("kept-tail", Bug::Core(Planted::KeptTail), Scenario::Disk, 40),

@@ -401,7 +401,8 @@ impl<'a> World<'a> {
             };
             let Some(life) = machine.life.as_ref().map(|life| life.number) else { continue };
             let (from, vector) = (Bytes::new(), VersionVector::default());
-            let page = PageRequest { from, knows: vector.clone(), needs: vector, max_bytes: 1 };
+            let page =
+                PageRequest { from, knows: vector.clone(), needs: vector, abridged: false, max_bytes: 1 };
             // The protocol did not ask, and takes no notice of the answer.
             self.read(node, life, u64::MAX, Read::State(page));
         }
@@ -427,7 +428,9 @@ impl<'a> World<'a> {
 
     fn check(&mut self) {
         self.look_for_lost_rows();
-        self.done = self.agree();
+        // What the copies wrote under one name has to be healed before the last round, which must need no healing.
+        let is_healing = self.plan.twins && self.rounds == ROUNDS - 1;
+        self.done = self.agree() && (!is_healing || self.have_equal_rows());
         if self.done && self.plan.twins && self.rounds < ROUNDS {
             // Whoever finds its origin elsewhere takes another one when it writes. Once all have, nothing is doubled any more.
             self.done = false;

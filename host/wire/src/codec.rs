@@ -2,7 +2,7 @@
 
 use crate::answer::MAX_ANSWER;
 use crate::frame::{HEADER_BYTES, MAX_FRAME};
-use crate::message::{self, Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, Vectors};
+use crate::message::{self, Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
 use crate::{MAX_ALIASES, ProtocolRange, WireError};
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_origin, put_varint};
@@ -70,13 +70,17 @@ pub fn encode(message: &Message) -> Bytes {
             parts.iter().for_each(|part| out.extend_from_slice(&part.to_be_bytes()));
         }
         Message::Vector(vector) => vector.encode_into(&mut out),
+        Message::Rows(digest) => {
+            out.extend_from_slice(&digest.vector.to_be_bytes());
+            out.extend_from_slice(&digest.rows);
+        }
         Message::Push(batches) => put_batches(&mut out, batches),
         Message::Pull { id, from } => {
             put_varint(&mut out, *id);
             out.push(u8::from(from.is_some()));
             from.iter().for_each(|from| from.encode_into(&mut out));
         }
-        Message::PullState { id, from, vectors } => {
+        Message::PullState { id, from, vectors, abridged } => {
             put_varint(&mut out, *id);
             put_bytes(&mut out, from);
             out.push(u8::from(vectors.is_some()));
@@ -84,6 +88,7 @@ pub fn encode(message: &Message) -> Bytes {
                 knows.encode_into(&mut out);
                 needs.encode_into(&mut out);
             }
+            out.push(u8::from(*abridged));
         }
         Message::Piece { id, at, of, bytes } => {
             put_varint(&mut out, *id);
@@ -133,6 +138,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::ERROR => Message::Error(error(&mut body)?),
         message::DIGEST => Message::Digest(parts(&mut body)?),
         message::VECTOR => Message::Vector(VersionVector::read(&mut body)?),
+        message::ROWS => Message::Rows(RowsDigest { vector: body.u64(WHAT)?, rows: body.array(WHAT)? }),
         message::PUSH => Message::Push(batches(&mut body)?),
         message::PULL => {
             let id = body.varint(WHAT)?;
@@ -147,7 +153,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
             } else {
                 None
             };
-            Message::PullState { id, from, vectors }
+            Message::PullState { id, from, vectors, abridged: flag(&mut body)? }
         }
         message::PIECE => piece(&mut body)?,
         message::MEMBERS => {

@@ -33,5 +33,5 @@ pub use answer::{Answer, Assembly, End, MAX_ANSWER};
 pub use codec::{DecodeError, MAX_BATCHES, MAX_LABEL, MAX_PARTS, decode, encode};
 pub use error::{Backoff, WireError};
 pub use frame::MAX_FRAME;
-pub use message::{Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, Vectors};
+pub use message::{Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
 pub use protocol::{PROTOCOL_VERSION, ProtocolRange, SUPPORTED, negotiate};

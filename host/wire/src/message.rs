@@ -61,6 +61,15 @@ pub struct News {
     pub others: VersionVector,
 }
 
+/// Two nodes with equal `vector` and different `rows` have got different batches under one dot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RowsDigest {
+    /// The digest of the version vector, in one part.
+    pub vector: u64,
+    /// The SHA-256 of all replicated rows.
+    pub rows: [u8; 32],
+}
+
 /// Bytes of a fleeting message's payload.
 pub const MAX_PAYLOAD: usize = 64 * 1024;
 
@@ -88,6 +97,8 @@ pub enum Message {
     Digest(Vec<u64>),
     /// The sender's version vector, of the parts whose digests differed.
     Vector(VersionVector),
+    /// What the sender's rows come to, while nobody writes.
+    Rows(RowsDigest),
     /// Batches that the sender has just applied, [packed](crate::Aliases::pack), in the order it applied them.
     Push(Vec<Bytes>),
     /// "Send me a page of batches from your log."
@@ -105,6 +116,8 @@ pub enum Message {
         from: Bytes,
         /// None: as with the request before.
         vectors: Option<Vectors>,
+        /// Whether a hash may stand for the rows that the asker covers.
+        abridged: bool,
     },
     /// A part of an encoded [`Answer`](crate::Answer).
     Piece {
@@ -160,6 +173,7 @@ pub(crate) const NEWS: u16 = 12;
 pub(crate) const PRUNE: u16 = 13;
 pub(crate) const GRAFT: u16 = 14;
 pub(crate) const FLEETING: u16 = 15;
+pub(crate) const ROWS: u16 = 16;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
 
@@ -182,6 +196,7 @@ impl Message {
             Self::Error(_) => ERROR,
             Self::Digest(_) => DIGEST,
             Self::Vector(_) => VECTOR,
+            Self::Rows(_) => ROWS,
             Self::Push(_) => PUSH,
             Self::Pull { .. } => PULL,
             Self::PullState { .. } => PULL_STATE,

@@ -266,7 +266,7 @@ proptest! {
                 3 => Message::Pull { id, from: (number % 2 == 0).then(|| crate::node::vector(&[(1, 1 + id % 3)])) },
                 4 => Message::Push(vec![body.into()]),
                 5 => page(id % 5, vec![batch(2, id % 3 + 1, 5).1], if number % 2 == 0 { End::Done } else { End::Behind }),
-                6 => Message::PullState { id, from: body.into(), vectors: None },
+                6 => Message::PullState { id, from: body.into(), vectors: None, abridged: false },
                 _ => Message::Push(vec![batch(3, id + 1, 5).1]),
             };
             for effect in node.frame(2, message) {

@@ -226,6 +226,9 @@ impl Node {
                 let transfer = self.transfer.as_ref().map(|_| self.transfer_state()).or(self.state.clone());
                 (request, Told::Progress { vector: self.knows().clone(), transfer })
             }
+            Effect::Read { request, read: Read::Digest } => {
+                (request, Told::Digest { vector: self.vector.clone(), rows: [0; 32], bytes: 0 })
+            }
             Effect::Ask { request, ask } => {
                 let transfer = match ask {
                     Ask::TakePage(page) => Some(self.take_page(&page)),
@@ -325,6 +328,7 @@ impl Node {
             from: Bytes::from(vec![last]),
             knows: self.vector.clone(),
             needs: lacks.map(|(origin, seq)| (*origin, seq)).collect(),
+            abridged: true,
             finishing: last + 1 == PAGES,
             waits: !transfer.pages.iter().all(|page| transfer.most.covers_vector(page)),
         }

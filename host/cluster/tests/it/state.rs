@@ -4,12 +4,12 @@ use crate::node::{Node, answer, answers, page, pulled, sent, vector};
 use bytes::Bytes;
 use numax_cluster::{Config, Effect, Event, LinkId, Millis, Report};
 use numax_crdt::{Ask, Read, Told, TransferState};
-use numax_wire::{Answer, End, Message, Vectors};
+use numax_wire::{Answer, End, Message, RowsDigest, Vectors};
 
 /// The request for a page of state among effects: link, number, where it begins, and whether it tells vectors.
 fn asked(effects: &[Effect]) -> Option<(u64, u64, Bytes, Option<Vectors>)> {
     sent(effects).into_iter().find_map(|(link, message)| match message {
-        Message::PullState { id, from, vectors } => Some((link, *id, from.clone(), vectors.clone())),
+        Message::PullState { id, from, vectors, .. } => Some((link, *id, from.clone(), vectors.clone())),
         _ => None,
     })
 }
@@ -33,7 +33,13 @@ fn state(id: u64, page: Option<&'static str>) -> Message {
 }
 
 fn place(from: &'static str, finishing: bool) -> TransferState {
-    TransferState { from: from.into(), knows: vector(&[]), needs: vector(&[(2, 5)]), finishing, waits: false }
+    TransferState {
+        from: from.into(),
+        knows: vector(&[]),
+        needs: vector(&[(2, 5)]),
+        finishing,
+        ..TransferState::default()
+    }
 }
 
 fn taken(request: u64, state: Option<TransferState>) -> Event {
@@ -228,13 +234,18 @@ fn a_transfer_is_not_begun_when_somebody_had_the_batches_after_all() {
 fn pages_are_read_for_a_peer_with_what_it_said_before() {
     let mut node = Node::new(1, Config::default());
     node.ready(1, 2, &[]);
-    let ask = |id, from: &'static str, vectors| Message::PullState { id, from: from.into(), vectors };
+    let ask = |id, from: &'static str, vectors| Message::PullState {
+        id,
+        from: from.into(),
+        vectors,
+        abridged: true,
+    };
     let vectors = Vectors { knows: vector(&[(3, 1)]), needs: vector(&[]) };
     for (id, vectors) in [(1, Some(vectors)), (2, None)] {
         let effects = node.frame(1, ask(id, "k", vectors));
         let [Effect::Read { request, read: Read::State(page) }] = &effects[..] else { panic!("{effects:?}") };
         assert_eq!((&page.from[..], &page.knows), (&b"k"[..], &vector(&[(3, 1)])));
-        assert_eq!(page.max_bytes, Config::default().page_bytes);
+        assert_eq!((page.max_bytes, page.abridged), (Config::default().page_bytes, true));
         let effects = node.told(*request, Told::State("rows".into()));
         assert_eq!(answers(&effects), [(1, id, Answer::State(Some("rows".into())))]);
     }
@@ -243,4 +254,64 @@ fn pages_are_read_for_a_peer_with_what_it_said_before() {
     let effects = node.failed(*request, "no");
     assert!(matches!(effects[0], Effect::Report(Report::ReadFailed { .. })), "{effects:?}");
     assert_eq!(answers(&effects), [(1, 3, Answer::State(None))]);
+}
+
+#[test]
+fn a_page_that_waits_for_batches_of_a_sender_that_is_gone_is_asked_of_another() {
+    let (mut node, id) = begun();
+    node.ready(2, 3, &[(2, 5)]);
+    let request = taking(&node.frame(1, state(id, Some("page")))).unwrap();
+    let waiting = Some(TransferState { waits: true, ..place("k", true) });
+    let request = finishing(&node.step(taken(request, waiting.clone()))).unwrap();
+    assert_eq!(asked(&node.step(taken(request, waiting))), None);
+    let (link, _, from, _) = asked(&node.step(Event::LinkDown { link: LinkId(1) })).unwrap();
+    assert_eq!((link, &from[..]), (2, &b"k"[..]));
+}
+
+fn digesting(effects: &[Effect]) -> Option<u64> {
+    effects.iter().find_map(|effect| match effect {
+        Effect::Read { request, read: Read::Digest } => Some(*request),
+        _ => None,
+    })
+}
+
+#[test]
+fn rows_are_read_when_writes_pause_and_many_rows_seldom() {
+    let mut node = Node::new(1, Config::default());
+    node.ready(1, 2, &[]);
+    let within = |node: &mut Node, rounds| (0..rounds).find_map(|_| digesting(&node.round()));
+    for _ in 0..10 {
+        node.write(1, 5);
+        assert_eq!(within(&mut node, 5), None, "writes go on");
+    }
+    let request = within(&mut node, 30).unwrap();
+    node.told(request, Told::Digest { vector: node.vector.clone(), rows: [1; 32], bytes: 0 });
+    assert_eq!(within(&mut node, 50), None, "nothing has changed");
+    node.write(1, 5);
+    let request = within(&mut node, 30).unwrap();
+    node.told(request, Told::Digest { vector: node.vector.clone(), rows: [2; 32], bytes: 25_600_000 });
+    node.write(1, 5);
+    assert_eq!(within(&mut node, 80), None, "so many are left alone for 100 s");
+    assert!(within(&mut node, 60).is_some());
+}
+
+#[test]
+fn rows_are_united_with_those_of_the_peer_that_has_others_under_the_same_vector() {
+    let mut node = Node::new(1, Config::default());
+    (0..5).for_each(|_| drop(node.write(2, 5)));
+    (2..8).for_each(|peer| drop(node.ready(peer.into(), peer, &[(2, 5)])));
+    let ours = RowsDigest { vector: numax_cluster::digest(&node.vector)[0], rows: [1; 32] };
+    let request = digesting(&node.frame(2, Message::Rows(ours))).unwrap();
+    let effects = node.told(request, Told::Digest { vector: node.vector.clone(), rows: ours.rows, bytes: 0 });
+    assert!(sent(&effects).contains(&(4, &Message::Rows(ours))));
+    assert_eq!(node.frame(2, Message::Rows(ours)), []);
+    assert_eq!(node.frame(3, Message::Rows(RowsDigest { vector: 7, rows: [2; 32] })), []);
+    let effects = node.frame(4, Message::Rows(RowsDigest { rows: [2; 32], ..ours }));
+    let [Effect::Report(Report::RowsDiffer { .. }), Effect::Ask { request, ask: Ask::Unite }] = effects[..]
+    else {
+        panic!("{effects:?}")
+    };
+    let (link, id, ..) = asked(&node.step(taken(request, Some(place("", false))))).unwrap();
+    assert_eq!(link, 4);
+    assert_eq!(asked(&node.frame(4, state(id, None))), None, "the others have what we have");
 }

@@ -272,6 +272,12 @@ impl Driver {
                     tracing::warn!(peer = %peer.short(), times, "a peer did not get what it asked for: {reason}");
                 }
             }
+            Report::RowsDiffer { peer } => tracing::error!(
+                %peer,
+                "a peer has the same batches and other rows: the memory of a running node was copied (a machine was cloned \
+                 or put back while it ran). Both now keep what either has; check the values written at that time, and stop \
+                 nodes before copying them"
+            ),
             Report::TransferBegins => tracing::info!(
                 "the peers' logs no longer reach back to what is missing here; their state is transferred"
             ),

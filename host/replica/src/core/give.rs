@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use numax_crdt::{
-    Kind, PageRequest, Range, VersionVector,
+    Kind, PageRequest, Range, Told, VersionVector,
     family::{is_replicated, text},
     row,
     row::RemoteWrite,
@@ -13,6 +13,8 @@ use numax_store::{KvError, Table};
 
 use super::{
     Core,
+    abridge::abridge,
+    inspect::digest,
     page::{Content, Page, end_of_rows, first_row},
 };
 use crate::{
@@ -30,6 +32,8 @@ const CHECK_MS: u64 = 300_000;
 const STEP: usize = 256;
 /// A page has so many times the bytes of its vector at least.
 const WORTH: usize = 4;
+/// A value that is not sent counts this fraction of its bytes towards a page: both sides still read it.
+const UNSENT: usize = 64;
 
 /// Whether the rows match their checksum, which is verified before each state transfer, in either direction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -121,6 +125,15 @@ impl Core {
         Ok(Pages { view, checked: self.giving.checked.clone() })
     }
 
+    /// The rows, if the engine has all batches: a digest of older ones would find nobody to be compared with.
+    pub(super) fn to_compare(&self) -> Result<Pages, StateError> {
+        let view = Arc::new(StateView::new(self.saved.until_closed(self.now.shared.engine().view()?))?);
+        if *view.vector() != self.now.vector || self.config.has_bug(Planted::Unchecked) {
+            return Err(StateError::Behind);
+        }
+        Ok(Pages { view, checked: self.giving.checked.clone() })
+    }
+
     /// The rows, if their checksum is not verified yet. That comes before they are merged, where a lost row would
     /// look like one that was removed here.
     pub(crate) fn unchecked(&self) -> Result<Option<Pages>, KvError> {
@@ -165,6 +178,16 @@ impl Pages {
         Err(StateError::Lost)
     }
 
+    /// Reads all rows for their digest. Blocks, long.
+    pub(super) fn digest(&self) -> Result<Told, StateError> {
+        digest(&self.view).inspect_err(|error| {
+            if matches!(error, StateError::Store(KvError::Corrupt { .. })) {
+                tracing::error!("{ROWS_LOST}");
+                *self.checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
+            }
+        })
+    }
+
     /// Reads a page; blocks.
     pub(crate) fn page(&self, request: &PageRequest) -> Result<Bytes, StateError> {
         self.check()?;
@@ -191,7 +214,14 @@ impl Pages {
             }
         }
         let to = rest.map(|rest| rest.from);
-        Ok(Page { vector, from, to, rows }.encode())
+        let mut page = Page { vector, from, to, rows, left_out: None };
+        let whole = page.encode();
+        if !request.abridged {
+            return Ok(whole);
+        }
+        abridge(&mut page);
+        // If the hash does not match, the page is sent twice: worth the risk only where it saves much.
+        Ok(Some(page.encode()).filter(|abridged| abridged.len() < whole.len() / 2).unwrap_or(whole))
     }
 
     /// A row as a page has it; none for derived rows.
@@ -214,7 +244,7 @@ impl Pages {
         let mut writes: Vec<RemoteWrite> = Vec::new();
         for write in row::writes(kind, &value, row)? {
             let is_news = !knows.covers(write.dot);
-            *bytes += if is_news { 16 + write.value.len() } else { 4 };
+            *bytes += if is_news { 16 + write.value.len() } else { 4 + write.value.len() / UNSENT };
             writes.push((write.dot, is_news.then_some((write.hlc, write.value))));
         }
         Ok(Some(Content::Writes(writes)))

@@ -155,6 +155,7 @@ impl Core {
     fn transfer(&mut self, ask: Ask, applied: &mut Vec<Arc<Applied>>) -> Result<(), CoreError> {
         match ask {
             Ask::TakePage(page) => self.take_page(page)?,
+            Ask::Unite => self.unite()?,
             _ => self.go_on_with_transfer()?,
         }
         applied.extend(self.replace_rows()?.map(Arc::new));

@@ -3,15 +3,15 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use numax_crdt::{Batch, BatchHeader, Dot, Ingested, Kind};
+use numax_crdt::{Batch, BatchHeader, Dot, Ingested, Kind, Op, RowName, family::entries};
 
 use super::{Core, group::Group};
 use crate::{
     applied::{Applied, Changes},
     error::CoreError,
     log::Source,
-    places::Places,
     planted::Planted,
+    rows::staging::StagedRows,
 };
 
 impl Core {
@@ -40,6 +40,10 @@ impl Core {
         let known = self.knows().covers(dot);
         if known && self.recent.get(&dot).is_some_and(|known| *known != bytes) || is_own && !known {
             self.met_a_double(dot, is_own);
+        }
+        if self.config.has_bug(Planted::Quarantine) && self.doubled.contains(&dot.origin) {
+            out.rejected += 1;
+            return;
         }
         if known && (is_own || !self.config.has_bug(Planted::DoubleApply)) {
             out.duplicates += 1;
@@ -105,6 +109,9 @@ impl Core {
         }
         if !lacks {
             self.now.apply(dot, &batch.heads, &batch.ops, None, &mut changes)?;
+            if self.config.has_bug(Planted::OnlyTheGreatest) {
+                self.drop_losers(&batch)?;
+            }
         }
         if let Some(incoming) = &mut self.incoming {
             incoming.take(&batch, !lacks)?;
@@ -122,12 +129,21 @@ impl Core {
         Ok(())
     }
 
+    /// Only for [`Planted::OnlyTheGreatest`].
+    fn drop_losers(&mut self, batch: &Batch) -> Result<(), CoreError> {
+        for op in &batch.ops {
+            let (Kind::Register | Kind::Map, RowName::Named(name)) = (op.kind, &op.row) else { continue };
+            let mut rows = StagedRows::new(&self.now.shared, &mut self.now.staging, op.kind, &op.key);
+            let takes = entries::dots(&rows, op.kind, name)?.into_iter().skip(1).collect();
+            numax_crdt::apply(&mut rows, batch.dot(), &Op { takes, put: None, ..op.clone() })?;
+        }
+        Ok(())
+    }
+
     /// Two different batches have one dot: the memory of a running process was cloned.
     fn met_a_double(&mut self, dot: Dot, is_own: bool) {
         if is_own && !self.config.has_bug(Planted::Stubborn) {
             self.now.shared.set_origin(None);
-            // Both copies would give their next elements of a list the same ids.
-            self.now.shared.with_places(|places| *places = Places::new(self.config.random.draw()));
         }
         if self.doubled.insert(dot.origin) {
             tracing::error!(
@@ -135,7 +151,7 @@ impl Core {
                 batch = %dot,
                 "two different batches were written under one name: the memory of a running node was copied (a machine was \
                  cloned or put back while it ran). From now on both write under names of their own; what they wrote under the \
-                 same one may differ between nodes for good"
+                 same one may differ between nodes until writes pause and they compare their rows"
             );
         }
     }

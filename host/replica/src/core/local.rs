@@ -11,15 +11,11 @@ use super::{CommitTicket, Core, group::Group};
 use crate::{
     applied::{Applied, Changes},
     draft::{LocalBatch, LocalOp, Takes, What},
-    error::{CommitError, CoreError},
+    error::{CommitError, CoreError, invalid},
     log::{LocalWrite, Source},
     planted::Planted,
     rows::{name, staging::StagedRows},
 };
-
-fn invalid(text: &str) -> CoreError {
-    CoreError::Refused(CommitError::Invalid(text.to_string()))
-}
 
 impl Core {
     /// Adds a turn's batch to a group.

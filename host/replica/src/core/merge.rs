@@ -8,10 +8,10 @@ use numax_crdt::{
     text::State,
 };
 
-use super::{generation::Generation, page::Content, receive::refused};
+use super::{generation::Generation, notes::Rule, page::Content};
 use crate::{
     applied::Changes,
-    error::CoreError,
+    error::{CoreError, invalid},
     rows::{
         name,
         staging::StagedRows,
@@ -22,6 +22,7 @@ use crate::{
 /// Two replicas whose rows are merged.
 pub(super) struct Merge<'a> {
     pub access: &'a Access<'a>,
+    pub rule: Rule,
     pub we_know: &'a VersionVector,
     pub they_know: &'a VersionVector,
 }
@@ -55,8 +56,11 @@ impl Merge<'_> {
         let view = View::new(self.access, kind, key);
         let ours = ours.map_or(Ok(Vec::new()), |row| row::writes(kind, &view, row))?;
         let theirs = if let Some(Content::Writes(writes)) = theirs { writes.clone() } else { Vec::new() };
-        let merged = row::merged(&ours, self.we_know, theirs, self.they_know)
-            .ok_or_else(|| refused("a page of state leaves out a value that is not here"))?;
+        let merged = match self.rule {
+            Rule::Unite => row::united(&ours, theirs),
+            Rule::Merge | Rule::Replace => row::merged(&ours, self.we_know, theirs, self.they_know),
+        };
+        let merged = merged.ok_or_else(|| invalid("a page of state leaves out a value that is not here"))?;
         match entries::shown(kind, ours.first(), merged.first()) {
             None => {}
             Some(gone @ (OpKind::Remove | OpKind::Clear)) => note(changes, kind, key, sub, gone),
@@ -91,7 +95,7 @@ impl Merge<'_> {
         }
         // The last writer is not known.
         let last: Option<Dot> = into.heads.first().copied();
-        let last = last.ok_or_else(|| refused("a page of state has rows that no batch wrote"))?;
+        let last = last.ok_or_else(|| invalid("a page of state has rows that no batch wrote"))?;
         let mut rows = StagedRows::new(&into.shared, &mut into.staging, Kind::Doc, key);
         Ok(text::begin(&mut rows, &state, last)?)
     }

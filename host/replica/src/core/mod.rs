@@ -9,9 +9,10 @@
 //! - `group`, `local`, `ingest`: what is written here, and what comes from peers;
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
 //! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
-//! - `read`: for peers; `give`, `receive`, `page`: state transfer; `tidy`: trimming the log;
+//! - `read`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
 //! - `machine`: when all this happens.
 
+mod abridge;
 mod clocks;
 mod durable;
 mod flush;
@@ -170,8 +171,8 @@ impl Core {
         self.log.broken().is_some()
     }
 
-    /// Origins under which two processes have written, as was seen since the datastore was opened: then rows may differ
-    /// between nodes for good. It takes a copy of a running process's memory.
+    /// Origins under which two processes have written, as was seen since the datastore was opened. It takes a copy of
+    /// a running process's memory.
     pub fn doubled(&self) -> &BTreeSet<Origin> {
         &self.doubled
     }

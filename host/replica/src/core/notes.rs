@@ -41,8 +41,18 @@ pub struct Notes {
 pub struct Filled {
     /// All rows are there whose names come before this one.
     pub until: Bytes,
-    /// The old rows did not match their checksum, so they are not merged.
-    pub distrusted: bool,
+    pub rule: Rule,
+}
+
+/// What a state transfer does with the old rows. The numbers are on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rule {
+    /// They are [merged](numax_crdt::row::merged) with the sender's.
+    Merge = 0,
+    /// They did not match their checksum, and are left out.
+    Replace = 1,
+    /// They differed from the sender's under equal vectors, and are [united](numax_crdt::row::united) with them.
+    Unite = 2,
 }
 
 /// The version vector and the numbers of origins.
@@ -66,7 +76,7 @@ impl Notes {
         out.extend_from_slice(&self.clock.as_u64().to_be_bytes());
         out.extend_from_slice(&self.sum.to_be_bytes());
         if let Some(filled) = &self.filled {
-            out.push(u8::from(filled.distrusted));
+            out.push(filled.rule as u8);
             put_bytes(&mut out, &filled.until);
         }
         out.into()
@@ -84,7 +94,15 @@ impl Notes {
         let sum = reader.u64(WHAT)?;
         let filled = match reader.remaining() {
             0 => None,
-            _ => Some(Filled { distrusted: reader.u8(WHAT)? > 0, until: reader.bytes(WHAT, usize::MAX)? }),
+            _ => {
+                let rule = match reader.u8(WHAT)? {
+                    0 => Rule::Merge,
+                    1 => Rule::Replace,
+                    2 => Rule::Unite,
+                    tag => return Err(numax_crdt::CodecError::Tag { what: WHAT, tag }),
+                };
+                Some(Filled { rule, until: reader.bytes(WHAT, usize::MAX)? })
+            }
         };
         reader.finish().map(|()| Self { node, position, clock, sum, filled })
     }
@@ -161,7 +179,7 @@ mod tests {
             position: 300,
             clock: Hlc::from_u64(2),
             sum: 3,
-            filled: Some(Filled { until: Bytes::from_static(b"\x01x"), distrusted: false }),
+            filled: Some(Filled { until: Bytes::from_static(b"\x01x"), rule: Rule::Merge }),
         };
         let numbers = [0xac, 2, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3];
         let want = [&[1, 1][..], &[1; 32], &numbers, &[0, 2, 1, b'x']].concat();

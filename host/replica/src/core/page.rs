@@ -1,7 +1,7 @@
 //! Pages of state: a range of rows of one replica, as they stand on the wire.
 //!
 //! ```text
-//! page = version u8 | vector | from | last u8 | [to] | count | count x row
+//! page = version u8 | vector | from | last u8 | [to] | count | count x row | abridged u8 | [hash]
 //! row  = how many bytes its name shares with the one before | the rest of the name | content
 //! content = a text's state, or count | count x (index in the vector | seq | 0, or 1 | time | value)
 //! ```
@@ -35,8 +35,10 @@ pub struct Page {
     pub from: Bytes,
     /// The first name after it; none when no more rows come.
     pub to: Option<Bytes>,
-    /// All that the sender has in the range, by name.
+    /// What the sender has in the range, by name.
     pub rows: Vec<(Bytes, Content)>,
+    /// The hash of further rows, if the page is [abridged](super::abridge).
+    pub left_out: Option<[u8; 32]>,
 }
 
 /// What is in a row.
@@ -101,6 +103,8 @@ impl Page {
                 }
             }
         }
+        out.push(u8::from(self.left_out.is_some()));
+        out.extend(self.left_out.iter().flatten());
         out.into()
     }
 
@@ -149,8 +153,14 @@ impl Page {
             };
             rows.push((name, content));
         }
+        let left_out = match reader.u8(WHAT)? {
+            0 => None,
+            // A first page that did not match would begin a transfer and bring nothing.
+            1 if from > first_row() => Some(reader.array(WHAT)?),
+            _ => return Err(malformed()),
+        };
         reader.finish()?;
-        Ok(Self { vector, from, to, rows })
+        Ok(Self { vector, from, to, rows, left_out })
     }
 }
 
@@ -204,6 +214,7 @@ mod tests {
             vector: VersionVector::from_iter([(origin(1), 3), (origin(2), 4)]),
             from: name(b"a"),
             to: Some(name(b"c")),
+            left_out: None,
             rows: vec![
                 (name(b"a"), Content::Writes(vec![write(2, Some("value"))])),
                 (name(b"bb"), Content::Writes(vec![write(1, None), write(2, Some(""))])),
@@ -217,7 +228,7 @@ mod tests {
         let origin = |n: u8| "01".to_string() + &hex(&[n; 32]) + &format!("{n:016x}");
         let want = format!(
             "01 02 {} 03 {} 04 05 0103610001 00 05 0103630001 02 05 00 01 01 03 01 ac02 05 76616c7565 \
-             02 04 62620001 02 00 03 00 01 03 01 ac02 00",
+             02 04 62620001 02 00 03 00 01 03 01 ac02 00 00",
             origin(1),
             origin(2)
         );

@@ -39,6 +39,10 @@ impl Core {
                     page.map(Told::State).map_err(|error| error.to_string())
                 })
             }
+            Read::Digest => {
+                let rows = self.to_compare();
+                Box::new(|| rows.and_then(|rows| rows.digest()).map_err(|error| error.to_string()))
+            }
             Read::Progress => {
                 let progress = self.progress();
                 Box::new(|| Ok(progress))

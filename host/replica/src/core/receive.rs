@@ -5,6 +5,9 @@
 //! since. So new batches are applied at once to the rows that are merged already, and each further page is brought up
 //! to that vector from the log. Pages may come from different nodes, as long as each covers what is not in the log
 //! here.
+//!
+//! Rows that differ under equal vectors are healed the same way, by [`Rule::Unite`]. That keeps even what was removed here
+//! and not yet at the sender, so every batch that the sender lacks is applied once more.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,17 +16,17 @@ use numax_crdt::{Batch, Kind, Range, TransferState, VersionVector};
 use numax_store::{KvBackend, KvError};
 
 use super::{
-    Core,
+    Core, abridge,
     flush::Flushed,
     generation::Generation,
     merge::Merge,
-    notes::Filled,
+    notes::{Filled, Rule},
     page::{Content, Page, end, end_of_rows, first_row},
 };
 use crate::{
     applied::{Applied, Changes},
     config::CoreConfig,
-    error::{CommitError, CoreError, LogError, ROWS_LOST},
+    error::{CommitError, CoreError, LogError, ROWS_LOST, invalid},
     log::{LocalWrite, LogReader},
     planted::Planted,
     rows::{
@@ -43,8 +46,9 @@ pub(super) struct Incoming {
     pub flushed: Flushed,
     /// All rows are there whose names come before this one.
     until: Bytes,
-    /// The old rows did not match their checksum, and are not merged.
-    pub distrusted: bool,
+    pub rule: Rule,
+    /// Whether the next page may be abridged: not the first, and not in place of one whose hash did not match.
+    abridged: bool,
     /// The vector of the old rows when it began.
     pub knows: VersionVector,
     /// The page that is being merged.
@@ -54,17 +58,14 @@ pub(super) struct Incoming {
     missed: bool,
 }
 
-pub(super) fn refused(why: &str) -> CoreError {
-    CoreError::Refused(CommitError::Invalid(why.to_string()))
-}
-
 impl Incoming {
-    fn new(rows: Generation, distrusted: bool) -> Self {
+    fn new(rows: Generation, rule: Rule) -> Self {
         Self {
             rows,
             flushed: Flushed::default(),
             until: first_row(),
-            distrusted,
+            rule,
+            abridged: false,
             knows: VersionVector::new(),
             page: None,
             changes: Changes::default(),
@@ -78,10 +79,10 @@ impl Incoming {
         config: &CoreConfig,
     ) -> Result<Option<(Self, u64)>, CoreError> {
         let (rows, notes) = Generation::load(engine, config)?;
-        let Some(Filled { until, distrusted }) = notes.filled else { return Ok(None) };
+        let Some(Filled { until, rule }) = notes.filled else { return Ok(None) };
         let flushed = Flushed::new(notes.position, 0);
         // Earlier changes were not kept.
-        Ok(Some((Self { until, flushed, missed: true, ..Self::new(rows, distrusted) }, notes.position)))
+        Ok(Some((Self { until, flushed, missed: true, ..Self::new(rows, rule) }, notes.position)))
     }
 
     fn waits(&self) -> bool {
@@ -90,7 +91,7 @@ impl Incoming {
 
     /// How far it is, for the engine's notes.
     pub(super) fn filled(&self) -> Filled {
-        Filled { until: self.until.clone(), distrusted: self.distrusted }
+        Filled { until: self.until.clone(), rule: self.rule }
     }
 
     /// Applies a new batch to the rows that are merged already. `noticed` says that watchers were notified.
@@ -148,7 +149,7 @@ impl Incoming {
         let to = page.to.clone().unwrap_or_else(end_of_rows);
         let mut range = Range { from: self.until.clone(), to: Some(to.clone()), back: false };
         let (own, rest) =
-            if self.distrusted { Default::default() } else { access.rows(&range, STEP, false)? };
+            if self.rule == Rule::Replace { Default::default() } else { access.rows(&range, STEP, false)? };
         let to = rest.map_or(to, |rest| rest.from);
         range.to = Some(to.clone());
 
@@ -159,9 +160,10 @@ impl Incoming {
         for (name, content) in page.rows.iter().filter(|(name, _)| range.contains(name)) {
             rows.entry(name).or_default().1 = Some(content);
         }
-        let we_know = if self.distrusted { &nobody } else { &now.vector };
+        let we_know = if self.rule == Rule::Merge { &now.vector } else { &nobody };
         let merge = Merge {
             access: &access,
+            rule: self.rule,
             we_know: if config.has_bug(Planted::TakenRows) { &nobody } else { we_know },
             they_know: if config.has_bug(Planted::KeptRows) { &nobody } else { &page.vector },
         };
@@ -217,21 +219,22 @@ impl Core {
     pub fn transfer_state(&self) -> Option<TransferState> {
         let incoming = self.incoming.as_ref()?;
         let has_begun = incoming.until > first_row();
-        let needs = match (incoming.distrusted, has_begun) {
+        let needs = match (incoming.rule, has_begun) {
             _ if self.config.has_bug(Planted::AnySender) => VersionVector::new(),
-            (true, false) => self.unlogged(),
-            (true, true) => incoming.rows.unlogged.clone(),
-            (false, _) => {
+            (Rule::Replace, false) | (Rule::Unite, _) => self.unlogged(),
+            (Rule::Replace, true) => incoming.rows.unlogged.clone(),
+            (Rule::Merge, _) => {
                 // What the old rows have is merged.
                 let unlogged = incoming.rows.unlogged.iter().map(|(origin, seq)| (*origin, seq));
                 unlogged.filter(|(origin, seq)| *seq > self.now.vector.get(origin)).collect()
             }
         };
-        let tells = !incoming.distrusted && !self.config.has_bug(Planted::TakenRows);
+        let tells = incoming.rule == Rule::Merge && !self.config.has_bug(Planted::TakenRows);
         Some(TransferState {
             from: if has_begun { incoming.until.clone() } else { Bytes::new() },
             knows: if tells { incoming.knows.clone() } else { VersionVector::new() },
             needs,
+            abridged: incoming.abridged,
             finishing: incoming.page.is_some() || incoming.until >= end_of_rows(),
             waits: incoming.waits(),
         })
@@ -239,7 +242,7 @@ impl Core {
 
     /// Whether rows were found lost, and all are being replaced.
     pub(super) fn is_distrusted(&self) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| incoming.distrusted)
+        self.incoming.as_ref().is_some_and(|incoming| incoming.rule == Rule::Replace)
     }
 
     /// Discards a state transfer.
@@ -255,7 +258,7 @@ impl Core {
 
     /// Takes a page of a peer's state. A first page restarts the transfer.
     pub(super) fn take_page(&mut self, bytes: Bytes) -> Result<(), CoreError> {
-        let page = Page::decode(bytes).map_err(|error| refused(&error.to_string()))?;
+        let page = Page::decode(bytes).map_err(|error| invalid(&error.to_string()))?;
         if !self.is_distrusted() && !self.config.has_bug(Planted::Unchecked) {
             self.check_rows()?;
         }
@@ -263,9 +266,11 @@ impl Core {
             self.begin_transfer(&page)?;
         }
         match &mut self.incoming {
-            Some(incoming) if incoming.page.is_none() && incoming.until == page.from => {
-                let (is_first, distrusted) = (page.from == first_row(), incoming.distrusted);
-                incoming.page = Some(page);
+            // It may take the place of one that waits for batches which went with its sender.
+            Some(incoming) if incoming.until == page.from => {
+                let (is_first, distrusted) = (page.from == first_row(), incoming.rule == Rule::Replace);
+                incoming.page = abridge::complete(page, &self.now.shared)?;
+                incoming.abridged = incoming.page.is_some();
                 let done = self.go_on_with_transfer();
                 match done {
                     // No page was merged yet, so the next one need not continue this.
@@ -275,7 +280,7 @@ impl Core {
                 }
                 done
             }
-            _ => Err(refused("a page of state came that does not follow the last one")),
+            _ => Err(invalid("a page of state came that does not follow the last one")),
         }
     }
 
@@ -287,12 +292,20 @@ impl Core {
     }
 
     fn begin_transfer(&mut self, page: &Page) -> Result<(), CoreError> {
-        let distrusted = self.is_distrusted();
+        let rule = self.incoming.as_ref().map_or(Rule::Merge, |incoming| incoming.rule);
+        if rule == Rule::Unite && !self.now.vector.covers_vector(&page.vector) {
+            // Without those batches, what they removed would stay.
+            self.abandon_transfer();
+            return Err(invalid(
+                "the peer whose rows differ is ahead by now; the rows will be compared again",
+            ));
+        }
+        let distrusted = rule == Rule::Replace;
         if distrusted && !page.vector.covers_vector(&self.unlogged()) {
-            return Err(refused("the sender of a page of state lacks what only damaged rows have here"));
+            return Err(invalid("the sender of a page of state lacks what only damaged rows have here"));
         }
         let (rows, _) = Generation::load(self.generations.begin()?, &self.config)?;
-        let mut incoming = Incoming::new(rows, distrusted);
+        let mut incoming = Incoming::new(rows, rule);
         incoming.knows.clone_from(&self.now.vector);
         let mut knows = self.now.vector.clone();
         knows.merge(&page.vector);
@@ -315,7 +328,7 @@ impl Core {
         let checked = self.unchecked()?.map_or(Ok(()), |rows| rows.check());
         if self.giving.has_lost_rows() {
             self.distrust()?;
-            return Err(refused(ROWS_LOST));
+            return Err(invalid(ROWS_LOST));
         }
         checked.map_err(|error| CoreError::Refused(CommitError::Unavailable(error.to_string())))
     }
@@ -332,11 +345,21 @@ impl Core {
 
     /// Rows are lost: all are to come from peers.
     pub(super) fn distrust(&mut self) -> Result<(), CoreError> {
+        self.await_pages(Rule::Replace)
+    }
+
+    /// A peer has other rows under the same vector: both sides are to keep what either has.
+    pub(super) fn unite(&mut self) -> Result<(), CoreError> {
+        if self.incoming.is_some() { Ok(()) } else { self.await_pages(Rule::Unite) }
+    }
+
+    /// Begins a state transfer although no batch is lacking.
+    fn await_pages(&mut self, rule: Rule) -> Result<(), CoreError> {
         let (mut rows, _) = Generation::load(self.generations.begin()?, &self.config)?;
         for (origin, seq) in self.now.vector.iter() {
             rows.know(*origin, seq, self.now.unlogged.get(origin));
         }
-        self.begin_rows(Incoming::new(rows, true));
+        self.begin_rows(Incoming::new(rows, rule));
         Ok(())
     }
 

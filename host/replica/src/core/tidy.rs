@@ -42,6 +42,11 @@ impl Saved {
         (self.position, self.looked) = (None, true);
     }
 
+    /// Rows for a long read, which must not keep the datastore from closing.
+    pub(super) fn until_closed(&self, rows: Arc<dyn KvRead>) -> Arc<dyn KvRead> {
+        Arc::new(UntilClosed { rows, closed: self.stop.clone() })
+    }
+
     /// The datastore is closed: a copy that is being made ends soon, and counts for nothing.
     pub(super) fn stop(&self) {
         self.stop.store(true, Ordering::Release);
@@ -79,7 +84,7 @@ impl KvRead for UntilClosed {
 /// Copies the rows, beside the core.
 pub struct SaveJob {
     generations: Arc<dyn Generations>,
-    rows: UntilClosed,
+    rows: Arc<dyn KvRead>,
     /// Where to report lost rows; none for a planted bug.
     checked: Option<Arc<Mutex<Checked>>>,
 }
@@ -90,18 +95,18 @@ impl SaveJob {
     /// # Errors
     /// The engines', and when rows are lost: then the last checkpoint and the log still have them.
     pub fn run(self) -> Result<(), KvError> {
-        let notes = Notes::load(&self.rows)?;
+        let notes = Notes::load(&*self.rows)?;
         if notes.node.is_none() {
             // Restored rows that were not flushed yet: opening a copy of them would restart the log.
             return Err(KvError::Closed);
         }
         if let Some(checked) = &self.checked
-            && sum::of_all(&self.rows)? != notes.sum
+            && sum::of_all(&*self.rows)? != notes.sum
         {
             *checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
             return Err(KvError::Corrupt { detail: ROWS_LOST.to_string() });
         }
-        self.generations.save(&self.rows)
+        self.generations.save(&*self.rows)
     }
 }
 
@@ -129,10 +134,10 @@ impl Core {
             return None;
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
-        if let Some(incoming) = &self.incoming {
+        if self.incoming.is_some() {
             // A transfer needs the batches that came since it began. One that does not progress must not fill the
             // disk, unless it replaces lost rows, which need the log anyway.
-            if !incoming.distrusted
+            if !self.is_distrusted()
                 && bytes > budget.saturating_add(self.config.segment_bytes).saturating_mul(2)
             {
                 tracing::warn!("the state transfer takes too long; it will start over");
@@ -159,7 +164,7 @@ impl Core {
         let rows = self.now.shared.engine().view();
         let rows = rows.inspect_err(|error| tracing::warn!(%error, "the rows cannot be copied")).ok()?;
         (self.saved.saving, self.saved.rests) = (true, now_ms.saturating_add(RETRY_MS));
-        let rows = UntilClosed { rows, closed: self.saved.stop.clone() };
+        let rows = self.saved.until_closed(rows);
         let checked = (!self.config.has_bug(Planted::Unchecked)).then(|| self.giving.checked.clone());
         Some(SaveJob { generations: self.generations.clone(), rows, checked })
     }

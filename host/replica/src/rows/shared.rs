@@ -52,8 +52,8 @@ struct Writer {
     node: NodeId,
     random: Random,
     origin: Option<Origin>,
-    /// Where it inserts into lists.
-    places: Places,
+    /// Where it inserts into lists. Drawn as late and as often as the origin, or clones of a process would give the same ids.
+    places: Option<Places>,
 }
 
 /// What lies in front of the engine.
@@ -111,7 +111,7 @@ impl Shared {
             ..State::default()
         };
         let random = config.random.clone();
-        let places = Places::new(if config.has_bug(Planted::SamePlace) { 0 } else { random.draw() });
+        let places = config.has_bug(Planted::SamePlace).then(|| Places::new(0));
         Self {
             engine: RwLock::new(engine),
             state: RwLock::new(state),
@@ -148,7 +148,8 @@ impl Shared {
 
     /// Goes on under another origin, or under one that is drawn at the next write.
     pub(crate) fn set_origin(&self, origin: Option<Origin>) {
-        self.writer().origin = origin;
+        let mut writer = self.writer();
+        (writer.origin, writer.places) = (origin, None);
     }
 
     /// The client id under which an origin edits texts.
@@ -159,7 +160,8 @@ impl Shared {
 
     /// Positions for this process's insertions into lists.
     pub(crate) fn with_places<T>(&self, act: impl FnOnce(&mut Places) -> T) -> T {
-        act(&mut self.writer().places)
+        let Writer { random, places, .. } = &mut *self.writer();
+        act(places.get_or_insert_with(|| Places::new(random.draw())))
     }
 
     pub(crate) fn engine(&self) -> Arc<dyn KvBackend> {

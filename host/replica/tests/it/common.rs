@@ -185,11 +185,12 @@ impl Node {
     /// The next page of state that another gives to this one.
     pub fn page(&self, from: &mut Node, max_bytes: usize) -> Bytes {
         let first = || TransferState { knows: self.core.rows_vector().clone(), ..Default::default() };
-        let TransferState { from: at, knows, needs, .. } = self.core.transfer_state().unwrap_or_else(first);
+        let TransferState { from: at, knows, needs, abridged, .. } =
+            self.core.transfer_state().unwrap_or_else(first);
         from.core.flush(true).unwrap();
         // Later than any view that was made before.
         let now = from.core.position() * 100_000 + NOW;
-        from.core.state_page(&PageRequest { from: at, knows, needs, max_bytes }, now).unwrap()
+        from.core.state_page(&PageRequest { from: at, knows, needs, abridged, max_bytes }, now).unwrap()
     }
 
     pub fn transfer(&mut self, request: Request) -> Result<Option<TransferState>, CommitError> {

@@ -1,12 +1,19 @@
 //! Old copies put back, copies started beside the original, and memory that was copied: whatever became of the disk, no name is
 //! used twice, and what was removed stays removed.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering::Relaxed},
+};
+
 use numax_crdt::{NodeId, OpKind};
-use numax_replica::{Draft, Durability, Engine, Replica, ReplicaConfig, Request};
+use numax_replica::{
+    Ask, CoreConfig, Draft, Durability, Engine, Place, Random, Read, Replica, ReplicaConfig, Request,
+};
 use numax_store::Survives;
 use tempfile::TempDir;
 
-use crate::common::{Node, bytes, dot, exchange, key, vector};
+use crate::common::{Node, bytes, config, dot, exchange, key, vector};
 
 fn fill(node: &mut Node, from: u64, to: u64) {
     for n in from..to {
@@ -105,11 +112,100 @@ fn a_process_that_meets_its_own_name_elsewhere_takes_another() {
     assert!(one.elements("s").contains(&bytes("three")));
 }
 
+/// Two processes that wrote different batches under one dot, and go on under origins of their own.
+fn diverged() -> (Node, Node) {
+    let mut one = Node::new(1);
+    one.commit(|draft| {
+        draft.set_add(&key("s"), bytes("old")).unwrap();
+        // More than a page comes before the set.
+        (0..40).for_each(|n| draft.register_set(&key(&format!("a{n}")), bytes("value")).unwrap());
+        draft.counter_increment(&key("n"), 1).unwrap();
+    });
+    let mut two = one.copy();
+    assert!(two.core.go_on_as(one.core.last_written().unwrap()));
+    for (node, name, amount) in [(&mut one, "one", 5), (&mut two, "two", 3)] {
+        node.commit(|draft| {
+            draft.set_add(&key("s"), bytes(name)).unwrap();
+            draft.register_set(&key("r"), bytes(name)).unwrap();
+            draft.counter_increment(&key("n"), amount).unwrap();
+            draft.text_insert(&key("t"), 0, name).unwrap();
+        });
+    }
+    assert_eq!(one.core.vector(), two.core.vector());
+    (one.copy(), two.copy())
+}
+
+fn digest(node: &mut Node) -> [u8; 32] {
+    node.core.flush(true).unwrap();
+    match node.core.begin_read(Read::Digest, 0)() {
+        Ok(numax_replica::Told::Digest { rows, .. }) => rows,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn rows_that_differ_under_equal_vectors_are_united_through_writes_and_a_restart() {
+    let (mut one, mut two) = diverged();
+    assert_ne!(digest(&mut one), digest(&mut two));
+    one.transfer(Request::Peer(Ask::Unite)).unwrap();
+    assert!(one.take_page(&mut two, 1).is_some());
+    one.commit(|draft| draft.set_remove(&key("s"), b"old").unwrap());
+    one.core.flush(true).unwrap();
+    let mut one = one.crash(Survives::SyncedOnly).unwrap();
+    one.take_state(&mut two, 1);
+    assert_eq!(
+        one.elements("s"),
+        [bytes("one"), bytes("two")],
+        "the removal holds, though the sender lacked it"
+    );
+    assert_eq!((one.register("r"), one.counter("n")), (Some(bytes("two")), 6), "the greater of two contents");
+    two.pull(&mut one).unwrap();
+    two.transfer(Request::Peer(Ask::Unite)).unwrap();
+    two.take_state(&mut one, 1);
+    assert_eq!(digest(&mut one), digest(&mut two));
+}
+
+#[test]
+fn rows_are_not_united_with_those_of_a_peer_that_is_ahead() {
+    let (mut one, mut two) = diverged();
+    one.transfer(Request::Peer(Ask::Unite)).unwrap();
+    two.commit(|draft| draft.set_remove(&key("s"), b"old").unwrap());
+    let page = one.page(&mut two, 1 << 20);
+    assert!(one.transfer(Request::Peer(Ask::TakePage(page))).is_err());
+    assert_eq!(one.core.transfer_state(), None);
+}
+
+#[test]
+fn clones_of_a_process_give_list_ids_of_their_own_whenever_they_have_origins_of_their_own() {
+    let insert = |node: &Node| node.draft().list_insert(&key("l"), &Place::Last, bytes("x")).unwrap();
+    for has_written in [false, true] {
+        // Both have drawn the same numbers up to the moment of cloning.
+        let [mut one, mut two] = [1 << 60, 2 << 60].map(|after_cloning| {
+            let next = Arc::new(AtomicU64::new(0));
+            let drawn = next.clone();
+            let random = Random::new(move || drawn.fetch_add(1 << 20, Relaxed));
+            let mut node = Node::with(CoreConfig { random, ..config(1, Durability::Fsync) });
+            if has_written {
+                insert(&node);
+                fill(&mut node, 0, 1);
+            }
+            next.store(after_cloning, Relaxed);
+            node
+        });
+        if has_written {
+            assert_eq!(insert(&one), insert(&two), "until they meet, neither can know");
+            fill(&mut one, 1, 2);
+            two.pull(&mut one).unwrap();
+        }
+        assert_ne!(insert(&one), insert(&two), "has written: {has_written}");
+    }
+}
+
 #[test]
 fn a_write_of_unknown_fate_uses_up_the_name() {
     use numax_store::{FaultPlan, Faults};
     let faults = Faults::default();
-    let mut node = Node::on(crate::common::config(1, Durability::default()), faults.clone()).unwrap();
+    let mut node = Node::on(config(1, Durability::default()), faults.clone()).unwrap();
     fill(&mut node, 0, 1);
     let name = node.core.origin().unwrap();
     faults.set_plan(FaultPlan { space_left: Some(20), ..FaultPlan::default() });
@@ -121,7 +217,7 @@ fn a_write_of_unknown_fate_uses_up_the_name() {
 
 #[test]
 fn a_lost_tail_comes_back_from_peers() {
-    let (mut node, mut peer) = (Node::with(crate::common::config(1, Durability::default())), Node::new(2));
+    let (mut node, mut peer) = (Node::with(config(1, Durability::default())), Node::new(2));
     node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
     node.core.sync().unwrap();
     let lost = node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
@@ -137,7 +233,7 @@ fn a_lost_tail_comes_back_from_peers() {
 #[test]
 fn turns_never_leave_by_half() {
     for durability in [Durability::default(), Durability::None] {
-        let (mut node, mut peer) = (Node::with(crate::common::config(1, durability)), Node::new(2));
+        let (mut node, mut peer) = (Node::with(config(1, durability)), Node::new(2));
         let plain = node.commit(|draft| draft.register_set(&key("r"), bytes("0")).unwrap());
         assert_eq!(node.core.vector(), vector(&[plain.dot.unwrap()]));
         // Peers can give the one half back after a power cut, and nobody the other.

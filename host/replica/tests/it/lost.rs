@@ -31,7 +31,13 @@ fn change(node: &Node, name: &str, value: Option<&'static [u8]>) {
 
 fn first_page() -> PageRequest {
     let nothing = VersionVector::new;
-    PageRequest { from: Default::default(), knows: nothing(), needs: nothing(), max_bytes: 1 << 20 }
+    PageRequest {
+        from: Default::default(),
+        knows: nothing(),
+        needs: nothing(),
+        abridged: false,
+        max_bytes: 1 << 20,
+    }
 }
 
 #[test]
@@ -275,4 +281,15 @@ fn a_peer_is_sent_to_the_rows_where_the_log_is_damaged() {
     node.disk.flip_bit("log/", 400_000).unwrap();
     let read = Read::Log { after: VersionVector::new(), cursor: None, max_bytes: 1 << 20 };
     assert!(matches!(node.core.begin_read(read, NOW)(), Ok(Told::Log(None))));
+}
+
+#[test]
+fn lost_rows_have_no_digest_and_are_asked_for() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.register_set(&key("r"), bytes("value")).unwrap());
+    node.core.flush(true).unwrap();
+    change(&node, "r", None);
+    assert!(node.core.begin_read(Read::Digest, NOW)().is_err());
+    node.core.tidy(NOW);
+    assert!(node.core.transfer_state().is_some());
 }

@@ -225,7 +225,13 @@ fn pages_that_do_not_fit_are_refused_and_change_nothing() {
     new.transfer(Request::Peer(Ask::TakePage(next.clone()))).unwrap();
     assert!(refused(&mut new, next).contains("does not follow"));
     // Who knows less than the sender of the first page cannot go on.
-    let request = PageRequest { from: before.from, knows: before.knows, needs: before.needs, max_bytes: 500 };
+    let request = PageRequest {
+        from: before.from,
+        knows: before.knows,
+        needs: before.needs,
+        abridged: false,
+        max_bytes: 500,
+    };
     behind.core.flush(true).unwrap();
     assert!(matches!(behind.core.state_page(&request, NOW), Err(StateError::Behind)));
     new.take_state(&mut old, 500);
@@ -257,7 +263,13 @@ fn what_only_the_transfer_before_had_is_not_told_any_more() {
     // It is not synced yet when another transfer begins.
     new.core.run_group(vec![Request::Peer(Ask::Ingest(vec![late.bytes.clone()]))], NOW);
     let nothing = VersionVector::new;
-    let request = PageRequest { from: Bytes::new(), knows: nothing(), needs: nothing(), max_bytes: 500 };
+    let request = PageRequest {
+        from: Bytes::new(),
+        knows: nothing(),
+        needs: nothing(),
+        abridged: false,
+        max_bytes: 500,
+    };
     behind.core.flush(true).unwrap();
     let page = behind.core.state_page(&request, NOW).unwrap();
     new.transfer(Request::Peer(Ask::TakePage(page))).unwrap();
@@ -385,6 +397,7 @@ fn pages_of_a_long_transfer_keep_up_with_the_sender() {
         from: Bytes::new(),
         knows: VersionVector::new(),
         needs: VersionVector::new(),
+        abridged: false,
         max_bytes: 1,
     };
     let page = |n| {
@@ -394,4 +407,41 @@ fn pages_of_a_long_transfer_keep_up_with_the_sender() {
     };
     let pages: Vec<_> = (0..20).map(page).collect();
     assert_ne!(pages[10], pages[19], "the receiver has to apply ever more batches to each page");
+}
+
+#[test]
+fn rows_that_both_have_are_not_even_named_and_a_removal_among_them_costs_one_page() {
+    let (mut giver, mut taker) = (Node::new(1), Node::new(2));
+    let element = |n: u32| bytes(&format!("{n:05} of a long list of names"));
+    giver.commit(|draft| (0..5_000).for_each(|n| draft.set_add(&key("s"), element(2 * n)).unwrap()));
+    taker.pull(&mut giver).unwrap();
+    giver.commit(|draft| {
+        (0..10).for_each(|n| draft.set_add(&key("s"), element(1_000 * n + 1)).unwrap());
+        draft.set_remove(&key("s"), &element(5_000)).unwrap();
+    });
+    taker.commit(|draft| {
+        draft.set_add(&key("s"), element(3_003)).unwrap();
+        draft.set_remove(&key("s"), &element(8_000)).unwrap();
+    });
+    let mut sizes = vec![taker.page(&mut giver, 8_000).len()];
+    while taker.take_page(&mut giver, 8_000).is_some() {
+        sizes.push(taker.page(&mut giver, 8_000).len());
+    }
+    let whole = sizes.iter().filter(|size| **size > 300).count();
+    assert!(sizes.len() > 20 && whole == 3, "the first, and one for each removal: {sizes:?}");
+    exchange(&mut [&mut giver, &mut taker]);
+    assert_eq!(taker.draft().set_size(&key("s")).unwrap(), 5_009);
+}
+
+#[test]
+fn a_page_that_waits_for_batches_gives_way_to_another() {
+    let (mut giver, mut other, mut taker) = (Node::new(1), Node::new(2), Node::new(3));
+    write(&mut giver, 0, 20);
+    other.pull(&mut giver).unwrap();
+    taker.take_page(&mut giver, 200);
+    write(&mut giver, 20, 21);
+    let page = taker.page(&mut giver, 200);
+    assert!(taker.transfer(Request::Peer(Ask::TakePage(page))).unwrap().unwrap().waits);
+    taker.take_state(&mut other, 200);
+    assert_eq!(taker.hash(), other.hash());
 }

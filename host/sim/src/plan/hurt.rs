@@ -13,7 +13,7 @@ const DAY: i64 = 86_400_000;
 type Kind = (Scenario, u32, fn(&mut Plan, u64, &mut ChaCha8Rng));
 
 /// Those that choose who has a line to whom come first: others name lines.
-const KINDS: [Kind; 17] = [
+const KINDS: [Kind; 18] = [
     (Scenario::Twins, 0, twins),
     (Scenario::Restore, 100, clones),
     (Scenario::Churn, 150, comings_and_goings),
@@ -31,6 +31,7 @@ const KINDS: [Kind; 17] = [
     (Scenario::Restore, 200, restores),
     (Scenario::Churn, 250, stops),
     (Scenario::Join, 50, joins),
+    (Scenario::Churn, 150, false_alarms),
 ];
 
 /// Adds faults: in a mixed run a random subset, otherwise the scenario's, now and then without one of them.
@@ -253,6 +254,14 @@ fn twins(plan: &mut Plan, _: u64, rng: &mut ChaCha8Rng) {
     let node = (of + rng.random_range(1..nodes)) % nodes;
     plan.lines = mesh(nodes);
     plan.put(rng.random_range(1_000..plan.active_ms), Step::Clone { node, of });
+}
+
+/// Uniting rows must change nothing where no dot was doubled, whatever is written meanwhile.
+fn false_alarms(plan: &mut Plan, often: u64, rng: &mut ChaCha8Rng) {
+    for at in plan.times(every(8_000, often), rng) {
+        let node = any_node(plan, rng);
+        plan.put(at, Step::Unite { node });
+    }
 }
 
 fn stops(plan: &mut Plan, often: u64, rng: &mut ChaCha8Rng) {

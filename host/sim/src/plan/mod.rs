@@ -183,6 +183,11 @@ pub enum Step {
         /// Which node.
         node: usize,
     },
+    /// A node unites its rows with a peer's, as if they differed.
+    Unite {
+        /// Which node.
+        node: usize,
+    },
     /// A node's disk has room for so many bytes only.
     Full {
         /// Which node.
@@ -235,6 +240,7 @@ impl Step {
             | Self::Restore { node, .. }
             | Self::Clone { node, .. }
             | Self::Wipe { node }
+            | Self::Unite { node }
             | Self::Full { node, .. }
             | Self::Room { node }
             | Self::BadSync { node }

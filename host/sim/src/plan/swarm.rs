@@ -212,7 +212,7 @@ mod tests {
             assert!(plan.lines.iter().all(|(a, b)| a != b), "seed {seed}");
         }
         let all: usize = FAMILIES.iter().map(|family| family.verbs().len()).sum();
-        assert_eq!((kinds.len(), verbs.len(), sizes.len()), (19, all, 8));
+        assert_eq!((kinds.len(), verbs.len(), sizes.len()), (20, all, 8));
         assert!(Plan::new(1, Scenario::Calm, Some(4)).entries.iter().all(|entry| entry.step.is_turn()));
     }
 

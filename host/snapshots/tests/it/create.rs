@@ -7,6 +7,7 @@ use std::{
 };
 
 use numax_snapshots::{CreateOptions, Repository, SnapshotError, quiet};
+use numax_store::{ALL_KEYS, Engine, FsGenerations, Generations, Table, WriteBatch};
 use tempfile::TempDir;
 
 use crate::common::{Open, create, node, options};
@@ -109,4 +110,26 @@ fn one_snapshot_at_a_time_and_none_after_the_end() {
         .unwrap()
         .filter(|entry| entry.as_ref().unwrap().file_name().to_string_lossy().starts_with(".new"));
     assert_eq!(hidden.count(), 0, "nothing is left of a failed one");
+}
+
+#[test]
+fn rows_of_which_one_is_lost_make_no_snapshot() {
+    let dir = TempDir::new().unwrap();
+    let (data, folder) = (dir.path().join("data"), Repository::folder(dir.path().join("snapshots")));
+    let open = Open::new(&data, 1);
+    open.turns(0..5);
+    create(&folder, &open);
+    open.close();
+    {
+        let engine = FsGenerations::open(&data.join("rows"), Engine::default(), None).unwrap().current();
+        let mut batch = WriteBatch::new();
+        batch.delete(Table::Rows, engine.scan(Table::Rows, ALL_KEYS, true, 1).unwrap().remove(0).0);
+        engine.commit(batch).unwrap();
+        engine.sync().unwrap();
+    }
+    let open = Open::new(&data, 1);
+    let error = folder.create(&open.replica, &CreateOptions::default(), &quiet).unwrap_err();
+    assert!(error.to_string().contains("do not match their checksum"), "{error}");
+    assert_eq!(folder.list().unwrap().len(), 1);
+    open.close();
 }

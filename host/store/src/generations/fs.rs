@@ -111,8 +111,17 @@ impl Named {
             fs::rename(&path, dir.join(CURRENT)).map(|()| names)
         });
         let names = renamed.map_err(failed("writing", &path))?;
-        names.sync().map_err(|source| KvError::Undecided { source })
+        sync(&names).map_err(|source| KvError::Undecided { source })
     }
+}
+
+/// Makes the renaming of `CURRENT` durable.
+fn sync(names: &Names) -> std::io::Result<()> {
+    #[cfg(test)]
+    if tests::SYNC_FAILS.get() {
+        return Err(std::io::Error::other("planned fault"));
+    }
+    names.sync()
 }
 
 fn failed(what: &str, path: &Path) -> impl FnOnce(std::io::Error) -> KvError {
@@ -304,7 +313,11 @@ impl FsGenerations {
         };
         let state = Mutex::new(State { named, current: current.unwrap_or_else(nothing), next: None });
         let rows = Self { dir: dir.to_owned(), engine, room, state };
-        if !is_there {
+        if is_there {
+            // The last process may have ended before it synced `CURRENT`: a power cut would bring back one that names what is
+            // removed here.
+            Names::of(dir).and_then(|names| sync(&names)).map_err(failed("syncing", dir))?;
+        } else {
             rows.start_over()?;
         }
         clear(dir, &rows.lock().named.all().map(|(_, place)| place.map(|(number, _)| number)));
@@ -446,5 +459,42 @@ impl Generations for FsGenerations {
             Home::new(&self.dir.join(last.to_string())).abandon();
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kv::{Table, WriteBatch};
+    use std::cell::Cell;
+
+    thread_local! {
+        /// No file system fails just this call on request.
+        pub(super) static SYNC_FAILS: Cell<bool> = const { Cell::new(false) };
+    }
+
+    #[test]
+    fn while_a_restore_cannot_sync_its_directory_both_generations_stay() {
+        for (power_cut, want) in [(true, "old"), (false, "new")] {
+            let temporary = tempfile::tempdir().unwrap();
+            let (dir, engine) = (temporary.path(), Engine::default());
+            let restore = |value: &'static str| {
+                let mut batch = WriteBatch::new();
+                batch.put(Table::Rows, "key", value);
+                FsGenerations::replace(dir, engine, |_| Ok(()), |rows| rows.commit(batch))
+            };
+            restore("old").unwrap();
+            let before = fs::read(dir.join(CURRENT)).unwrap();
+            SYNC_FAILS.set(true);
+            assert!(matches!(restore("new"), Err(KvError::Undecided { .. })));
+            drop(FsGenerations::open(dir, engine, None));
+            SYNC_FAILS.set(false);
+            if power_cut {
+                fs::write(dir.join(CURRENT), before).unwrap();
+            }
+            let rows = FsGenerations::open(dir, engine, None).unwrap();
+            assert_eq!(rows.current().get(Table::Rows, b"key").unwrap().unwrap(), want);
+            assert_eq!(names(dir).unwrap().len(), 2, "the other one is cleared away");
+        }
     }
 }

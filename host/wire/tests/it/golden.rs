@@ -57,8 +57,16 @@ fn version_1_keeps_its_bytes() {
     check(Message::Pull { id: 200, from: None }, "00 0006 c801 00");
     let vectors = Some(Vectors { knows: vector(), needs: VersionVector::default() });
     let from = Bytes::from_static(b"ab");
-    check(Message::PullState { id: 1, from, vectors }, &format!("00 0007 01 026162 01 {vv} 00"));
-    check(Message::PullState { id: 1, from: Bytes::new(), vectors: None }, "00 0007 01 00 00");
+    check(
+        Message::PullState { id: 1, from, vectors, abridged: true },
+        &format!("00 0007 01 026162 01 {vv} 00 01"),
+    );
+    check(
+        Message::PullState { id: 1, from: Bytes::new(), vectors: None, abridged: false },
+        "00 0007 01 00 00 00",
+    );
+    let rows = numax_wire::RowsDigest { vector: 9, rows: [7; 32] };
+    check(Message::Rows(rows), &format!("00 0010 0000000000000009 {}", "07".repeat(32)));
     let piece = Message::Piece { id: 1, at: 300, of: 302, bytes: Bytes::from_static(b"ab") };
     check(piece, "02 0008 01 ac02 ae02 026162");
     check(Message::Members(numax_swim::Message::Ping(200)), "00 0009 00 c801");

@@ -51,7 +51,9 @@ fn message() -> impl Strategy<Value = Message> {
         vec(some_bytes(), 0..8).prop_map(Message::Push),
         (any::<u64>(), option::of(vector())).prop_map(|(id, from)| Message::Pull { id, from }),
         (any::<u64>(), some_bytes(), option::of(vectors))
-            .prop_map(|(id, from, vectors)| Message::PullState { id, from, vectors }),
+            .prop_map(|(id, from, vectors)| Message::PullState { id, from, vectors, abridged: id % 2 == 0 }),
+        any::<(u64, [u8; 32])>()
+            .prop_map(|(vector, rows)| Message::Rows(numax_wire::RowsDigest { vector, rows })),
         (any::<u64>(), 0..1000_usize, 0..1000_usize, some_bytes())
             .prop_map(|(id, at, rest, bytes)| Message::Piece { id, at, of: at + bytes.len() + rest, bytes }),
         (0x8000..=u16::MAX).prop_map(|kind| Message::Skipped { kind }),
