@@ -1,11 +1,9 @@
 //! What is known about one connection.
 
 use crate::event::{LinkId, Millis, PeerView};
-use crate::serve::Serving;
-use crate::sync::Pull;
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
-use numax_wire::{Assembly, Hello};
+use numax_wire::{Assembly, Hello, Vectors};
 
 /// State of one link.
 #[derive(Debug)]
@@ -67,6 +65,55 @@ pub(crate) struct Asked {
     pub(crate) heard: Millis,
     /// For a page of state: where it begins. None for a page of batches.
     pub(crate) state_from: Option<Bytes>,
+}
+
+/// A page of batches that we wait for. No other peer is asked for its origins meanwhile: a node that comes back after a
+/// long absence would get everything from everybody.
+#[derive(Debug)]
+pub(crate) struct Pull {
+    /// When another is asked as well. None once the page is here and being applied, which ends by itself.
+    pub(crate) until: Option<Millis>,
+}
+
+/// The request of a peer that is being served. One at a time: a new one replaces the last.
+#[derive(Debug, Default)]
+pub(crate) struct Serving {
+    /// The number of the last request: one that comes twice is answered once.
+    pub(crate) last: u64,
+    /// What the peer asked for last, with its number for that, until it is read.
+    pub(crate) waiting: Option<(u64, Wanted)>,
+    /// The answer that is on its way, the peer's number for it, and how much has gone.
+    pub(crate) sending: Option<(u64, Bytes, usize)>,
+    /// Of the log: what is left out, and where the next page begins.
+    pub(crate) after: VersionVector,
+    pub(crate) cursor: Option<u64>,
+    pub(crate) vectors: Vectors,
+}
+
+impl Serving {
+    /// Whether the peer is being served, or is in the middle of our log.
+    pub(crate) fn has_more(&self) -> bool {
+        self.is_busy() || self.cursor.is_some()
+    }
+
+    /// Whether a request waits for its turn, or an answer for room.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.waiting.is_some() || self.sending.is_some()
+    }
+}
+
+/// What a peer asks for.
+#[derive(Debug)]
+pub(crate) enum Wanted {
+    /// A page of the log: of each origin from this number on; none for what follows on the page before.
+    Log(Option<VersionVector>),
+    /// A page of state.
+    State {
+        from: Bytes,
+        /// None for those of the request before.
+        vectors: Option<Vectors>,
+        abridged: bool,
+    },
 }
 
 impl Link {

@@ -2,51 +2,11 @@
 
 use crate::Cluster;
 use crate::event::{Effect, LinkId, Report};
+use crate::link::Wanted;
 use bytes::Bytes;
-use numax_crdt::{LogPage, PageRequest, Read, VersionVector};
+use numax_crdt::{LogPage, PageRequest, Read};
 use numax_wire::{Answer, End, Vectors};
 use rand::seq::SliceRandom;
-
-/// What a peer asks for.
-#[derive(Debug)]
-pub(crate) enum Wanted {
-    /// A page of the log: of each origin from this number on; none for what follows on the page before.
-    Log(Option<VersionVector>),
-    /// A page of state.
-    State {
-        from: Bytes,
-        /// None for those of the request before.
-        vectors: Option<Vectors>,
-        abridged: bool,
-    },
-}
-
-/// The request of a peer that is being served. One at a time: a new one replaces the last.
-#[derive(Debug, Default)]
-pub(crate) struct Serving {
-    /// The number of the last request: one that comes twice is answered once.
-    last: u64,
-    /// What the peer asked for last, with its number for that, until it is read.
-    waiting: Option<(u64, Wanted)>,
-    /// The answer that is on its way, the peer's number for it, and how much has gone.
-    sending: Option<(u64, Bytes, usize)>,
-    /// Of the log: what is left out, and where the next page begins.
-    after: VersionVector,
-    cursor: Option<u64>,
-    vectors: Vectors,
-}
-
-impl Serving {
-    /// Whether the peer is being served, or is in the middle of our log.
-    pub(crate) fn has_more(&self) -> bool {
-        self.is_busy() || self.cursor.is_some()
-    }
-
-    /// Whether a request waits for its turn, or an answer for room.
-    pub(crate) fn is_busy(&self) -> bool {
-        self.waiting.is_some() || self.sending.is_some()
-    }
-}
 
 impl Cluster {
     /// A peer asks for a page.

@@ -2,8 +2,8 @@
 
 use crate::Cluster;
 use crate::digest::{digest, in_parts, part};
-use crate::event::{Effect, LinkId, Millis};
-use crate::link::{Asked, Link};
+use crate::event::{Effect, LinkId};
+use crate::link::{Asked, Link, Pull};
 use crate::news::RECENT_MS;
 use crate::push::Source;
 use bytes::Bytes;
@@ -21,14 +21,6 @@ const VECTOR_EVERY: u32 = 8;
 
 /// Origins that a peer may claim to have: more than fit into the one frame that a vector has to travel in.
 const MAX_ORIGINS: usize = 1_000_000;
-
-/// A page of batches that we wait for. No other peer is asked for its origins meanwhile: a node that comes back after a
-/// long absence would get everything from everybody.
-#[derive(Debug)]
-pub(crate) struct Pull {
-    /// When another is asked as well. None once the page is here and being applied, which ends by itself.
-    until: Option<Millis>,
-}
 
 impl Cluster {
     /// Asks a peer whether it has the same as we.

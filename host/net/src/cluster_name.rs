@@ -33,7 +33,7 @@ impl ClusterName {
         let (_lock, path) = (files::lock(&dir)?, dir.join(FILE));
         match Self::of(datastore)? {
             Some(kept) if kept == *self => Ok(()),
-            Some(kept) => Err(IdentityError::OtherCluster { path, kept, given: self.clone() }),
+            Some(kept) => Err(IdentityError::OtherCluster { path, kept: kept.0, given: self.0.clone() }),
             None => files::write(&path, format!("{self}\n").as_bytes(), false),
         }
     }

@@ -10,7 +10,6 @@ use std::{
 use numax_crdt::NodeId;
 use rustls::{
     RootCertStore,
-    crypto::CryptoProvider,
     pki_types::{CertificateDer, UnixTime, pem::PemObject},
     sign::CertifiedKey,
 };
@@ -18,14 +17,9 @@ use rustls::{
 use crate::{
     ca::{self, IssueOptions},
     files,
-    identity::{FOLDER, IdentityError, NodeKey},
+    identity::{AUTHORITY_FILE, CERTIFICATE_FILE, FOLDER, IdentityError, NodeKey, provider},
     tls::{Role, verify_chain},
 };
-
-/// The certificate's file beside a datastore's key.
-pub const CERTIFICATE_FILE: &str = "cert.pem";
-/// The authority's certificate beside a datastore's key.
-pub const AUTHORITY_FILE: &str = "ca.pem";
 
 /// Where the operator's files lie; what is not said lies in the datastore's identity folder.
 #[derive(Debug, Clone, Default)]
@@ -224,11 +218,6 @@ impl fmt::Debug for Credentials {
             .field("loopback_only", &self.loopback_only)
             .finish_non_exhaustive()
     }
-}
-
-/// The cryptography that is used everywhere here, whatever the process' default is.
-pub(crate) fn provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
 }
 
 fn certificates(pem: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, IdentityError> {

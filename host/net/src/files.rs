@@ -14,7 +14,7 @@ use numax_os::{
     owner::{mode, private_file, set_mode},
 };
 
-use crate::identity::IdentityError;
+use crate::identity_error::IdentityError;
 
 /// The largest file that is read. The list of revoked nodes is the longest: this holds 20,000, and fits into a frame.
 const MAX_FILE: u64 = 4 * 1024 * 1024;

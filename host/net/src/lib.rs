@@ -20,6 +20,7 @@ mod frame;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod identity;
+mod identity_error;
 pub mod join;
 mod net;
 mod peer_addr;
@@ -29,9 +30,9 @@ mod trust;
 
 pub use close::{CloseCode, Closed};
 pub use cluster_name::ClusterName;
-pub use credentials::{AUTHORITY_FILE, CERTIFICATE_FILE, Credentials, TlsFiles};
+pub use credentials::{Credentials, TlsFiles};
 pub use frame::{FrameDecoder, FrameError, MAX_FRAME};
-pub use identity::{IdentityError, NodeKey};
+pub use identity::{AUTHORITY_FILE, CERTIFICATE_FILE, IdentityError, NodeKey};
 pub use net::{
     CLASSES, Direction, LinkInfo, Net, NetConfig, NetError, NetEvent, NetEvents, NetHandle, Problem, Report,
     SendError, Timing,

@@ -136,14 +136,6 @@ impl Policy {
         Self::default()
     }
 
-    /// Reads a policy. `file` is the name that errors show, and from where the folders of `fs` count.
-    ///
-    /// # Errors
-    /// [`PolicyError::Invalid`] with everything that is wrong, each with its place.
-    pub fn parse(text: &str, file: &str) -> Result<Self, PolicyError> {
-        crate::parse::policy(text, file).map_err(PolicyError::Invalid)
-    }
-
     /// Reads a policy file.
     ///
     /// # Errors

@@ -2,14 +2,15 @@
 
 use numax_store::{KvBackend, KvError};
 
-use crate::{core::Notes, rows::overlay::Overlay};
 pub use crate::{
+    config::now_ms,
     log::{
         DIR as LOG, Damage, LocalWrite, Record, Salvaged, Source, end as log_end, salvage, start as log_start,
     },
-    replica::files::{ROWS, now_ms},
+    replica::files::ROWS,
     rows::state_view::{StateView, Value},
 };
+use crate::{rows::notes::Notes, rows::overlay::Overlay};
 
 /// Marks rows that did not come from this datastore's log. The next opening restarts the log at `position`, which
 /// must be after its end.

@@ -1,11 +1,15 @@
 //! What can be set.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
 use numax_crdt::NodeId;
 use numax_store::{Engine, Reserve};
 
-use crate::{random::Random, replica::files};
+use crate::{planted::Planted, random::Random};
 
 /// When a commit is durable: what output waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,10 +73,21 @@ pub struct CoreConfig {
     pub random: Random,
     /// A planted bug.
     #[cfg(feature = "planted-bugs")]
-    pub planted: Option<crate::Planted>,
+    pub planted: Option<Planted>,
 }
 
 impl CoreConfig {
+    /// Whether the core is to have this bug.
+    pub(crate) fn has_bug(&self, bug: Planted) -> bool {
+        #[cfg(feature = "planted-bugs")]
+        return self.planted == Some(bug);
+        #[cfg(not(feature = "planted-bugs"))]
+        {
+            let _ = bug;
+            false
+        }
+    }
+
     /// The defaults for a node.
     pub fn new(node: NodeId) -> Self {
         Self {
@@ -146,6 +161,12 @@ impl ReplicaConfig {
 
     /// Unix time in milliseconds.
     pub(crate) fn now_ms(&self) -> u64 {
-        self.given.as_ref().map_or_else(files::now_ms, |given| (given.now_ms)())
+        self.given.as_ref().map_or_else(now_ms, |given| (given.now_ms)())
     }
+}
+
+/// Unix time in milliseconds; 0 before 1970.
+pub fn now_ms() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

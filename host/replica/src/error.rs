@@ -3,8 +3,6 @@
 use numax_crdt::{ApplyError, CodecError, RowError};
 use numax_store::{DiskError, KvError};
 
-use crate::{draft::Miss, texts::Busy};
-
 /// Why the log could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
@@ -175,26 +173,6 @@ pub enum CommitError {
     /// The replica was shut down.
     #[error("the datastore is closed")]
     Closed,
-}
-
-/// What a call on a [`Draft`](crate::Draft) may end with.
-#[derive(Debug, thiserror::Error)]
-pub enum DraftError {
-    /// A row is not in memory. Load it on a thread that may block, supply it, and call again: the draft is as before.
-    #[error("a row has to be loaded first")]
-    Miss(Miss),
-    /// Somebody else edits the text. Wait for the turn, admit the permit, and call again: the draft is as before.
-    #[error("the text {:?} is being edited by somebody else", .0.key())]
-    Busy(Busy),
-    /// An argument or the batch is beyond a limit. The draft is as before the call.
-    #[error("{0}")]
-    Invalid(String),
-    /// A list's element is not there (any more).
-    #[error("{0}")]
-    NotFound(String),
-    /// Storage cannot be read.
-    #[error("{0}")]
-    Unavailable(String),
 }
 
 /// Why a peer is not given a page of this node's state.

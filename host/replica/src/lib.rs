@@ -36,8 +36,8 @@ pub use self::core::{
 };
 pub use applied::{Applied, Change};
 pub use config::{CoreConfig, Durability, Given, ReplicaConfig};
-pub use draft::{Draft, ListPage, Loaded, LocalBatch, Miss, Page, Place, WriterId};
-pub use error::{CommitError, DraftError, LogError, OpenError, StateError};
+pub use draft::{Draft, DraftError, ListPage, Loaded, LocalBatch, Miss, Page, Place, WriterId};
+pub use error::{CommitError, LogError, OpenError, StateError};
 pub use log::LogStats;
 pub use meta::{Meta, SCHEMA};
 pub use numax_store::{Engine, Table};

@@ -6,8 +6,6 @@ use std::sync::Arc;
 
 use numax_store::Disk;
 
-use crate::config::CoreConfig;
-
 /// A planted bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Planted {
@@ -66,23 +64,9 @@ pub enum Planted {
     BareClock,
 }
 
-impl CoreConfig {
-    /// Whether the core is to have this bug.
-    pub(crate) fn has_bug(&self, bug: Planted) -> bool {
-        #[cfg(feature = "planted-bugs")]
-        return self.planted == Some(bug);
-        #[cfg(not(feature = "planted-bugs"))]
-        {
-            let _ = bug;
-            false
-        }
-    }
-}
-
 /// The disk, or one that forgets to do something to the log's files.
-pub(crate) fn disk(disk: Arc<dyn Disk>, config: &CoreConfig) -> Arc<dyn Disk> {
-    let forgets =
-        Forgets { sync: config.has_bug(Planted::SkippedFsync), truncate: config.has_bug(Planted::KeptTail) };
+pub(crate) fn disk(disk: Arc<dyn Disk>, has_bug: impl Fn(Planted) -> bool) -> Arc<dyn Disk> {
+    let forgets = Forgets { sync: has_bug(Planted::SkippedFsync), truncate: has_bug(Planted::KeptTail) };
     match forgets {
         Forgets { sync: false, truncate: false } => disk,
         forgets => Arc::new(forgetful::Forgetful(disk, forgets)),

@@ -1,12 +1,13 @@
 //! What nodes do: turns, commits, syncs, and carrying out what the protocol asks for.
 
+use crate::deeds::Deeds;
 use crate::families::{Call, set, with_rows};
-use crate::model::Deeds;
 use crate::net::{Fate, Pair};
 use crate::node::{Asker, Life, Running};
 use crate::oracle::TURNS;
 use crate::trace::fingerprint;
-use crate::world::{What, World};
+use crate::what::What;
+use crate::world::World;
 use bytes::Bytes;
 use numax_cluster::{Effect, Event, LinkId, Millis, Report};
 use numax_crdt::{Ask, Key, NodeId, Read, Told};

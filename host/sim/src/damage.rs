@@ -39,7 +39,7 @@ impl World<'_> {
         let rows = matches!(error, OpenError::Corrupt { .. } | OpenError::Store(_));
         if rows && machine.storage.make_rows_anew() {
             self.stats.repairs += 1;
-            return self.schedule.put(self.now + 100, crate::world::What::Start { node });
+            return self.schedule.put(self.now + 100, crate::what::What::Start { node });
         }
         self.begin_anew(node);
     }

@@ -2,7 +2,8 @@
 
 use crate::node::{Asker, Storage};
 use crate::plan::{Crash, Step};
-use crate::world::{What, World};
+use crate::what::What;
+use crate::world::World;
 use numax_crdt::{Ask, VersionVector};
 use numax_replica::core::machine::Event;
 use numax_replica::{Durability, Request};

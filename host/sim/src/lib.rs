@@ -14,6 +14,7 @@
 
 mod act;
 mod damage;
+pub mod deeds;
 pub mod families;
 mod hurt;
 mod inspect;
@@ -30,6 +31,7 @@ pub mod schedule;
 pub mod shrink;
 pub mod suite;
 pub mod trace;
+mod what;
 mod world;
 
 pub use numax_replica::Planted;

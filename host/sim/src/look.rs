@@ -2,7 +2,8 @@
 
 use crate::families::{family, with_rows};
 use crate::model::keys;
-use crate::world::{What, World};
+use crate::what::What;
+use crate::world::World;
 use bytes::Bytes;
 use numax_crdt::{Batch, Hlc, Key, Kind, RowName};
 use numax_replica::{Draft, DraftError};

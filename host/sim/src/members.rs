@@ -6,7 +6,6 @@
 
 mod figures;
 mod lines;
-mod links;
 mod world;
 
 pub use figures::Figures;

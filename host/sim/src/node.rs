@@ -2,7 +2,7 @@
 
 use crate::plan::{Crash, NodePlan, Part};
 use crate::trace::stream;
-use crate::world::What;
+use crate::what::What;
 use bytes::Bytes;
 use numax_cluster::{Cluster, Config, Identity};
 use numax_crdt::{Dot, NodeId, Origin, VersionVector};

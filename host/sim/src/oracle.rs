@@ -1,7 +1,8 @@
 //! What must hold, whatever happens. The promises are listed in `docs/design/simulation.md`, under the words that violations
 //! carry.
 
-use crate::model::{Deeds, Known, Visible, visible_of};
+use crate::deeds::Deeds;
+use crate::model::{Known, Visible, visible_of};
 use crate::trace::fingerprint;
 use bytes::Bytes;
 use numax_crdt::{Batch, Dot, Hlc, Kind, Origin, VersionVector};
@@ -371,7 +372,7 @@ pub(crate) fn show(vector: &VersionVector) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Deed, Row};
+    use crate::deeds::{Deed, Row};
     use numax_crdt::{Key, NodeId, Op, Put, RowName};
 
     fn dot(seq: u64) -> Dot {

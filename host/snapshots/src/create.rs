@@ -5,8 +5,8 @@ use numax_store::{Engine, Filler, Table};
 
 use crate::{
     Progress, SnapshotError,
-    folder::Draft,
     manifest::{Counts, Manifest},
+    shelf::Draft,
 };
 
 /// How a snapshot is made.

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File, TryLockError},
     io::ErrorKind,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
 };
 
@@ -12,7 +12,7 @@ use crate::{
     error::{SnapshotError, failed},
     files, id,
     manifest::{self, Manifest},
-    repository::Shelf,
+    shelf::{Draft, Shelf},
     source::FolderSource,
 };
 
@@ -25,12 +25,6 @@ const LOCK: &str = ".lock";
 #[derive(Debug, Clone)]
 pub(crate) struct Folder {
     path: PathBuf,
-}
-
-/// The right to write to a folder, and the place where a snapshot is made. Removes what is left there when dropped.
-pub(crate) struct Draft {
-    path: PathBuf,
-    _lock: File,
 }
 
 impl Folder {
@@ -119,35 +113,5 @@ impl Shelf for Folder {
         fs::rename(&draft.path, &path).map_err(failed("renaming", &draft.path))?;
         files::sync_dir(&self.path)?;
         Ok(Snapshot { source: Arc::new(FolderSource(path)), manifest })
-    }
-}
-
-impl Draft {
-    /// Where to write.
-    pub(crate) fn path(&self) -> &Path {
-        &self.path
-    }
-
-    /// Hashes and syncs what was written, and completes the manifest. One that has an id keeps it.
-    pub(crate) fn seal(
-        &self,
-        mut manifest: Manifest,
-        progress: Progress<'_>,
-    ) -> Result<Manifest, SnapshotError> {
-        files::sync_all(&self.path)?;
-        manifest.chunk_bytes = files::CHUNK;
-        manifest.files = files::hash(&self.path, progress)?;
-        if manifest.id.is_empty() {
-            manifest.id = id::new(manifest.created_ms, &manifest.content());
-        }
-        manifest.seal();
-        Ok(manifest)
-    }
-}
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        // After success there is nothing under this name any more.
-        let _ = fs::remove_dir_all(&self.path);
     }
 }

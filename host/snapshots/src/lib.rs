@@ -23,6 +23,7 @@ pub mod portable;
 mod repository;
 mod restore;
 mod rows;
+mod shelf;
 mod snapshot;
 mod source;
 mod variables;
@@ -33,7 +34,6 @@ pub use location::{BucketUrl, Location, LocationError};
 pub use manifest::{FileEntry, Manifest};
 pub use repository::Repository;
 pub use restore::{RestoreOptions, Restored};
-pub use rows::Row;
 pub use snapshot::{Found, Snapshot};
 pub use variables::AwsVariables;
 
@@ -42,3 +42,6 @@ pub type Progress<'a> = &'a (dyn Fn(u64, u64) + Sync);
 
 /// A [`Progress`] that tells nobody.
 pub fn quiet(_done: u64, _total: u64) {}
+
+/// A row: its table, its key there, its value.
+pub type Row = (numax_store::Table, bytes::Bytes, bytes::Bytes);

@@ -12,9 +12,9 @@ use numax_store::{Engine, Table};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    Row,
     error::{SnapshotError, damaged, failed},
     id,
-    rows::Row,
 };
 
 /// The manifest's name in a snapshot's folder.

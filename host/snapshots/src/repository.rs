@@ -12,49 +12,13 @@ use numax_store::Engine;
 #[cfg(feature = "object-store")]
 use crate::bucket::Bucket;
 use crate::{
-    AwsVariables, CreateOptions, Found, Location, Progress, Snapshot, SnapshotError, create,
-    folder::{Draft, Folder},
-    manifest::Manifest,
-    portable, quiet,
+    AwsVariables, CreateOptions, Found, Location, Progress, Snapshot, SnapshotError, create, folder::Folder,
+    portable, quiet, shelf::Shelf,
 };
 
 /// Where snapshots lie. All calls block: not for an async worker.
 #[derive(Debug, Clone)]
 pub struct Repository(Arc<dyn Shelf>);
-
-/// What a folder and a bucket do each in its own way.
-pub(crate) trait Shelf: fmt::Debug + Send + Sync {
-    /// What people call it.
-    fn name(&self) -> String;
-
-    /// The ids of what is whole, oldest first.
-    fn ids(&self) -> Result<Vec<String>, SnapshotError>;
-
-    /// One of them, or why it cannot be used.
-    fn load(&self, id: &str) -> Result<Snapshot, SnapshotError>;
-
-    /// Several of them; where loading takes long, at once.
-    fn load_all(&self, ids: &[String]) -> Vec<Result<Snapshot, SnapshotError>> {
-        ids.iter().map(|id| self.load(id)).collect()
-    }
-
-    /// Removes one, first from the list and then its files.
-    fn remove(&self, id: &str) -> Result<(), SnapshotError>;
-
-    /// [`SnapshotError::Exists`] when something whole has this id.
-    fn absent(&self, id: &str) -> Result<(), SnapshotError>;
-
-    /// A place to put a snapshot together, after what interrupted ones left was removed.
-    fn begin(&self) -> Result<Draft, SnapshotError>;
-
-    /// Takes in what was put together and sealed, as a whole or not at all.
-    fn publish(
-        &self,
-        draft: Draft,
-        manifest: Manifest,
-        progress: Progress<'_>,
-    ) -> Result<Snapshot, SnapshotError>;
-}
 
 impl Repository {
     /// Opens what is at a location; nothing is asked of a server yet. `scratch` is a folder on a disk with room for a

@@ -5,17 +5,13 @@
 
 use std::{fs, path::Path};
 
-use bytes::Bytes;
 use numax_store::{Table, for_each_row};
 
 use crate::{
-    Progress, Snapshot, SnapshotError,
+    Progress, Row, Snapshot, SnapshotError,
     error::{damaged, failed},
     files,
 };
-
-/// A row: its table, its key there, its value.
-pub type Row = (Table, Bytes, Bytes);
 
 impl Snapshot {
     /// Gives all rows to `visit`, in order of table and key. `scratch` is a directory with room for the snapshot's files, where

@@ -14,6 +14,7 @@ pub mod kv;
 pub mod mem;
 
 mod engine;
+mod layers;
 mod rng;
 mod room;
 mod rows;
@@ -23,5 +24,6 @@ pub use engine::{Engine, LOCK_PATIENCE, open};
 pub use fault::{FaultPlan, Faults, Survives};
 pub use generations::{Generations, fs::FsGenerations, mem::MemGenerations};
 pub use kv::{ALL_KEYS, Between, KvBackend, KvError, KvRead, MAX_ROW, Table, WriteBatch, scan_goes_on};
+pub use layers::{directed, overlaid};
 pub use room::{Low, Reserve, Room, Use};
 pub use rows::{Filler, Fingerprint, copy_rows, fingerprint, for_each_row};

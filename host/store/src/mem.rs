@@ -99,7 +99,7 @@ impl MemBackend {
         }
         if survives != Survives::Everything {
             // After a power cut, what is there was read from the disk.
-            state.settle();
+            state.make_durable();
         }
         let state = State { failed: false, ..state };
         Self { faults: Faults::default(), state: Mutex::new(state) }
@@ -241,7 +241,7 @@ impl KvBackend for MemBackend {
             let source = io::Error::other("planned fault");
             return Err(KvError::Io { what: "syncing the engine".to_owned(), source });
         }
-        state.settle();
+        state.make_durable();
         Ok(())
     }
 
@@ -259,7 +259,7 @@ impl KvBackend for MemBackend {
 
 impl State {
     /// What is there survives a power cut.
-    fn settle(&mut self) {
+    fn make_durable(&mut self) {
         self.history.extend(self.undo.drain(..));
         self.history.drain(..self.history.len().saturating_sub(HISTORY));
     }

@@ -29,12 +29,14 @@ pub mod rings;
 mod spread;
 mod swim;
 mod table;
+mod time;
 mod watch;
 
 pub use claim::{
     Accuser, Claim, Life, MAX_ACCUSERS, MAX_ADDRESS, MAX_ADDRESSES, MAX_FACTS, MAX_NAME, Profile, Says,
 };
-pub use event::{Effect, Event, Millis, Report};
+pub use event::{Effect, Event, Report};
 pub use message::{MAX_CLAIMS, MAX_PARTS, Message};
 pub use swim::Swim;
 pub use table::{MAX_MEMBERS, Member, State};
+pub use time::Millis;

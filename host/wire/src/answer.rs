@@ -5,11 +5,6 @@ use crate::{DecodeError, Message};
 use bytes::Bytes;
 use numax_crdt::CodecError;
 use numax_crdt::codec::Reader;
-use numax_crdt::limits::MAX_ROW;
-
-/// The greatest answer in bytes. A page of state ends after the row that fills it, and has its sender's version
-/// vector.
-pub const MAX_ANSWER: usize = MAX_ROW + (64 << 20);
 
 /// What comes after a page of batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

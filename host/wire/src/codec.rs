@@ -1,58 +1,27 @@
 //! Messages to frames and back.
 
-use crate::answer::MAX_ANSWER;
-use crate::frame::{HEADER_BYTES, MAX_FRAME};
+use crate::frame::{DecodeError, HEADER_BYTES, MAX_FRAME};
 use crate::message::{self, Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
 use crate::{MAX_ALIASES, ProtocolRange, WireError};
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_origin, put_varint};
+use numax_crdt::limits::MAX_ROW;
 use numax_crdt::{CodecError, NodeId, Origin, VersionVector};
-use thiserror::Error;
 
 /// The most batches that a push or an answer may hold. The smallest batch has some 60 bytes, so a page of ordinary size
 /// holds some thousands; the limit keeps the list of a frame full of one-byte "batches" from taking 32 times the frame's
 /// memory.
 pub const MAX_BATCHES: usize = 65_536;
 
+/// The greatest answer in bytes. A page of state ends after the row that fills it, and has its sender's version
+/// vector.
+pub const MAX_ANSWER: usize = MAX_ROW + (64 << 20);
+
 /// The longest name, address or error text, in bytes.
 pub const MAX_LABEL: usize = 1024;
 
 /// Into how many parts a version vector may be divided for a digest.
 pub const MAX_PARTS: usize = 65_536;
-
-/// Why a frame was refused. The link it came by should be closed with [`WireError::Malformed`].
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum DecodeError {
-    /// Shorter than a frame's header.
-    #[error("a frame is shorter than its header")]
-    TooShort,
-    /// Longer than a frame may be.
-    #[error("a frame of {len} bytes is longer than the {MAX_FRAME} bytes allowed")]
-    TooLong {
-        /// Its length in bytes.
-        len: usize,
-    },
-    /// A type that this build does not know and that is not optional.
-    #[error("a message of type {0} that is not known here")]
-    UnknownType(u16),
-    /// A class that does not exist, or not the type's.
-    #[error("a message of type {kind} on stream class {class}, where it does not belong")]
-    WrongClass {
-        /// The message's type.
-        kind: u16,
-        /// The class it named.
-        class: u8,
-    },
-    /// A body that is not what its type says.
-    #[error("a message whose body is no good: {0}")]
-    Body(#[from] CodecError),
-}
-
-impl From<DecodeError> for WireError {
-    fn from(error: DecodeError) -> Self {
-        Self::Malformed { detail: error.to_string() }
-    }
-}
 
 /// Encodes a message as a frame without its length field.
 ///

@@ -1,6 +1,8 @@
 //! The length before each frame.
 
-use crate::DecodeError;
+use crate::WireError;
+use numax_crdt::CodecError;
+use thiserror::Error;
 
 /// Bytes of the length field before each frame.
 pub const LENGTH_BYTES: usize = 4;
@@ -40,6 +42,40 @@ pub fn length_prefix(frame: &[u8]) -> Result<[u8; LENGTH_BYTES], DecodeError> {
     match u32::try_from(frame.len()) {
         Ok(len) if frame.len() <= MAX_FRAME => Ok(len.to_be_bytes()),
         _ => Err(DecodeError::TooLong { len: frame.len() }),
+    }
+}
+
+/// Why a frame was refused. The link it came by should be closed with [`WireError::Malformed`].
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum DecodeError {
+    /// Shorter than a frame's header.
+    #[error("a frame is shorter than its header")]
+    TooShort,
+    /// Longer than a frame may be.
+    #[error("a frame of {len} bytes is longer than the {MAX_FRAME} bytes allowed")]
+    TooLong {
+        /// Its length in bytes.
+        len: usize,
+    },
+    /// A type that this build does not know and that is not optional.
+    #[error("a message of type {0} that is not known here")]
+    UnknownType(u16),
+    /// A class that does not exist, or not the type's.
+    #[error("a message of type {kind} on stream class {class}, where it does not belong")]
+    WrongClass {
+        /// The message's type.
+        kind: u16,
+        /// The class it named.
+        class: u8,
+    },
+    /// A body that is not what its type says.
+    #[error("a message whose body is no good: {0}")]
+    Body(#[from] CodecError),
+}
+
+impl From<DecodeError> for WireError {
+    fn from(error: DecodeError) -> Self {
+        Self::Malformed { detail: error.to_string() }
     }
 }
 

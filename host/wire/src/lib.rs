@@ -27,11 +27,13 @@ mod error;
 pub mod frame;
 mod message;
 mod protocol;
+mod range;
 
 pub use aliases::{Aliases, MAX_ALIASES, unpack};
-pub use answer::{Answer, Assembly, End, MAX_ANSWER};
-pub use codec::{DecodeError, MAX_BATCHES, MAX_LABEL, MAX_PARTS, decode, encode};
+pub use answer::{Answer, Assembly, End};
+pub use codec::{MAX_ANSWER, MAX_BATCHES, MAX_LABEL, MAX_PARTS, decode, encode};
 pub use error::{Backoff, WireError};
-pub use frame::MAX_FRAME;
+pub use frame::{DecodeError, MAX_FRAME};
 pub use message::{Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
-pub use protocol::{PROTOCOL_VERSION, ProtocolRange, SUPPORTED, negotiate};
+pub use protocol::{PROTOCOL_VERSION, SUPPORTED, negotiate};
+pub use range::ProtocolRange;

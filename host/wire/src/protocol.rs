@@ -1,32 +1,12 @@
 //! Protocol versions and how two nodes choose one.
 
-use crate::WireError;
-use std::fmt;
+use crate::{ProtocolRange, WireError};
 
 /// The newest protocol version this build speaks.
 pub const PROTOCOL_VERSION: u32 = 1;
 
 /// All protocol versions this build speaks.
 pub const SUPPORTED: ProtocolRange = ProtocolRange { min: 1, max: PROTOCOL_VERSION };
-
-/// A range of protocol versions, both ends included.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProtocolRange {
-    /// The oldest version that is still spoken.
-    pub min: u32,
-    /// The newest version that is spoken.
-    pub max: u32,
-}
-
-impl fmt::Display for ProtocolRange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.min == self.max {
-            write!(f, "{}", self.min)
-        } else {
-            write!(f, "{} to {}", self.min, self.max)
-        }
-    }
-}
 
 /// Chooses the version for a link: the newest that both sides speak. Both sides compute the same one.
 ///

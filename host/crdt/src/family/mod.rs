@@ -18,6 +18,7 @@ pub mod entries;
 pub mod lists;
 pub mod text;
 
+mod check;
 mod head;
 
 use bytes::Bytes;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use yrs::Text;
 
-use super::{Clocks, Item, ItemId, State, UpdateError, order::Order, ranges::Ranges, yjs::Yjs};
+use super::{Clocks, EditError, Item, ItemId, State, order::Order, ranges::Ranges, yjs::Yjs};
 use crate::limits::MAX_TEXT_CLOCK;
 
 /// How many edits Yrs places before the order is made: that costs about as much as so many walks along the text. What
@@ -17,40 +17,6 @@ const WALKS: usize = 256;
 /// How many updates Yrs may lack, and of how many units each. That bounds the memory, and how long who looks must wait.
 const MAX_BEHIND: usize = 256;
 const MAX_BEHIND_UNITS: u32 = 1 << 12;
-
-/// Why an edit was refused. Unless it is [`Broken`](Self::Broken), the document is as before.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum EditError {
-    /// The range is not in the text.
-    #[error("there is no unit {index} in a text of {size} UTF-16 units")]
-    OutOfRange {
-        /// The end of what was asked for.
-        index: u64,
-        /// The size of the text.
-        size: u32,
-    },
-    /// The index cuts a character.
-    #[error("unit {index} is the second half of a character (of a surrogate pair); edit before or after it")]
-    InCharacter {
-        /// The index.
-        index: u32,
-    },
-    /// This client has inserted as much as can be numbered.
-    #[error("the text was edited too often on this node; copy it to a new key")]
-    WornOut,
-    /// An update of others needs what is not here.
-    #[error("the update builds on edits that this text does not have; send one that also holds those")]
-    Missing,
-    /// An update of others has units in this node's name which it never wrote.
-    #[error("the update holds edits in this node's name that it did not make")]
-    Forged,
-    /// An update is none.
-    #[error(transparent)]
-    Update(#[from] UpdateError),
-    /// Yrs failed: the document must not be used any more.
-    #[error("the text cannot be edited: {0}")]
-    Broken(String),
-}
 
 /// One edit that is not placed yet.
 enum Edit {

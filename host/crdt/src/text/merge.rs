@@ -6,10 +6,7 @@
 //! greater one is also what Yjs means: a replica that had to cut a surrogate pair has U+FFFD in its place, which is
 //! greater than any surrogate.)
 
-use super::{
-    ranges::Ranges,
-    state::{Item, ItemId},
-};
+use super::{Item, ItemId, ranges::Ranges};
 
 /// Items in any order, with any overlaps, as normal form.
 pub(super) fn normal(client: u64, mut items: Vec<Item>) -> Vec<Item> {

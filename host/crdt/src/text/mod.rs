@@ -18,6 +18,8 @@
 //! Extensible Data Types* (YATA), GROUP 2016, and the documentation of Yjs.
 
 mod document;
+mod error;
+mod item;
 mod merge;
 mod order;
 mod ranges;
@@ -27,10 +29,12 @@ mod state;
 mod write;
 mod yjs;
 
-pub use document::{Document, EditError};
+pub use document::Document;
+pub use error::EditError;
+pub use item::{Item, ItemId};
 pub use read::{UpdateError, read_state_vector};
 pub use ready::Ready;
-pub use state::{Item, ItemId, State};
+pub use state::State;
 pub use write::write_state_vector;
 
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@
 //! for each chunk and at the runs of one chunk; a text of 10,000 runs has about a hundred chunks. Deleted units stay
 //! where they are, because what is inserted beside them is inserted beside them.
 
-use super::state::ItemId;
+use super::ItemId;
 
 /// Runs of a chunk; one with more is cut in two.
 const FULL: usize = 128;

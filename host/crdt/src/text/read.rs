@@ -15,9 +15,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Clocks, ROOT,
+    Clocks, Item, ItemId, ROOT, State,
     ranges::{Deletes, Ranges},
-    state::{Item, ItemId, State},
 };
 use crate::limits::{MAX_TEXT_CLOCK, MAX_TEXT_UPDATE};
 

@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{
-    Clocks, merge,
-    state::{Item, ItemId, State},
-};
+use super::{Clocks, Item, ItemId, State, merge};
 
 /// A state taken apart by [`State::ready`].
 #[derive(Debug, Default)]

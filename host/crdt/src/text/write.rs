@@ -1,9 +1,8 @@
 //! Writing Yjs updates and state vectors. Equal states have equal bytes.
 
 use super::{
-    Clocks, ROOT,
+    Clocks, Item, ROOT, State,
     read::{DELETED, GAP, ORIGIN, RIGHT_ORIGIN, STRING},
-    state::{Item, State},
 };
 use crate::codec::{put_bytes, put_varint};
 

@@ -8,11 +8,9 @@ use yrs::{
 };
 
 use super::{
-    ROOT, State,
-    document::EditError,
+    EditError, ItemId, ROOT, State,
     order::{Order, Run},
     ranges::Ranges,
-    state::ItemId,
 };
 
 /// A Yjs document with one text.

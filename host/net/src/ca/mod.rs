@@ -27,9 +27,8 @@ use rustls::{
 };
 
 use crate::{
-    credentials::{AUTHORITY_FILE, CERTIFICATE_FILE, provider},
     files,
-    identity::{FOLDER, IdentityError, NodeKey, id_of_spki},
+    identity::{AUTHORITY_FILE, CERTIFICATE_FILE, FOLDER, IdentityError, NodeKey, id_of_spki, provider},
 };
 
 pub use dev::{dev_authority, user_data_dir};

@@ -17,9 +17,8 @@ use tokio_rustls::TlsConnector;
 use super::{ALPN, EXCHANGE, JoinError, Token, not_understood, receive, send};
 use crate::{
     AUTHORITY_FILE, CERTIFICATE_FILE, ClusterName, Credentials, IdentityError, MAX_FRAME, NodeKey, PeerAddr,
-    Revocations, TlsFiles, ca,
-    credentials::provider,
-    files,
+    Revocations, TlsFiles, ca, files,
+    identity::provider,
     identity::{FOLDER, node_of_certificate},
 };
 

@@ -20,7 +20,7 @@ use super::{ALPN, EXCHANGE, JoinError, Token, not_understood, receive, send};
 use crate::{
     ClusterName, IdentityError, PeerAddr,
     ca::{Authority, IssueOptions, Issued},
-    credentials::provider,
+    identity::provider,
     transport::{HalfOpen, accept, outward},
 };
 

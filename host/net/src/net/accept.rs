@@ -4,7 +4,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use tokio::time::timeout;
 
-use super::{Direction, Problem, ready, shared::Shared};
+use super::{Direction, Problem, carry, ready, shared::Shared};
 use crate::{
     close::{CloseCode, Closed},
     tls::Refusal,
@@ -49,7 +49,7 @@ async fn admit(shared: Arc<Shared>, addr: SocketAddr, handshake: Handshake) {
             connection.close(Closed::here(CloseCode::REFUSED, Refusal::SelfConnection.kind()));
         }
         Ok(Ok(ready)) => match shared.same_cluster(&connection, &ready.cluster) {
-            Ok(()) => shared.register(connection, ready, None),
+            Ok(()) => carry::start(&shared, connection, ready, None),
             Err(refusal) => report(&shared, addr, refusal.into()),
         },
         Ok(Err(closed)) => match closed.code() {

@@ -10,7 +10,7 @@ use std::{
 use numax_crdt::NodeId;
 use tokio::{task::JoinSet, time::timeout};
 
-use super::{Direction, NetEvent, Problem, ready, shared::Shared};
+use super::{Direction, NetEvent, Problem, carry, ready, shared::Shared};
 use crate::{
     PeerAddr,
     close::{CloseCode, Closed},
@@ -104,13 +104,18 @@ async fn connect(shared: &Arc<Shared>, target: &PeerAddr, addr: SocketAddr) -> R
         return Ok(peer);
     };
     let mut unfinished = Unfinished { shared, connection: Some(Arc::clone(&connection)) };
-    let agreed = async { Ok((ready::say(&connection, shared).await?, ready::hear(&connection).await?)) };
+    let agreed = async {
+        Ok((
+            ready::say(&connection, shared.instance, &shared.config.cluster).await?,
+            ready::hear(&connection).await?,
+        ))
+    };
     let closed = match timeout(shared.config.timing.handshake, agreed).await.map_err(|_| Refusal::Timeout)? {
         Ok((speaker, ready)) => {
             shared.same_cluster(&connection, &ready.cluster)?;
             found(shared, target, peer).await;
             unfinished.connection = None;
-            shared.register(connection, ready, Some(speaker));
+            carry::start(shared, connection, ready, Some(speaker));
             return Ok(peer);
         }
         Err(closed) => closed,

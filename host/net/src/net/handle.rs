@@ -8,9 +8,7 @@ use rand::{TryRng, rngs::SysRng};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    NetConfig, NetError, NetEvents, SendError, accept, contacts, dial, events, shared::Shared, upkeep,
-};
+use super::{NetConfig, NetError, NetEvents, SendError, accept, dial, events, shared::Shared, upkeep};
 use crate::{
     PeerAddr,
     close::{CloseCode, Closed},
@@ -128,7 +126,7 @@ impl NetHandle {
 
     /// Follows a source of addresses from now on: see [`super::NetEvent::Contacts`].
     pub fn discover(&self, source: Box<dyn PeerDiscovery>) {
-        self.shared.spawn(contacts::follow(Arc::clone(&self.shared), source));
+        self.shared.spawn(upkeep::follow(Arc::clone(&self.shared), source));
     }
 
     /// Tries once to get a link with whoever is at an address, unless there is one; who of the cluster is there. Refusals are

@@ -8,6 +8,7 @@
 //! dialler looks into its table before it says READY, the acceptor when it hears it (see [`table`]).
 
 mod accept;
+mod carry;
 mod config;
 mod contacts;
 mod dial;

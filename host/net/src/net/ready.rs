@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::shared::Shared;
 use crate::{
     ClusterName,
     close::{CloseCode, Closed},
@@ -63,14 +62,15 @@ impl Listener {
 }
 
 /// Says READY.
-pub(super) async fn say(connection: &Arc<dyn Connection>, shared: &Shared) -> Result<Speaker, Closed> {
+pub(super) async fn say(
+    connection: &Arc<dyn Connection>,
+    instance: u64,
+    cluster: &ClusterName,
+) -> Result<Speaker, Closed> {
     let mut speaker = Speaker(connection.open(LINK_CLASS).await?);
-    let name = shared.config.cluster.to_string();
+    let name = cluster.to_string();
     let length = u8::try_from(name.len()).unwrap_or(u8::MAX);
-    match speaker
-        .send(READY, &[&shared.instance.to_be_bytes()[..], &[length], name.as_bytes()].concat())
-        .await
-    {
+    match speaker.send(READY, &[&instance.to_be_bytes()[..], &[length], name.as_bytes()].concat()).await {
         Ok(()) => Ok(speaker),
         Err(_) => Err(connection.closed().await),
     }

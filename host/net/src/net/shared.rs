@@ -15,7 +15,7 @@ use super::{
     contacts::Contacts,
     events::EventSender,
     link::{self, Link},
-    ready::{Ready, Speaker},
+    outbox::Outgoing,
     report::Reporter,
     table::{Facts, Verdict, judge},
 };
@@ -61,6 +61,14 @@ struct Table {
     dialing: BTreeSet<NodeId>,
     /// Processes whose link gave way to one of another process of the same node. Who was restarted does not come back.
     gave_way: BTreeMap<NodeId, u64>,
+}
+
+/// A link that is in the table and has no task yet.
+pub(super) struct Registered {
+    pub(super) link: Arc<Link>,
+    pub(super) outgoing: Vec<Outgoing>,
+    /// The end of the link that it replaces, which is announced before its own beginning.
+    pub(super) before: Option<CancellationToken>,
 }
 
 /// The right to say READY to a peer; given back when dropped.
@@ -163,15 +171,18 @@ impl Shared {
     }
 
     /// Makes an authenticated connection, on which READY was heard, the link with its peer, if it is the one to keep.
-    /// Otherwise it is closed. Who dialled has `said` READY already.
+    /// Otherwise it is closed.
     pub(super) fn register(
-        self: &Arc<Self>,
-        connection: Arc<dyn Connection>,
-        heard: Ready,
-        said: Option<Speaker>,
-    ) {
-        let (peer, instance, dialed) = (connection.peer(), heard.instance, said.is_some());
-        let refuse = |code, reason: &str| connection.close(Closed::here(code, reason));
+        &self,
+        connection: &Arc<dyn Connection>,
+        instance: u64,
+        dialed: bool,
+    ) -> Option<Registered> {
+        let peer = connection.peer();
+        let refuse = |code, reason: &str| {
+            connection.close(Closed::here(code, reason));
+            None
+        };
         let facts = Facts { dialler: if dialed { self.own } else { peer }, instance, since: Instant::now() };
         let mut table = self.table();
         if self.stopping.is_cancelled() {
@@ -183,7 +194,7 @@ impl Shared {
             return refuse(CloseCode::DUPLICATE, ANOTHER_KEPT);
         }
         table.next += 1;
-        let (new, outgoing) = link::new(table.next, facts, dialed, &connection, self.config.send_queue_bytes);
+        let (new, outgoing) = link::new(table.next, facts, dialed, connection, self.config.send_queue_bytes);
         table.by_id.insert(new.id, Arc::clone(&new));
         table.by_peer.insert(peer, Arc::clone(&new));
         let mut why = Closed::here(CloseCode::DUPLICATE, ANOTHER_KEPT);
@@ -196,10 +207,7 @@ impl Shared {
         if let Some(old) = &old {
             old.replace(why);
         }
-        // Its end is announced before the new one's beginning.
-        let before = old.map(|old| old.done.clone());
-        let start = link::Start { outgoing, said, heard: heard.rest };
-        self.tasks.spawn(link::run(Arc::clone(self), new, connection, start, before));
+        Some(Registered { link: new, outgoing, before: old.map(|old| old.done.clone()) })
     }
 
     /// Forgets a link that has ended.

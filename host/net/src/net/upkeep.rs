@@ -1,7 +1,7 @@
 //! What a running network looks at again and again: its files, the ends of certificates, its own address.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -9,7 +9,12 @@ use std::{
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{Direction, NetEvent, Problem, shared::Shared};
-use crate::{PeerAddr, ca::days_left, trust::Reloader};
+use crate::{
+    PeerAddr,
+    ca::days_left,
+    discovery::{Announcement, PeerDiscovery},
+    trust::Reloader,
+};
 
 /// How often a certificate that ends soon is reported.
 const WARN_AGAIN: Duration = Duration::from_secs(3_600);
@@ -62,5 +67,36 @@ pub(super) async fn address(shared: Arc<Shared>, mut told: Option<PeerAddr>) {
             told = Some(now.clone());
             let _ = shared.events.signal(NetEvent::Moved(now)).await;
         }
+    }
+}
+
+/// Follows one source of discovery for ever.
+pub(super) async fn follow(shared: Arc<Shared>, mut source: Box<dyn PeerDiscovery>) {
+    let subject = format!("discovery by {}", source.mode());
+    source.announce(&Announcement {
+        node: shared.own,
+        cluster: shared.config.cluster.clone(),
+        cluster_id: shared.cluster_id(),
+        listen: shared.transport.local_addr(),
+        advertise: shared.config.advertise.clone(),
+    });
+    let mut told = BTreeSet::new();
+    loop {
+        match source.discover().await {
+            Ok(mut found) => {
+                found.sift(shared.own);
+                let news: Vec<_> = found.left_out.difference(&told).map(String::as_str).collect();
+                // What is held back because another report was made a moment ago stays news.
+                if news.is_empty() || shared.report_local(&subject, Problem::LeftOut(news.join("; "))) {
+                    told = std::mem::take(&mut found.left_out);
+                }
+                let _telling = shared.contacts.telling.lock().await;
+                if let Some(all) = shared.contacts.replace(source.mode(), found) {
+                    let _ = shared.events.signal(NetEvent::Contacts(all)).await;
+                }
+            }
+            Err(error) => _ = shared.report_local(&subject, Problem::Discovery(error.0)),
+        }
+        source.watch().await;
     }
 }

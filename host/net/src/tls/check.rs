@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use numax_crdt::NodeId;
 use rustls::{
     RootCertStore,
     client::verify_server_cert_signed_by_trust_anchor,
@@ -11,7 +10,7 @@ use rustls::{
 };
 
 use super::Refusal;
-use crate::{credentials::provider, identity::node_of_certificate, trust::Trust};
+use crate::identity::provider;
 
 /// Which side of a connection a peer stands on; its certificate must be meant for that use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,26 +19,6 @@ pub enum Role {
     Dialer,
     /// We dialled it (a TLS server).
     Acceptor,
-}
-
-impl Trust {
-    /// Who this is, if it may be connected with: chain and expiry, then the id computed from its key, compared with
-    /// the one that was dialled and the lists. It does *not* prove possession of the key; the handshake's signature does.
-    pub(crate) fn check(
-        &self,
-        role: Role,
-        chain: &[CertificateDer<'_>],
-        expected: Option<NodeId>,
-        now: UnixTime,
-    ) -> Result<NodeId, Refusal> {
-        let (end_entity, intermediates) = chain.split_first().ok_or(Refusal::NoCertificate)?;
-        verify_chain(role, self.credentials.roots(), end_entity, intermediates, now)?;
-        let found = node_of_certificate(end_entity).map_err(Refusal::from_tls)?;
-        if let Some(expected) = expected.filter(|expected| *expected != found) {
-            return Err(Refusal::WrongNode { expected, found });
-        }
-        self.lets_in(found).map(|()| found)
-    }
 }
 
 /// Whether a chain leads to the authority, is in its time and meant for this use.

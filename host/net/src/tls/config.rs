@@ -10,7 +10,7 @@ use rustls::{
 
 use super::{ALPN, Refusal, RefusalSlot, verifier::Verifier};
 use crate::{
-    credentials::provider,
+    identity::provider,
     trust::{LiveTrust, Trust},
 };
 

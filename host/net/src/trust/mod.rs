@@ -6,11 +6,12 @@ mod revocations;
 use std::{collections::BTreeSet, sync::Arc};
 
 use numax_crdt::NodeId;
+use rustls::pki_types::{CertificateDer, UnixTime};
 
 pub(crate) use reload::Reloader;
 pub use revocations::{REVOKED_FILE, Revocations};
 
-use crate::{Credentials, Refusal};
+use crate::{Credentials, Refusal, Role, identity::node_of_certificate, tls::verify_chain};
 
 /// The trust of one moment. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -24,6 +25,24 @@ pub(crate) struct Trust {
 pub(crate) type LiveTrust = tokio::sync::watch::Sender<Trust>;
 
 impl Trust {
+    /// Who this is, if it may be connected with: chain and expiry, then the id computed from its key, compared with
+    /// the one that was dialled and the lists. It does *not* prove possession of the key; the handshake's signature does.
+    pub(crate) fn check(
+        &self,
+        role: Role,
+        chain: &[CertificateDer<'_>],
+        expected: Option<NodeId>,
+        now: UnixTime,
+    ) -> Result<NodeId, Refusal> {
+        let (end_entity, intermediates) = chain.split_first().ok_or(Refusal::NoCertificate)?;
+        verify_chain(role, self.credentials.roots(), end_entity, intermediates, now)?;
+        let found = node_of_certificate(end_entity).map_err(Refusal::from_tls)?;
+        if let Some(expected) = expected.filter(|expected| *expected != found) {
+            return Err(Refusal::WrongNode { expected, found });
+        }
+        self.lets_in(found).map(|()| found)
+    }
+
     /// Whether a certified node may be linked with.
     pub(crate) fn lets_in(&self, node: NodeId) -> Result<(), Refusal> {
         // Our own key needs no place on the list: whether that is this process or a copy of its datastore is seen on the link.

@@ -10,13 +10,14 @@ use numax_crdt::{
     family::is_replicated,
     row,
 };
+use numax_store::overlaid;
 use sha2::{Digest, Sha256};
 
-use super::page::{Content, Page, end_of_rows};
+use super::page::{Content, Page};
 use crate::{
     error::CoreError,
     rows::{
-        name,
+        name::{self, end_of_rows},
         shared::Shared,
         view::{Access, Supplied, View},
     },
@@ -65,8 +66,7 @@ pub(super) fn complete(mut page: Page, ours: &Shared) -> Result<Option<Page>, Co
     if hash(&covered) != left_out {
         return Ok(None);
     }
-    page.rows.extend(covered);
-    page.rows.sort_by(|(a, _), (b, _)| a.cmp(b));
+    page.rows = overlaid(page.rows, covered, false).collect();
     Ok(Some(page))
 }
 

@@ -11,15 +11,17 @@ use bytes::Bytes;
 use numax_crdt::Hlc;
 use numax_store::{DiskError, KvBackend, KvError};
 
-use super::{
-    Core,
-    generation::Generation,
-    notes::{Filled, Notes},
-};
+use super::{Core, generation::Generation};
 use crate::{
     error::LogError,
     log::LogSync,
-    rows::{origins::OriginRow, overlay::Overlay, shared::Shared, state_view::StateView},
+    rows::{
+        notes::{Filled, Notes},
+        origins::OriginRow,
+        overlay::Overlay,
+        shared::Shared,
+        state_view::StateView,
+    },
 };
 
 /// How far an engine is.

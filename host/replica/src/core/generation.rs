@@ -12,13 +12,13 @@ use numax_crdt::{
 };
 use numax_store::KvBackend;
 
-use super::notes::{Known, Notes};
 use crate::{
     applied::Changes,
     config::CoreConfig,
     error::CoreError,
     rows::{
         name,
+        notes::{Known, Notes},
         origins::OriginRow,
         shared::Shared,
         staging::{StagedRows, Staging},

@@ -15,12 +15,16 @@ use super::{
     Core,
     abridge::abridge,
     inspect::digest,
-    page::{Content, Page, end_of_rows, first_row},
+    page::{Content, Page},
 };
 use crate::{
     error::{ROWS_LOST, StateError},
     planted::Planted,
-    rows::{name, scan::engine_step, state_view::StateView},
+    rows::{
+        name::{self, end_of_rows, first_row},
+        scan::engine_step,
+        state_view::StateView,
+    },
 };
 
 /// How long a view serves pages. The receiver applies to each page all batches that are newer than its view, so an old

@@ -10,14 +10,12 @@ use numax_crdt::{
 use numax_store::Table;
 use sha2::{Digest, Sha256};
 
-use super::{
-    Core,
-    page::{end_of_rows, first_row},
-};
+use super::Core;
 use crate::{
-    error::{DraftError, StateError},
+    draft::DraftError,
+    error::StateError,
     rows::{
-        name,
+        name::{self, end_of_rows, first_row},
         shared::Shared,
         state_view::StateView,
         view::{Access, Supplied, View},

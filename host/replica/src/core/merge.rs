@@ -8,12 +8,13 @@ use numax_crdt::{
     text::State,
 };
 
-use super::{generation::Generation, notes::Rule, page::Content};
+use super::{generation::Generation, page::Content};
 use crate::{
     applied::Changes,
     error::{CoreError, invalid},
     rows::{
         name,
+        notes::Rule,
         staging::StagedRows,
         view::{Access, View},
     },

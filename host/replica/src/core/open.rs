@@ -9,8 +9,8 @@ use numax_crdt::Dot;
 use numax_store::{Disk, Generations};
 
 use super::{
-    Core, flush::Flushed, give::Giving, low::LowSpace, notes, pending::Pending, recent::Recent,
-    replay::Replay, tidy::Saved,
+    Core, flush::Flushed, give::Giving, low::LowSpace, pending::Pending, recent::Recent, replay::Replay,
+    tidy::Saved,
 };
 use crate::{
     config::CoreConfig,
@@ -18,6 +18,7 @@ use crate::{
     log,
     meta::Meta,
     planted::{self, Planted},
+    rows::notes,
 };
 
 impl Core {
@@ -35,7 +36,7 @@ impl Core {
         generations: Arc<dyn Generations>,
         now_ms: u64,
     ) -> Result<Self, OpenError> {
-        let disk = planted::disk(disk, &config);
+        let disk = planted::disk(disk, |bug| config.has_bug(bug));
         let (meta, found) = (Meta::new(config.node), Meta::of(&*disk, config.node)?);
         let next = generations.next().unwrap_or_else(|error| {
             tracing::warn!(%error, "the rows of a state transfer cannot be read; it starts over");

@@ -16,9 +16,8 @@ use numax_crdt::{
     row::RemoteWrite,
     text::State,
 };
-use numax_store::Table;
 
-use crate::rows::name;
+use crate::rows::name::{self, end_of_rows, first_row};
 
 /// The version of the format.
 const VERSION: u8 = 1;
@@ -48,21 +47,6 @@ pub enum Content {
     Writes(Vec<RemoteWrite>),
     /// A whole text.
     Text(State),
-}
-
-/// Where all replicated rows begin.
-pub(super) fn first_row() -> Bytes {
-    Bytes::from_static(&[Table::Rows as u8])
-}
-
-/// Where they end.
-pub(super) fn end_of_rows() -> Bytes {
-    Bytes::from_static(&[Table::Local as u8])
-}
-
-/// Behind the names of all rows, the node-local ones too.
-pub(super) fn end() -> Bytes {
-    Bytes::from_static(&[Table::Origins as u8])
 }
 
 impl Page {

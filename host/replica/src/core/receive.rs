@@ -20,8 +20,7 @@ use super::{
     flush::Flushed,
     generation::Generation,
     merge::Merge,
-    notes::{Filled, Rule},
-    page::{Content, Page, end, end_of_rows, first_row},
+    page::{Content, Page},
 };
 use crate::{
     applied::{Applied, Changes},
@@ -30,7 +29,8 @@ use crate::{
     log::{LocalWrite, LogReader},
     planted::Planted,
     rows::{
-        name,
+        name::{self, end, end_of_rows, first_row},
+        notes::{Filled, Rule},
         view::{Access, Supplied},
     },
 };

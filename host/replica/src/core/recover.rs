@@ -5,11 +5,13 @@ use std::sync::Arc;
 use numax_crdt::VersionVector;
 use numax_store::{Disk, Generations, KvError, KvRead};
 
-use super::{
-    Core,
-    notes::{Known, Notes},
+use super::Core;
+use crate::{
+    config::CoreConfig,
+    error::OpenError,
+    log,
+    rows::notes::{Known, Notes},
 };
-use crate::{config::CoreConfig, error::OpenError, log};
 
 impl Core {
     /// As [`open`](Self::open), but rows that cannot be read, or of which the last process found some lost, are rebuilt if

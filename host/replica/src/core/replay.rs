@@ -5,14 +5,14 @@ use std::sync::Arc;
 use numax_crdt::{Batch, HlcClock, VersionVector};
 use numax_store::KvBackend;
 
-use super::{generation::Generation, notes::Notes, receive::Incoming};
+use super::{generation::Generation, receive::Incoming};
 use crate::{
     applied::Changes,
     config::CoreConfig,
     error::CoreError,
     log::{Record, Source},
     planted::Planted,
-    rows::name,
+    rows::{name, notes::Notes},
 };
 
 /// Rows after which a replay writes to the engine: a lost engine is rebuilt from the whole log in bounded memory.

@@ -13,12 +13,15 @@ use bytes::Bytes;
 use numax_crdt::VersionVector;
 use numax_store::{Between, Generations, KvError, KvRead, Table};
 
-use super::{
-    Core,
-    give::Checked,
-    notes::{Known, Notes},
+use super::{Core, give::Checked};
+use crate::{
+    error::ROWS_LOST,
+    planted::Planted,
+    rows::{
+        notes::{Known, Notes},
+        sum,
+    },
 };
-use crate::{error::ROWS_LOST, planted::Planted, rows::sum};
 
 /// Time before a checkpoint that failed is tried again. Each try reads all rows, and may take the disk's last room.
 const RETRY_MS: u64 = 60_000;

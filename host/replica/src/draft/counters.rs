@@ -5,8 +5,7 @@ use numax_crdt::{
     family::counters::{self, g_value, pn_value},
 };
 
-use super::{Cost, Draft, both, named};
-use crate::error::DraftError;
+use super::{Cost, Draft, DraftError, both, named};
 
 fn overflow(key: &Key) -> DraftError {
     DraftError::Invalid(format!("the counter {} would overflow", named(key)))

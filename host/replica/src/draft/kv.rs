@@ -8,8 +8,8 @@ use numax_crdt::{
 };
 use numax_store::Table;
 
-use super::{Cost, Draft, Page, allowed, page, within};
-use crate::{error::DraftError, rows::name};
+use super::{Cost, Draft, DraftError, Page, allowed, page, within};
+use crate::rows::name;
 
 impl Draft {
     /// A key's value.

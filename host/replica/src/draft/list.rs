@@ -10,9 +10,10 @@ use numax_crdt::{
     position::Side,
     rows::next,
 };
+use numax_store::directed;
 
-use super::{Draft, RowWrite, Takes, allowed, both, each, named, page::MAX_PAGE_BYTES, within};
-use crate::{error::DraftError, rows::overlay::bounds};
+use super::{Draft, DraftError, RowWrite, Takes, allowed, both, each, named, page::MAX_PAGE_BYTES, within};
+use crate::rows::overlay::bounds;
 
 const KIND: Kind = Kind::List;
 /// Elements that are read at once: each may have a megabyte.
@@ -232,10 +233,7 @@ impl Draft {
         let own = own.filter_map(|(name, own)| Some((Position::parse(name.clone())?, own.put.clone()?)));
         let own = own.filter(|(id, _)| !moved.contains(id) && range.contains(&lists::order(id, id)));
         let element = |(id, value): (Position, Bytes)| Element { place: id.clone(), id, value };
-        match range.back {
-            false => found.extend(own.take(limit).map(element)),
-            true => found.extend(own.rev().take(limit).map(element)),
-        }
+        found.extend(directed(own, range.back).take(limit).map(element));
         found.sort_by_cached_key(Element::order);
         if range.back {
             found.reverse();

@@ -31,12 +31,12 @@ pub use page::Page;
 use usage::{Cost, Usage};
 
 use crate::{
-    error::DraftError,
     reader::Reader,
     rows::{
         scan::{Page as RowPage, Want},
         view::{Access, Supplied, View},
     },
+    texts::Busy,
 };
 
 /// The number of a guest's instance, by which a watcher skips its own writes.
@@ -204,6 +204,26 @@ impl std::fmt::Debug for Draft {
             .field("usage", &self.usage)
             .finish_non_exhaustive()
     }
+}
+
+/// What a call on a [`Draft`] may end with.
+#[derive(Debug, thiserror::Error)]
+pub enum DraftError {
+    /// A row is not in memory. Load it on a thread that may block, supply it, and call again: the draft is as before.
+    #[error("a row has to be loaded first")]
+    Miss(Miss),
+    /// Somebody else edits the text. Wait for the turn, admit the permit, and call again: the draft is as before.
+    #[error("the text {:?} is being edited by somebody else", .0.key())]
+    Busy(Busy),
+    /// An argument or the batch is beyond a limit. The draft is as before the call.
+    #[error("{0}")]
+    Invalid(String),
+    /// A list's element is not there (any more).
+    #[error("{0}")]
+    NotFound(String),
+    /// Storage cannot be read.
+    #[error("{0}")]
+    Unavailable(String),
 }
 
 /// Rows that are not in memory. [`load`](Self::load) them on a thread that may block.

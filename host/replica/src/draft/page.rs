@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use numax_crdt::Range;
+use numax_store::{directed, overlaid};
 
 use super::DraftError;
 use crate::rows::overlay::bounds;
@@ -49,18 +50,11 @@ pub(super) fn merged<V: Clone, W>(
         let rows = committed(&rest, step)?;
         let last = rows.last().filter(|_| rows.len() >= step).map(|(name, _)| name.clone());
         let seen = last.as_ref().map_or_else(|| rest.clone(), |last| rest.up_to(last));
-        let mut part: BTreeMap<Bytes, V> = rows.into_iter().collect();
-        for (name, write) in own.range(bounds(&seen)) {
-            match shows(write) {
-                Some(value) => part.insert(name.clone(), value),
-                None => part.remove(name),
-            };
-        }
-        let mut part: Vec<(Bytes, V)> = part.into_iter().collect();
-        if range.back {
-            part.reverse();
-        }
-        for (name, value) in part {
+        let own =
+            directed(own.range(bounds(&seen)), range.back).map(|(name, write)| (name.clone(), shows(write)));
+        let rows = rows.into_iter().map(|(name, value)| (name, Some(value)));
+        for (name, value) in overlaid(own, rows, range.back) {
+            let Some(value) = value else { continue };
             bytes = bytes.saturating_add(name.len() + size(&value));
             if items.len() == limit || (bytes > MAX_PAGE_BYTES && !items.is_empty()) {
                 let next = items.last().map(|(name, _)| name.clone());

@@ -7,8 +7,7 @@ use numax_crdt::{
     limits::MAX_BATCH_OPS,
 };
 
-use super::{Cost, Draft, Page, RowWrite, Takes, Writes, both, each, page};
-use crate::error::DraftError;
+use super::{Cost, Draft, DraftError, Page, RowWrite, Takes, Writes, both, each, page};
 
 /// How many entries a value has: in the row that the commit will write with each entry.
 fn size(rows: &dyn Rows, kind: Kind) -> Result<u64, ApplyError> {

@@ -11,11 +11,8 @@ use numax_crdt::{
     text::{Document, EditError, State, read_state_vector, write_state_vector},
 };
 
-use super::{Cost, Draft, allowed, named};
-use crate::{
-    error::DraftError,
-    texts::{Acquired, Hold, Open, Permit},
-};
+use super::{Cost, Draft, DraftError, allowed, named};
+use crate::texts::{Acquired, Hold, Open, Permit};
 
 /// What an insertion or a removal takes of the update at most, besides the text: a struct with two neighbours.
 const EDIT: usize = 48;

@@ -10,8 +10,8 @@ use numax_crdt::{
     rows::past,
 };
 
-use super::{Draft, Page, RowWrite, Takes, allowed, page, within};
-use crate::{error::DraftError, rows::name};
+use super::{Draft, DraftError, Page, RowWrite, Takes, allowed, page, within};
+use crate::rows::name;
 
 impl Draft {
     /// Writes a register.

@@ -5,7 +5,7 @@ use std::{
     io,
     path::Path,
     sync::Arc,
-    time::{Instant, SystemTime, UNIX_EPOCH},
+    time::Instant,
 };
 
 use numax_store::{Disk, Engine, FsDisk, FsGenerations, Generations, KvError, LOCK_PATIENCE, Reserve, Room};
@@ -100,10 +100,4 @@ pub fn lock(dir: &Path) -> Result<DirLock, OpenError> {
 fn failed(what: &str, path: &Path) -> impl FnOnce(io::Error) -> OpenError {
     let what = format!("{what} {}", path.display());
     move |error| OpenError::Io { what, detail: error.to_string() }
-}
-
-/// Unix time in milliseconds; 0 before 1970.
-pub fn now_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

@@ -122,6 +122,27 @@ pub(crate) fn parse(name: &[u8]) -> Option<(Kind, Key, &[u8])> {
     Some((kind, Key::new(Bytes::from(key)).ok()?, name.get(end..)?))
 }
 
+/// Where all replicated rows begin.
+pub(crate) fn first_row() -> Bytes {
+    Bytes::from_static(&[Table::Rows as u8])
+}
+
+/// Where they end.
+pub(crate) fn end_of_rows() -> Bytes {
+    Bytes::from_static(&[Table::Local as u8])
+}
+
+/// Behind the names of all rows, the node-local ones too.
+pub(crate) fn end() -> Bytes {
+    Bytes::from_static(&[Table::Origins as u8])
+}
+
+/// Splits a row's name into table and key.
+pub(crate) fn table_and_key(row: &[u8]) -> Option<(Table, &[u8])> {
+    let (number, key) = row.split_first()?;
+    Table::ALL.into_iter().find(|table| *table as u8 == *number).map(|table| (table, key))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, ops::Bound};
 
 use bytes::Bytes;
 use numax_crdt::Range;
+use numax_store::directed;
 
 use super::map::HashMap;
 
@@ -43,13 +44,9 @@ impl Overlay {
     }
 
     /// The rows of a range, in its direction.
-    pub(crate) fn range<'a>(&'a self, range: &Range) -> Box<dyn Iterator<Item = (&'a Bytes, &'a Cell)> + 'a> {
-        let bounds = bounds(range);
-        let names = self
-            .names
-            .range::<[u8], _>((bounds.0.as_ref().map(|b| &b[..]), bounds.1.as_ref().map(|b| &b[..])));
-        let row = |name: &'a Bytes| Some((name, self.rows.get(name)?));
-        if range.back { Box::new(names.rev().filter_map(row)) } else { Box::new(names.filter_map(row)) }
+    pub(crate) fn range(&self, range: &Range) -> impl Iterator<Item = (&Bytes, &Cell)> {
+        directed(self.names.range(bounds(range)), range.back)
+            .filter_map(|name| Some((name, self.rows.get(name)?)))
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use numax_crdt::Range;
+use numax_store::directed;
 
 use super::{
     cache::Cache,
@@ -47,7 +48,7 @@ impl RangeCache {
     pub(crate) fn scan(&self, prefix: &[u8], range: &Range, limit: usize) -> Option<Vec<(Bytes, Bytes)>> {
         let rows = self.0.get(prefix)?.rows.range(bounds(range));
         let rows = rows.map(|(name, value)| (name.clone(), value.clone()));
-        Some(if range.back { rows.rev().take(limit).collect() } else { rows.take(limit).collect() })
+        Some(directed(rows, range.back).take(limit).collect())
     }
 
     /// Keeps a value whose rows are all given.

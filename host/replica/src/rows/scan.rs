@@ -4,13 +4,13 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use numax_crdt::Range;
-use numax_store::{KvError, KvRead, scan_goes_on};
+use numax_store::{KvError, KvRead, overlaid, scan_goes_on};
 
 use super::{
-    name,
+    name::{self, table_and_key},
     overlay::{Cell, Overlay},
     ranges::WHOLE_ROWS,
-    shared::{State, engine_get, table_and_key},
+    state::State,
 };
 
 /// Something that a reader needs from the engine.
@@ -164,60 +164,26 @@ pub(crate) fn merge(
     let frozen = state.frozen.as_deref().unwrap_or(&empty);
     // Behind what was looked at of the engine there may be rows that are not known here.
     let known = |row: &Bytes| page.rest.as_ref().is_none_or(|rest| !rest.contains(row));
-    let mut layers = [
-        Layer::new(state.active.range(range).map(|(row, cell)| (row, cell.as_ref()))),
-        Layer::new(frozen.range(range).map(|(row, cell)| (row, cell.as_ref()))),
-        Layer::new(
-            page.rows.iter().filter(|(row, _)| range.contains(row)).map(|(row, value)| (row, Some(value))),
-        ),
-    ];
+    let newer = overlaid(state.active.range(range), frozen.range(range), range.back)
+        .map(|(row, cell)| (row, cell.as_ref()));
+    let engine =
+        page.rows.iter().filter(|(row, _)| range.contains(row)).map(|(row, value)| (row, Some(value)));
     let mut out: Vec<(Bytes, Bytes)> = Vec::new();
-    loop {
-        let names = layers.iter().filter_map(Layer::name);
-        let next = if range.back { names.max() } else { names.min() };
-        let Some(row) = next.cloned().filter(known) else {
-            return (out, page.rest.clone());
-        };
-        // The first layer that has the row says what it is; all of them move on.
-        let mut content: Option<Cell> = None;
-        for layer in &mut layers {
-            if layer.name() == Some(&row) {
-                let found = layer.advance();
-                content = content.or(found);
-            }
+    for (row, value) in overlaid(newer, engine, range.back).take_while(|(row, _)| known(row)) {
+        let Some(value) = value.filter(|_| keep(row)) else { continue };
+        if out.len() == limit {
+            let rest = out.last().map(|(row, _)| range.behind(row));
+            return (out, rest);
         }
-        if let Some(Some(value)) = content
-            && keep(&row)
-        {
-            if out.len() == limit {
-                let rest = out.last().map(|(row, _)| range.behind(row));
-                return (out, rest);
-            }
-            out.push((row, value));
-        }
+        out.push((row.clone(), value.clone()));
     }
+    (out, page.rest.clone())
 }
 
-/// One source of rows in a merge.
-struct Layer<'a> {
-    rows: Box<dyn Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> + 'a>,
-    next: Option<(&'a Bytes, Option<&'a Bytes>)>,
-}
-
-impl<'a> Layer<'a> {
-    fn new(mut rows: impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> + 'a) -> Self {
-        let next = rows.next();
-        Self { rows: Box::new(rows), next }
-    }
-
-    fn name(&self) -> Option<&'a Bytes> {
-        self.next.map(|(row, _)| row)
-    }
-
-    /// The row's content: a value, or none for a deleted row.
-    fn advance(&mut self) -> Option<Cell> {
-        let content = self.next.map(|(_, value)| value.cloned());
-        self.next = self.rows.next();
-        content
+/// A row from the engine.
+pub(crate) fn engine_get(engine: &dyn KvRead, row: &[u8]) -> Result<Cell, KvError> {
+    match table_and_key(row) {
+        Some((table, key)) => engine.get(table, key),
+        None => Ok(None),
     }
 }

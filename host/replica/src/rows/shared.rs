@@ -7,7 +7,7 @@ use std::sync::{
 
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, RowError, VersionVector};
-use numax_store::{KvBackend, KvError, KvRead, Table};
+use numax_store::{KvBackend, KvError};
 
 use super::{
     cache::Cache,
@@ -16,12 +16,10 @@ use super::{
     origins::Origins,
     overlay::{Cell, Overlay},
     ranges::RangeCache,
-    scan::{Page, Want},
+    scan::{Page, Want, engine_get},
+    state::State,
 };
 use crate::{config::CoreConfig, places::Places, planted::Planted, random::Random};
-
-/// What a row in the cache costs besides its bytes: two hash entries' worth of words, roughly measured.
-const ROW_COST: usize = 128;
 
 /// Rows that are moved to the caches under one hold of the lock.
 const CACHE_CHUNK: usize = 256;
@@ -54,52 +52,6 @@ struct Writer {
     origin: Option<Origin>,
     /// Where it inserts into lists. Drawn as late and as often as the origin, or clones of a process would give the same ids.
     places: Option<Places>,
-}
-
-/// What lies in front of the engine.
-#[derive(Default)]
-pub(crate) struct State {
-    /// Rows committed since the last freeze.
-    pub(crate) active: Overlay,
-    /// Rows on their way to the engine.
-    pub(crate) frozen: Option<Arc<Overlay>>,
-    cache: Cache<Cell>,
-    pub(crate) ranges: RangeCache,
-    pub(crate) origins: Origins,
-    /// Counts the times that frozen rows were dropped: what was read from the engine counts only within one epoch,
-    /// because only then everything newer is in an overlay.
-    pub(crate) epoch: u64,
-    /// Frozen rows are being moved to the caches: nothing that a reader loaded may get there now.
-    caching: bool,
-}
-
-impl State {
-    /// The row as far as it is in memory; none when only the engine knows.
-    pub(crate) fn get(&self, row: &[u8]) -> Option<Cell> {
-        if let Some(cell) = self.active.get(row) {
-            return Some(cell.clone());
-        }
-        if let Some(cell) = self.frozen.as_ref().and_then(|frozen| frozen.get(row)) {
-            return Some(cell.clone());
-        }
-        if let Some(cell) = self.cache.get(row) {
-            return Some(cell.clone());
-        }
-        let prefix = row.get(..name::value_prefix_len(row)?)?;
-        self.ranges.get(prefix, row)
-    }
-
-    /// Keeps a row that the engine has.
-    pub(crate) fn keep(&mut self, row: &Bytes, cell: &Cell) {
-        let cost = row.len() + cell.as_ref().map_or(0, Bytes::len) + ROW_COST;
-        let change = |old: &mut Cell| {
-            old.clone_from(cell);
-            cost
-        };
-        if !self.cache.change(row, change) {
-            self.cache.put(row, cell.clone(), cost);
-        }
-    }
 }
 
 impl Shared {
@@ -334,20 +286,6 @@ impl Shared {
     }
 }
 
-/// Splits a row's name into table and key.
-pub(crate) fn table_and_key(row: &[u8]) -> Option<(Table, &[u8])> {
-    let (number, key) = row.split_first()?;
-    Table::ALL.into_iter().find(|table| *table as u8 == *number).map(|table| (table, key))
-}
-
-/// A row from the engine.
-pub(crate) fn engine_get(engine: &dyn KvRead, row: &[u8]) -> Result<Cell, KvError> {
-    match table_and_key(row) {
-        Some((table, key)) => engine.get(table, key),
-        None => Ok(None),
-    }
-}
-
 /// An engine's error as a family sees it.
 pub(crate) fn row_error(error: &KvError) -> RowError {
     RowError::Unavailable(error.to_string())
@@ -362,7 +300,7 @@ mod tests {
         let frozen = shared.freeze().unwrap();
         let mut batch = WriteBatch::new();
         for (row, cell) in frozen.iter() {
-            let (table, key) = table_and_key(row).unwrap();
+            let (table, key) = name::table_and_key(row).unwrap();
             batch.put(table, row.slice_ref(key), cell.clone().unwrap());
         }
         shared.engine().commit(batch).unwrap();

@@ -8,11 +8,11 @@ use numax_store::{KvError, KvRead, Table, for_each_row};
 
 use super::{
     name::{self, NameBuffer},
-    scan::engine_scan,
-    shared::{engine_get, row_error},
+    notes::{Known, Notes},
+    scan::{engine_get, engine_scan},
+    shared::row_error,
     sum,
 };
-use crate::core::{Known, Notes};
 
 /// See the module's text.
 pub struct StateView {

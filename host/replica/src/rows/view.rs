@@ -10,7 +10,8 @@ use super::{
     name::{self, NameBuffer},
     overlay::Cell,
     scan::{self, Page, Part, Want},
-    shared::{Shared, State, row_error},
+    shared::{Shared, row_error},
+    state::State,
 };
 
 /// Pages that a reader was given, each with the epoch in which it counts.

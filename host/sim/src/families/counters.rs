@@ -1,7 +1,7 @@
 //! Counters: those that only grow, and those that go both ways.
 
 use super::{Call, Family, Value, number, unknown, with_rows};
-use crate::model::Deeds;
+use crate::deeds::Deeds;
 use numax_crdt::{Key, Kind};
 use numax_replica::{Draft, DraftError};
 

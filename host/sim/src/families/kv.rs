@@ -1,7 +1,7 @@
 //! The node-local store: not replicated, but in one batch with what is.
 
 use super::{Call, Family, Value, unknown, with_rows};
-use crate::model::Deeds;
+use crate::deeds::Deeds;
 use numax_crdt::{Key, Kind};
 use numax_replica::{Draft, DraftError};
 

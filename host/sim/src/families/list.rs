@@ -1,7 +1,7 @@
 //! Lists: elements in the order of their places.
 
 use super::{Call, Family, PAGE, Value, counted, unknown, with_rows};
-use crate::model::{Deed, Deeds};
+use crate::deeds::{Deed, Deeds};
 use bytes::Bytes;
 use numax_crdt::family::lists::{order, place_row};
 use numax_crdt::{Key, Kind, Position};

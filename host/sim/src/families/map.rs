@@ -1,7 +1,7 @@
 //! Maps of fields: the last writer wins per field.
 
 use super::{Call, Family, PAGE, Value, all_pages, counted, unknown, with_rows};
-use crate::model::{Deed, Deeds};
+use crate::deeds::{Deed, Deeds};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind};
 use numax_replica::{Draft, DraftError};

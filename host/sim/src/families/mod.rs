@@ -9,7 +9,7 @@ mod register;
 pub(crate) mod set;
 pub(crate) mod text;
 
-use crate::model::Deeds;
+use crate::deeds::Deeds;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Range};
 use numax_replica::{Draft, DraftError, Page};

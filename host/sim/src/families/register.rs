@@ -1,7 +1,7 @@
 //! Single values: the last writer wins.
 
 use super::{Call, Family, Value, unknown, with_rows};
-use crate::model::{Deed, Deeds};
+use crate::deeds::{Deed, Deeds};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind};
 use numax_replica::{Draft, DraftError};

@@ -5,7 +5,7 @@
 //! 2016). It shares no code with what it is compared with: not the reading of updates, not the merging of states, not Yrs.
 
 use super::{Call, Family, Value, unknown, with_rows};
-use crate::model::Deeds;
+use crate::deeds::Deeds;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind};
 use numax_replica::{Draft, DraftError};

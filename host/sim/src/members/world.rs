@@ -1,8 +1,10 @@
 //! One run: nodes that start, crash, and are cut off, and what they believe of each other.
 
+mod links;
+
+use self::links::{Comes, Links};
 use super::figures::Figures;
 use super::lines::{Lines, Weather};
-use super::links::{Comes, Links};
 use crate::net::KEEPS_ALIVE;
 use bytes::Bytes;
 use numax_crdt::NodeId;
@@ -19,7 +21,7 @@ const WARM: u64 = 120_000;
 /// How long the node that crashes stays away; from its return to the cut; the cut; and what comes after it.
 const PHASE: u64 = 60_000;
 
-pub(super) enum What {
+enum What {
     Start(usize),
     Timer(usize),
     /// The time without crashes ends.
@@ -79,11 +81,11 @@ struct Node {
 /// Which figure is the time until everybody knows everybody.
 type Until = fn(&mut Figures) -> &mut Option<u64>;
 
-pub(super) struct World {
-    pub(super) lines: Lines,
-    pub(super) rng: ChaCha8Rng,
-    pub(super) now: u64,
-    pub(super) last_link: u64,
+struct World {
+    lines: Lines,
+    rng: ChaCha8Rng,
+    now: u64,
+    last_link: u64,
     /// When the time without crashes ends.
     hour: u64,
     queue: BinaryHeap<Reverse<Item>>,
@@ -150,16 +152,16 @@ fn number(node: NodeId) -> usize {
     node.0.last_chunk().map_or(usize::MAX, |number| u64::from_be_bytes(*number) as usize)
 }
 
-pub(super) fn address(node: usize) -> String {
+fn address(node: usize) -> String {
     format!("{node}:4000")
 }
 
-pub(super) fn index(address: &str) -> Option<usize> {
+fn index(address: &str) -> Option<usize> {
     address.split(':').next()?.parse().ok()
 }
 
 impl World {
-    pub(super) fn push(&mut self, at: u64, what: What) {
+    fn push(&mut self, at: u64, what: What) {
         self.order += 1;
         self.queue.push(Reverse(Item { at, order: self.order, what }));
     }
@@ -191,11 +193,11 @@ impl World {
         }
     }
 
-    pub(super) fn id(&self, node: usize) -> NodeId {
+    fn id(&self, node: usize) -> NodeId {
         self.ids.get(node).copied().unwrap_or_default()
     }
 
-    pub(super) fn runs(&self, node: usize) -> bool {
+    fn runs(&self, node: usize) -> bool {
         self.nodes.get(node).is_some_and(|node| node.swim.is_some())
     }
 
@@ -203,12 +205,12 @@ impl World {
         clippy::indexing_slicing,
         reason = "nodes are numbered by the world, and their number never changes"
     )]
-    pub(super) fn links(&mut self, node: usize) -> &mut Links {
+    fn links(&mut self, node: usize) -> &mut Links {
         &mut self.nodes[node].links
     }
 
     /// Counts bytes that were sent.
-    pub(super) fn spend(&mut self, bytes: u64) {
+    fn spend(&mut self, bytes: u64) {
         if (WARM..self.hour).contains(&self.now) {
             self.figures.bytes += bytes;
         }
@@ -238,7 +240,7 @@ impl World {
         self.crashed = Some((node, self.now));
     }
 
-    pub(super) fn step(&mut self, node: usize, event: Event) {
+    fn step(&mut self, node: usize, event: Event) {
         let Some(state) = self.nodes.get_mut(node) else { return };
         let Some(swim) = state.swim.as_mut() else { return };
         let mut fx = Vec::new();

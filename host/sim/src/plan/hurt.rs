@@ -1,7 +1,6 @@
 //! What goes wrong in the run of a seed: one function for each kind of fault.
 
-use super::swarm::{mesh, one_of};
-use super::{Crash, Part, Plan, Scenario, Step};
+use super::{Crash, Part, Plan, Scenario, Step, mesh, one_of};
 use crate::net::{NetFaults, Pair};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;

@@ -15,6 +15,8 @@ pub use text::{FORMAT, Header};
 use crate::families::Call;
 use crate::net::{NetFaults, Pair};
 use numax_replica::Durability;
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
 /// What to favour.
@@ -393,4 +395,14 @@ impl Plan {
         }
         reached.len() == here.len()
     }
+}
+
+/// One of some numbers.
+fn one_of(rng: &mut ChaCha8Rng, choices: &[u64]) -> u64 {
+    choices.get(rng.random_range(0..choices.len())).copied().unwrap_or_default()
+}
+
+/// Lines from everybody to everybody.
+fn mesh(nodes: usize) -> Vec<Pair> {
+    (0..nodes).flat_map(|a| (a + 1..nodes).map(move |b| (a, b))).collect()
 }

@@ -4,17 +4,12 @@
 //! (swarm testing, after Groce et al., ISSTA 2012): with everything at once, one thing hides what another would show, and a
 //! deletion that comes with every second call keeps collections from ever being large.
 
-use super::{Entry, NodePlan, Plan, Scenario, Step, hurt, never, week};
+use super::{Entry, NodePlan, Plan, Scenario, Step, hurt, mesh, never, one_of, week};
 use crate::families::{Call, FAMILIES};
 use crate::net::{NetFaults, Pair};
 use numax_replica::Durability;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-
-/// One of some numbers.
-pub(super) fn one_of(rng: &mut ChaCha8Rng, choices: &[u64]) -> u64 {
-    choices.get(rng.random_range(0..choices.len())).copied().unwrap_or_default()
-}
 
 impl Plan {
     /// The plan of a seed. `nodes` overrides the seed's choice.
@@ -178,11 +173,6 @@ fn lines(nodes: usize, rng: &mut ChaCha8Rng) -> Vec<Pair> {
         }
     }
     lines
-}
-
-/// Lines from everybody to everybody.
-pub(super) fn mesh(nodes: usize) -> Vec<Pair> {
-    (0..nodes).flat_map(|a| (a + 1..nodes).map(move |b| (a, b))).collect()
 }
 
 #[cfg(test)]

@@ -3,8 +3,7 @@
 //! Some nodes go for the night, one is away for days and finds that the log no longer reaches back to where it was, all
 //! are restarted in turn, clocks drift, the power fails now and then, and an old copy is put back. A few turns an hour.
 
-use super::swarm::{mesh, one_of};
-use super::{Crash, NodePlan, Plan, Step};
+use super::{Crash, NodePlan, Plan, Step, mesh, one_of};
 use numax_replica::Durability;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

@@ -30,11 +30,11 @@ use crate::{
     AwsVariables, Progress, Snapshot, SnapshotError,
     error::damaged,
     files,
-    folder::{Draft, Folder},
+    folder::Folder,
     id,
     location::BucketUrl,
     manifest::{self, Manifest},
-    repository::Shelf,
+    shelf::{Draft, Shelf},
 };
 
 /// Manifests that are fetched at once.

@@ -26,12 +26,11 @@ use numax_crdt::codec::{Reader, put_bytes};
 use numax_store::{Engine, Filler, MAX_ROW, Table};
 
 use crate::{
-    Progress, Snapshot, SnapshotError,
+    Progress, Row, Snapshot, SnapshotError,
     error::{damaged, failed},
     files,
-    folder::Draft,
     manifest::{Counts, Manifest},
-    rows::Row,
+    shelf::Draft,
 };
 
 const MAGIC: &[u8; 8] = b"numaxpak";

@@ -16,9 +16,9 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Sn
 
 use super::{
     long_keys,
-    map::{Map, Read, Visit, Writes, dir_bytes, io_failed, side, step},
+    map::{Map, Read, Visit, Writes, dir_bytes, io_failed, side},
 };
-use crate::kv::KvError;
+use crate::{kv::KvError, layers::directed};
 
 /// Memory for fjall's block cache. The replica caches rows itself; this is for blocks on the way from the disk.
 const CACHE_BYTES: u64 = 64 << 20;
@@ -80,8 +80,8 @@ impl Read for View {
             }
             short => short.map(|(_, key)| key.to_vec()),
         };
-        let mut rows = self.at.range(&self.rows, side(start, back));
-        while let Some(row) = step(&mut rows, back) {
+        let rows = self.at.range(&self.rows, side(start, back));
+        for row in directed(rows, back) {
             let (key, value) = row.into_inner().map_err(|error| failed(&self.dir, error))?;
             let Some(head) = long_keys::is_index(&key) else {
                 if !visit(&key, Bytes::copy_from_slice(&value))? {
@@ -89,8 +89,8 @@ impl Read for View {
                 }
                 continue;
             };
-            let mut numbers = long_keys::numbers(&value);
-            while let Some(number) = step(&mut numbers, back) {
+            let numbers = long_keys::numbers(&value);
+            for number in directed(numbers, back) {
                 let (rest, value) = long_keys::rest(number, &|key| self.row(key))?;
                 let key = [head, &rest].concat();
                 if within(&key) && !visit(&key, value)? {

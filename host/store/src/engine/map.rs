@@ -26,11 +26,6 @@ pub(super) fn side<T>(from: Bound<T>, back: bool) -> (Bound<T>, Bound<T>) {
     if back { (Bound::Unbounded, from) } else { (from, Bound::Unbounded) }
 }
 
-/// The next row in a direction.
-pub(super) fn step<T>(rows: &mut impl DoubleEndedIterator<Item = T>, back: bool) -> Option<T> {
-    if back { rows.next_back() } else { rows.next() }
-}
-
 /// An open engine. Whoever calls it catches panics, which damaged files may cause, and writes one at a time.
 pub(super) trait Map: Read + Sized + 'static {
     /// What it was at one moment. The engine is not closed before its views are.

@@ -17,8 +17,8 @@ use std::{
 use bytes::Bytes;
 use redb::{Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
 
-use super::map::{Map, Read, Visit, Writes, io_failed, side, step};
-use crate::kv::KvError;
+use super::map::{Map, Read, Visit, Writes, io_failed, side};
+use crate::{kv::KvError, layers::directed};
 
 const FILE: &str = "rows.redb";
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
@@ -99,8 +99,8 @@ impl Read for View {
     }
 
     fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        let mut rows = self.rows.range(side(from, back)).map_err(|error| failed(&self.path, error))?;
-        while let Some(row) = step(&mut rows, back) {
+        let rows = self.rows.range(side(from, back)).map_err(|error| failed(&self.path, error))?;
+        for row in directed(rows, back) {
             let (key, value) = row.map_err(|error| failed(&self.path, error))?;
             if !visit(key.value(), self.value(key.value(), value.value())?)? {
                 break;

@@ -18,8 +18,11 @@ use std::{
 
 use bytes::Bytes;
 
-use super::map::{Map, Read, Visit, Writes, io_failed, side, step, sync_tree};
-use crate::kv::KvError;
+use super::map::{Map, Read, Visit, Writes, io_failed, side, sync_tree};
+use crate::{
+    kv::KvError,
+    layers::{directed, overlaid},
+};
 
 /// Memory for sled's page cache. The replica caches rows itself; this is for pages on the way to and from the disk.
 const CACHE_BYTES: u64 = 64 << 20;
@@ -78,8 +81,8 @@ fn scan(
     back: bool,
     visit: &mut Visit<'_>,
 ) -> Result<(), KvError> {
-    let mut rows = rows.range::<&[u8], _>(side(from, back));
-    while let Some(row) = step(&mut rows, back) {
+    let rows = rows.range::<&[u8], _>(side(from, back));
+    for row in directed(rows, back) {
         let (key, value) = row.map_err(|error| failed(dir, error))?;
         if !visit(&key, Bytes::copy_from_slice(&value))? {
             break;
@@ -137,20 +140,20 @@ impl Read for View {
     fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
         let mut from = from.map(<[u8]>::to_vec);
         loop {
-            let (mut page, mut bytes, mut last) = (BTreeMap::new(), 0, None);
+            let (mut page, mut bytes, mut last) = (Vec::new(), 0, None);
             scan(&self.dir, &self.rows, from.as_ref().map(Vec::as_slice), back, &mut |key, value| {
                 bytes += key.len() + value.len();
-                page.insert(key.to_vec(), Some(value));
+                page.push((key.to_vec(), Some(value)));
                 last = (page.len() == STEP || bytes >= STEP_BYTES).then(|| key.to_vec());
                 Ok(last.is_none())
             })?;
             let end = last.clone().map_or(Bound::Unbounded, Bound::Included);
             let kept = lock(&self.kept);
             let range = if back { (end, from) } else { (from, end) };
-            page.extend(kept.range(range).map(|(key, value)| (key.clone(), value.clone())));
+            let before: Vec<_> =
+                directed(kept.range(range), back).map(|(key, value)| (key.clone(), value.clone())).collect();
             drop(kept);
-            let mut page = page.into_iter();
-            while let Some((key, value)) = step(&mut page, back) {
+            for (key, value) in overlaid(before, page, back) {
                 if let Some(value) = value
                     && !visit(&key, value)?
                 {

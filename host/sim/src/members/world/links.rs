@@ -1,6 +1,6 @@
 //! Links: streams that send again what was lost, keep their order, and end when nothing is heard for long.
 
-use super::world::{What, World, address};
+use super::{What, World, address};
 use crate::net::{AROUND, EMPTY};
 use bytes::Bytes;
 use numax_swim::{Event, Message};

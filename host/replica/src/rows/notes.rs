@@ -7,15 +7,12 @@ use numax_crdt::{
 };
 use numax_store::{KvError, KvRead, Table, WriteBatch, for_each_row};
 
-use super::page::end;
-use crate::{
-    error::OpenError,
-    rows::{
-        origins::{OriginRow, Origins},
-        overlay::Overlay,
-        shared::table_and_key,
-    },
+use super::{
+    name::{end, table_and_key},
+    origins::{OriginRow, Origins},
+    overlay::Overlay,
 };
+use crate::error::OpenError;
 
 const NOTES: &[u8] = b"notes";
 /// The version of their form.

@@ -1,0 +1,68 @@
+//! What can happen in a run.
+
+use crate::families::Call;
+use bytes::Bytes;
+use numax_cluster::LinkId;
+use numax_crdt::NodeId;
+use numax_replica::LocalBatch;
+use numax_replica::core::machine::Task;
+
+/// Something that will happen. Where a node's life is named, it happens only if that process still runs.
+pub enum What {
+    /// A node sends the first packet of a handshake, after `tries` that got no answer.
+    Dial { node: usize, life: u64, to: usize, expected: Option<NodeId>, tries: u32 },
+    /// The transport tells a node of a new link.
+    LinkUp { node: usize, life: u64, link: LinkId, peer: usize, dialed: bool },
+    /// The transport tells a node that a link is gone.
+    LinkDown { node: usize, life: u64, link: LinkId },
+    /// A frame arrives.
+    Frame { node: usize, link: LinkId, frame: Bytes },
+    /// The protocol's timer.
+    Timer { node: usize, life: u64 },
+    /// The transport says how much waits to be sent.
+    Backlog { node: usize, life: u64 },
+    /// The turn's batch goes to the committer.
+    Submit { node: usize, life: u64, turn: u64, batch: LocalBatch },
+    /// A guest runs a turn that had to wait for another.
+    Again { node: usize, life: u64, calls: Vec<Call>, trap: bool },
+    /// The committer works off its queue.
+    Commit { node: usize, life: u64 },
+    /// The time of a datastore's task.
+    Task { node: usize, life: u64, task: Task },
+    /// A job of a datastore is through.
+    Job { node: usize, life: u64, id: u64 },
+    /// A machine starts its process.
+    Start { node: usize },
+    /// A process goes on that stood still.
+    Resume { node: usize, life: u64 },
+    /// The connections of a node that still stands still break.
+    Silent { node: usize, life: u64 },
+    /// A reader looks at a node.
+    Look { node: usize, life: u64 },
+    /// The next entry of the plan.
+    Step(usize),
+    /// Faults and turns end.
+    Quiet,
+    /// Do all agree?
+    Check,
+}
+
+impl What {
+    /// The process that it needs to run.
+    pub(crate) fn process(&self) -> Option<(usize, u64)> {
+        match self {
+            Self::LinkUp { node, life, .. }
+            | Self::Dial { node, life, .. }
+            | Self::LinkDown { node, life, .. }
+            | Self::Backlog { node, life }
+            | Self::Timer { node, life }
+            | Self::Submit { node, life, .. }
+            | Self::Again { node, life, .. }
+            | Self::Commit { node, life }
+            | Self::Task { node, life, .. }
+            | Self::Job { node, life, .. }
+            | Self::Look { node, life } => Some((*node, *life)),
+            _ => None,
+        }
+    }
+}
