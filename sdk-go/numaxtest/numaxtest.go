@@ -1,7 +1,8 @@
 //go:build !wasm
 
 // Package numaxtest has nodes in memory, for tests. They have the limits and errors of real ones, and no policy but what a test
-// denies. Values that a test names itself, such as numax.Counter("a"), are those of the node that was made or called last.
+// denies. Values that a test names itself, such as numax.Counter("a"), are those of the node that was made or called last, so
+// tests cannot be t.Parallel.
 package numaxtest
 
 import (
@@ -32,8 +33,8 @@ func New(t testing.TB, main func()) *Node {
 	guest.Here = guest.Registered{}
 	main()
 	n := &Node{t: t, guest: guest.Here, memory: memory.New()}
-	n.turn(n.guest.Begin)
-	n.memory.Started = true
+	n.guest.Asks = nil // a test calls what was registered by itself
+	n.handle(n.guest.Begin)
 	return n
 }
 
@@ -52,13 +53,9 @@ func (n *Node) HTTP(method, target, body string, headers ...string) *httptest.Re
 	if !is {
 		n.t.Fatal("main has not called onhttp.Handle")
 	}
-	n.do(func() error {
+	n.Turn(func() error {
 		n.memory.Serving = true
 		answer.Serve(handler, request, sink{recorder, n.t})
-		n.memory.Serving = false
-		if recorder.Code >= http.StatusInternalServerError {
-			n.memory.Rollback()
-		}
 		return nil
 	})
 	return recorder
@@ -71,6 +68,11 @@ type sink struct {
 }
 
 func (s sink) Head(status int, header http.Header) {
+	if status >= http.StatusInternalServerError {
+		memory.Here.Rollback()
+	}
+	memory.Here.Commit()
+	memory.Here.Serving = false
 	maps.Copy(s.Header(), header)
 	s.WriteHeader(status)
 }
@@ -93,100 +95,81 @@ func (s sink) Finish(complete bool) {
 func (n *Node) Tick() {
 	n.t.Helper()
 	for _, timer := range n.guest.Timers {
-		n.do(timer.Call)
+		n.handle(timer.Call)
 	}
 }
 
 // Run runs the module's command.
-func (n *Node) Run() { n.t.Helper(); n.do(n.guest.Command) }
+func (n *Node) Run() { n.t.Helper(); n.Turn(n.guest.Command) }
 
 // Shutdown lets the module go.
-func (n *Node) Shutdown() { n.t.Helper(); n.do(n.guest.End) }
+func (n *Node) Shutdown() { n.t.Helper(); n.handle(n.guest.End) }
 
 // Turn does something there as one turn, which an error takes back.
-func (n *Node) Turn(f func() error) { n.t.Helper(); n.do(f) }
+func (n *Node) Turn(f func() error) { n.t.Helper(); n.turn(f, true) }
 
 // Deny denies these families: "sets".
-func (n *Node) Deny(families ...string) {
-	for _, family := range families {
-		n.memory.Denied[family] = true
-	}
-}
+func (n *Node) Deny(families ...string) { n.memory.Denied = append(n.memory.Denied, families...) }
 
 // At sets the node's clock, which decides which of concurrent writes is the later one.
-func (n *Node) At(now time.Time) { n.memory.Now = now }
+func (n *Node) At(now time.Time) { n.memory.Now = func() time.Time { return now } }
 
 // Sync links two nodes: they exchange what they have, and from now on everything at once.
 func (n *Node) Sync(other *Node) {
-	n.t.Helper()
-	for _, pair := range [][2]*Node{{n, other}, {other, n}} {
-		one, two := pair[0], pair[1]
-		if !slices.Contains(one.links, two) {
-			one.links, one.memory.Linked = append(one.links, two), append(one.memory.Linked, two.memory)
-			one.turn(func() error { return one.meet(two, numax_runtime_cluster.PeerStateAlive) })
-		}
-	}
+	other.link(n, true)
+	n.link(other, true)
 	other.take(n)
 	n.take(other)
 }
 
 // Cut cuts them off from each other.
 func (n *Node) Cut(other *Node) {
-	n.t.Helper()
-	for _, pair := range [][2]*Node{{n, other}, {other, n}} {
-		one, two := pair[0], pair[1]
-		if at := slices.Index(one.links, two); at >= 0 {
-			one.links, one.memory.Linked = slices.Delete(one.links, at, at+1), slices.Delete(one.memory.Linked, at, at+1)
-			one.turn(func() error { return one.meet(two, numax_runtime_cluster.PeerStateDead) })
-		}
+	other.link(n, false)
+	n.link(other, false)
+}
+
+func (n *Node) link(other *Node, there bool) {
+	peer := numax_runtime_cluster.Peer{Id: other.ID(), State: numax_runtime_cluster.PeerStateAlive}
+	switch at := slices.Index(n.links, other); {
+	case there == (at >= 0):
+		return
+	case there:
+		n.links, n.memory.Peers = append(n.links, other), append(n.memory.Peers, other.ID())
+	default:
+		n.links, n.memory.Peers = slices.Delete(n.links, at, at+1), slices.Delete(n.memory.Peers, at, at+1)
+		peer.State = numax_runtime_cluster.PeerStateDead
 	}
+	n.handle(func() error { return guest.Each(n.guest.Peers, peer) })
 }
 
-func (n *Node) meet(other *Node, state numax_runtime_cluster.PeerState) error {
-	return guest.Each(n.guest.Peers, other.memory.Peer(state))
-}
+// handle is a call of the long-lived instance, which does not hear of what it writes.
+func (n *Node) handle(f func() error) { n.t.Helper(); n.turn(f, false) }
 
-// do runs f, and then what hears of its doings.
-func (n *Node) do(f func() error) {
-	n.t.Helper()
-	n.turn(f)
-	n.tell()
-}
+func (n *Node) take(from *Node) { n.Turn(func() error { n.memory.Merge(from.memory); return nil }) }
 
-// turn runs f as one or more turns of this node.
-func (n *Node) turn(f func() error) {
+// turn runs f, and then what hears of its doings.
+func (n *Node) turn(f func() error, heard bool) {
 	n.t.Helper()
 	memory.Here = n.memory
-	n.memory.Begin()
+	n.memory.Commit()
 	if err := f(); err != nil {
 		n.memory.Rollback()
 		n.t.Error(err)
 	}
-	n.memory.Begin()
-}
-
-// tell tells of what was committed since the last time: this module, then the nodes that are linked.
-func (n *Node) tell() {
-	n.t.Helper()
+	n.memory.Commit()
 	changes, messages := n.memory.News()
 	if len(changes) > 0 {
-		n.turn(func() error { return guest.Each(n.guest.Changes, changes) })
-	}
-	n.memory.News() // what a handler writes it does not hear of
-	for _, node := range append([]*Node{n}, n.links...) {
-		for _, message := range messages {
-			node.turn(func() error { return guest.Each(node.guest.Messages, message) })
+		if heard {
+			n.handle(func() error { return guest.Each(n.guest.Changes, changes) })
 		}
-	}
-	if len(changes) > 0 {
 		for _, node := range n.links {
 			node.take(n)
 		}
 	}
-}
-
-func (n *Node) take(from *Node) {
-	n.t.Helper()
-	n.turn(func() error { n.memory.Merge(from.memory); return nil })
-	n.tell()
+	for _, message := range messages {
+		for _, node := range append([]*Node{n}, n.links...) {
+			node.handle(func() error { return guest.Each(node.guest.Messages, message) })
+		}
+	}
+	memory.Here = n.memory
 }

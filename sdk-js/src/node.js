@@ -1,140 +1,86 @@
-// A node in memory, for tests.
-//
-// A value is its writes. Each stands under an entry (a map's field, a set's element …), replaces those that its node has
-// seen there, and is read when it is the latest. So nodes merge by exchanging the writes that the other has neither seen
-// nor seen replaced: what was written at the same time as a removal stays.
+// A node in memory, for tests: a log of writes, and an index of those that are not replaced. See docs/design/sdks.md.
 
-export const MAX = { name: 8192, value: 1 << 20, entries: 10_000, operations: 10_000, bytes: 4 << 20, told: 1000 };
+let [nodes, numbers] = [0, 0];
+const hex = (number, digits = 8) => number.toString(16).padStart(digits, '0');
+const below = (map, name) => map.get(name) ?? map.set(name, new Map()).get(name);
 
-export const refuse = (tag, val) => {
-  throw { payload: { tag, val } };
-};
-export const size = (x) => (typeof x === 'string' ? Buffer.byteLength(x) : (x?.length ?? 0));
-export const order = (a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b));
-export const latest = (writes) =>
-  [...(writes ?? [])].reduce((a, b) => (!a || b[1].time - a[1].time || order(b[0], a[0])) > 0 ? b : a, undefined)?.[1].x;
-
-let nodes = 0;
+/** A node as others see it. */
+export const member = ({ id }, state) => ({ id, name: '', addresses: [], state });
 
 export class Memory {
-  /** The node that the functions below speak to. */
-  static here;
+  /** The node that the functions of the host speak to. */
+  static here = new Memory();
 
-  writer = (++nodes).toString(32).padStart(3, '0');
-  id = Buffer.from(this.writer).toString('hex').padStart(64, '0');
-  /** Writes by `family\0key`, entry and dot, which names a write for good. */
+  id = hex(++nodes, 64);
+  log = [];
+  /** Writes by family, key and entry (a map's field, a set's element …); of concurrent ones the last is read. */
   rows = new Map();
-  /** Dots of writes that were replaced, with where they stood. */
-  replaced = new Map();
   denied = new Set();
   linked = new Set();
-  /** What `init` asked for; once it has run there is no more. */
-  asked = undefined;
-  started = false;
   serving = false;
   now = undefined;
   clock = 0;
-  /** What was committed since somebody was told of it. */
-  changed = [];
-  sent = [];
 
   constructor() {
-    this.begin();
-    Memory.here = this;
+    this.commit();
   }
 
-  /** Ends a turn and begins another. */
-  begin() {
-    this.changed.push(...(this.touched ?? []));
-    this.sent.push(...(this.published ?? []));
-    [this.undo, this.touched, this.published, this.operations, this.bytes] = [[], [], [], 0, 0];
+  commit() {
+    /** Where the turn begins in the log, and what it has written: by entry, and in all. */
+    this.turn = { start: this.log.length, sizes: new Map(), bytes: 0 };
   }
 
   rollback() {
-    while (this.undo.length > 0) this.undo.pop()();
-    this.touched = this.published = [];
-    this.begin();
+    this.rows.clear();
+    this.merge(this.log.splice(0).slice(0, this.turn.start));
+    this.commit();
   }
 
-  /** Changes and messages that nobody was told of yet. */
-  news() {
-    const changes = new Map();
-    for (const [row, entry, node] of this.changed.splice(0)) {
-      const [, family, key] = /^([^\0]+)\0(.*)$/s.exec(row);
-      const change = changes.get(row) ?? { family, key, entries: [], removed: false };
-      changes.set(row, Object.assign(change, { node, remote: node !== this.id }));
-      const name = entry.replace(/ at$/, '');
-      if (['maps', 'sets', 'lists'].includes(family) && !change.entries.includes(name)) change.entries.push(name);
-      change.removed ||= !this.row(family, key).has(entry) && name === entry;
+  apply(write) {
+    this.log.push(write);
+    this.clock = Math.max(this.clock, write.time);
+    const row = this.row(write.family, write.key);
+    const left = [...(row.get(write.entry) ?? []), write].filter((w) => w.value !== undefined && !write.replaces.includes(w));
+    if (left.length > 0) row.set(write.entry, left.sort((a, b) => a.time - b.time || a.number - b.number));
+    else row.delete(write.entry);
+  }
+
+  /** Applies those that are new here. */
+  merge(writes) {
+    const seen = new Set(this.log);
+    for (const write of writes) if (!seen.has(write)) this.apply(write);
+  }
+
+  row = (family, key) => below(below(this.rows, family), key);
+  keys = (family) => [...below(this.rows, family).keys()].filter((key) => this.row(family, key).size > 0);
+  read = (family, key, entry) => this.row(family, key).get(entry)?.at(-1).value;
+
+  /** Replaces what this node has seen at an entry; by nothing if there is no value. */
+  write(family, key, entry, value, time = Math.max(this.clock, this.now ?? Date.now())) {
+    const replaces = this.row(family, key).get(entry) ?? [];
+    this.apply({ family, key, entry, value, time, number: ++numbers, node: this.id, replaces });
+  }
+
+  /** A new position in a list, between two neighbours that may be missing. */
+  position(low = '', high = '') {
+    const [number, node, run] = [++numbers, this.id.slice(-4), low.slice(0, -8)];
+    if (run.endsWith(node) && (!high || run + hex(number) < high)) return run + hex(number);
+    return (high ? low + hex(2 ** 31 - number) : hex(2 ** 31 + number)) + node + hex(number);
+  }
+
+  /** What watchers are told of these writes. */
+  changes(writes) {
+    const values = new Map();
+    for (const { family: written, key, entry, node } of writes) {
+      const family = written === 'moves' ? 'lists' : written;
+      const names = values.get(`${family} ${key}`)?.names ?? new Set();
+      values.set(`${family} ${key}`, { family, key, node, names: names.add(entry) });
     }
-    changes.forEach((change) => change.entries.length > MAX.told && (change.entries = []));
-    return { changes: [...changes.values()], messages: this.sent.splice(0) };
-  }
-
-  peer(state) {
-    return { id: this.id, name: '', addresses: [], state, rttMicros: undefined };
-  }
-
-  time() {
-    return (this.clock = Math.max(this.clock + 1, (this.now ?? Date.now()) * 1000));
-  }
-
-  row(family, key) {
-    return this.rows.get(`${family}\0${key}`) ?? new Map();
-  }
-
-  /** Puts a write there, or takes it away. */
-  put(row, entry, dot, write) {
-    const entries = this.rows.get(row) ?? new Map();
-    const writes = entries.get(entry) ?? new Map();
-    if (write) writes.set(dot, write);
-    else writes.delete(dot);
-    if (writes.size > 0) entries.set(entry, writes);
-    else entries.delete(entry);
-    if (entries.size > 0) this.rows.set(row, entries);
-    else this.rows.delete(row);
-  }
-
-  /** Counts an operation against the turn's limits. */
-  charge(bytes) {
-    if (this.operations === MAX.operations || this.bytes + bytes > MAX.bytes) refuse('invalid', 'the turn would write too much');
-    this.operations += 1;
-    this.bytes += bytes;
-  }
-
-  /** Replaces what stands at an entry; by nothing if `x` is undefined. */
-  write(family, key, entry, x, time = this.time()) {
-    const row = `${family}\0${key}`;
-    for (const [dot, write] of [...(this.row(family, key).get(entry) ?? [])]) {
-      this.put(row, entry, dot);
-      this.replaced.set(dot, [row, entry]);
-      this.undo.push(() => this.replaced.delete(dot) && this.put(row, entry, dot, write));
-    }
-    if (family !== 'local') this.touched.push([row, entry, this.id]);
-    if (x === undefined) return;
-    const dot = `${this.time()} ${this.writer}`;
-    this.put(row, entry, dot, { x, time });
-    this.undo.push(() => this.put(row, entry, dot));
-  }
-
-  /** Takes what another node has and this one has not. */
-  merge(other) {
-    const take = (row, entry, dot, write) => {
-      this.put(row, entry, dot, write);
-      this.touched.push([row, entry, other.id]);
-    };
-    for (const [row, entries] of other.rows) {
-      if (row.startsWith('local\0')) continue;
-      for (const [entry, writes] of entries) {
-        for (const [dot, write] of writes) {
-          if (!this.replaced.has(dot) && !this.rows.get(row)?.get(entry)?.has(dot)) take(row, entry, dot, write);
-        }
-      }
-    }
-    for (const [dot, [row, entry]] of other.replaced) {
-      if (this.rows.get(row)?.get(entry)?.has(dot)) take(row, entry, dot);
-      this.replaced.set(dot, [row, entry]);
-    }
-    this.clock = Math.max(this.clock, other.clock);
+    return Array.from(values.values(), ({ names, ...change }) => ({
+      ...change,
+      entries: ['maps', 'sets', 'lists'].includes(change.family) && names.size <= 1000 ? [...names].sort() : [],
+      removed: [...names].some((name) => !this.row(change.family, change.key).has(name)),
+      remote: change.node !== this.id,
+    }));
   }
 }

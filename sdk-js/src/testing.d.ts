@@ -3,8 +3,6 @@
  * test names itself, such as `counter('a')`, are those of the node that was made or called last.
  */
 
-import type { Peer } from './index.js';
-
 export interface Node {
   readonly id: string;
   /** The module's answer to a request. The whole of it has been made when this resolves. */
@@ -24,7 +22,6 @@ export interface Node {
   sync(other: Node): Promise<void>;
   /** Cuts them off from each other. */
   cut(other: Node): Promise<void>;
-  peer(state: Peer['state']): Peer;
 }
 
 /** An empty node that runs this module: `import * as app from './main.js'`. */

@@ -2,8 +2,7 @@
 
 import { register } from 'node:module';
 import { answer } from './errors.js';
-import { lifecycle } from './handlers.js';
-import { Memory } from './node.js';
+import { Memory, member } from './node.js';
 import * as change from './on/change.js';
 import * as message from './on/message.js';
 import * as peer from './on/peer.js';
@@ -20,113 +19,94 @@ register(`data:text/javascript,${encodeURIComponent(html)}`);
 /** Calls are made one after another, whatever a test does not wait for. */
 let last = Promise.resolve();
 
+function queued(f) {
+  const done = last.then(f);
+  last = done.catch(() => {});
+  return done;
+}
+
 class Node {
-  #memory = new Memory();
+  #memory = (Memory.here = new Memory());
   #module;
-  #lifecycle;
+  #begun = false;
+  /** How much of the log was told. */
+  #told = 0;
+  id = this.#memory.id;
 
   constructor(module) {
     this.#module = module;
-    this.#lifecycle = lifecycle(module, [tick, change, message]);
   }
-
-  get id() {
-    return this.#memory.id;
-  }
-
-  peer = (state) => this.#memory.peer(state);
 
   fetch = (path, init) =>
-    this.#call(async () => {
-      this.#memory.serving = true;
+    this.turn(async () => {
       const request = new Request(new URL(path, 'http://localhost'), init);
+      this.#memory.serving = true;
       const response = await answer(() => this.#module.default.fetch(request, env));
       this.#memory.serving = false;
       if (response.status >= 500) this.#memory.rollback();
-      this.#memory.begin();
+      this.#memory.commit();
       return response.body === null ? response : new Response(await response.arrayBuffer(), response);
     });
 
   tick = () =>
-    this.#call(async () => {
-      for (const { timer } of this.#memory.asked) if (timer) await this.#turn(() => tick.handler.onTick(timer));
+    queued(async () => {
+      for (const { f } of tick.noted) await this.#handle(f);
     });
 
-  run = () => this.#call(() => this.#module.run());
-
-  turn = (f) => this.#call(f);
-
-  shutdown = () => this.#call(this.#lifecycle.shutdown);
-
-  at(time) {
-    this.#memory.now = Number(time);
-  }
-
-  deny(...families) {
-    families.forEach((family) => this.#memory.denied.add(family));
-  }
+  turn = (f) => queued(() => this.#turn(f));
+  run = () => this.turn(() => this.#module.run());
+  shutdown = () => queued(() => this.#handle(() => this.#module.shutdown?.()));
+  at = (time) => void (this.#memory.now = Number(time));
+  deny = (...families) => families.forEach((family) => this.#memory.denied.add(family));
 
   sync = (other) =>
-    this.#call(async () => {
-      for (const [one, two] of [[this, other], [other, this]]) {
-        if (!one.#memory.linked.has(two)) await one.#turn(() => peer.handler.onPeer(two.peer('alive')));
+    queued(async () => {
+      for (const [one, two] of [[other, this], [this, other]]) {
+        if (one.#memory.linked.has(two)) continue;
         one.#memory.linked.add(two);
+        await one.#handle(() => peer.handler.onPeer(member(two, 'alive')));
       }
-      await other.#take(this.#memory);
-      await this.#take(other.#memory);
+      await other.#take(this);
+      await this.#take(other);
     });
 
   cut = (other) =>
-    this.#call(async () => {
-      for (const [one, two] of [[this, other], [other, this]]) {
-        if (one.#memory.linked.delete(two)) await one.#turn(() => peer.handler.onPeer(two.peer('dead')));
+    queued(async () => {
+      for (const [one, two] of [[other, this], [this, other]]) {
+        if (one.#memory.linked.delete(two)) await one.#handle(() => peer.handler.onPeer(member(two, 'dead')));
       }
     });
+
+  /** A call of the long-lived instance, which does not hear of what it writes. */
+  #handle = (f) => this.#turn(f, false);
+
+  #take = (other) => this.#turn(() => this.#memory.merge(other.#memory.log.filter((w) => !['local', 'messaging'].includes(w.family))));
 
   /** Runs `f`, after `init`, and then what hears of its doings. */
-  #call(f) {
-    const done = last.then(async () => {
-      if (!this.#memory.asked) {
-        this.#memory.asked = [];
-        await this.#turn(this.#lifecycle.init);
-        this.#memory.started = true;
-      }
-      const result = await this.#turn(f);
-      await this.#tell();
-      return result;
-    });
-    last = done.catch(() => {});
-    return done;
-  }
-
-  /** Runs `f` as one or more turns of this node. */
-  async #turn(f) {
+  async #turn(f, heard = true) {
+    if (!this.#begun) {
+      this.#begun = true;
+      await this.#handle(() => this.#module.init?.());
+    }
     const memory = (Memory.here = this.#memory);
-    memory.begin();
+    memory.commit();
+    let result;
     try {
-      return await f();
+      result = await f();
     } catch (e) {
       memory.rollback();
       throw e;
-    } finally {
-      memory.begin();
     }
-  }
-
-  /** Tells of what was committed since the last time: this module, then the nodes that are linked. */
-  async #tell() {
-    const { changes, messages } = this.#memory.news();
-    if (changes.length > 0) await this.#turn(() => change.handler.onChange(changes));
-    this.#memory.news(); // what a handler writes it does not hear of
-    for (const node of [this, ...this.#memory.linked]) {
-      for (const sent of messages) await node.#turn(() => message.handler.onMessage(sent));
+    memory.commit();
+    const news = memory.log.slice(this.#told);
+    this.#told = memory.log.length;
+    if (news.length > 0 && heard) await this.#handle(() => change.handler.onChange(memory.changes(news)));
+    if (news.length > 0) for (const node of memory.linked) await node.#take(this);
+    for (const { key: topic, value: payload } of news.filter(({ family }) => family === 'messaging')) {
+      for (const node of [this, ...memory.linked]) await node.#handle(() => message.handler.onMessage({ topic, payload, node: this.id }));
     }
-    if (changes.length > 0) for (const node of this.#memory.linked) await node.#take(this.#memory);
-  }
-
-  async #take(memory) {
-    await this.#turn(() => this.#memory.merge(memory));
-    await this.#tell();
+    Memory.here = memory;
+    return result;
   }
 }
 

@@ -1,11 +1,297 @@
-"""What the host offers, by its interfaces: in tests a node in memory. In a component the real ones take its place."""
+"""What the host offers, by its interfaces, on a node in memory: with its limits and errors, and no policy but what a test
+denies. In a component the real ones take the place of this module."""
 
-from numax._memory import (
-    Err, changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, passwords, pn_counters,
-    registers, send, sets, timers, turn,
+from __future__ import annotations
+
+import json
+import os
+import re
+from dataclasses import dataclass
+from itertools import accumulate
+from types import SimpleNamespace
+from typing import Any, NoReturn
+
+from numax._node import Memory, peer
+
+MAX_NAME, MAX_VALUE, MAX_PAGE, MAX_OPERATIONS, MAX_BYTES = 8 << 10, 1 << 20, 10_000, 10_000, 4 << 20
+
+
+@dataclass
+class Err(Exception):
+    """The error of a result, as componentize-py raises it."""
+
+    value: Any
+
+
+def case(name: str) -> Any:
+    """A case of a variant, as componentize-py has it: a class of this name, with `value` if there is one."""
+    return type(name, (SimpleNamespace,), {})
+
+
+def refuse(why: str, code: str = "Invalid") -> NoReturn:
+    raise Err(case(f"Error_{code}")(value=why))
+
+
+def size(x: Any) -> int:
+    return len(x.encode()) if isinstance(x, str) else len(x) if isinstance(x, bytes) else 0
+
+
+def fit(what: str, x: Any, most: int) -> None:
+    if size(x) > most:
+        refuse(f"{what} has at most {most} bytes")
+
+
+def check(family: str, key: str, entry: str = "") -> None:
+    """That a call may be made."""
+    if family in Memory.here.denied:
+        refuse(f"{family} = [{json.dumps(key)}]", "Denied")
+    if key.startswith("__nx/"):
+        refuse("keys that begin with __nx/ are reserved")
+    fit("a key", key, MAX_NAME)
+    fit("a name", entry, MAX_NAME)
+
+
+def write(family: str, key: str, entry: str, x: Any, default: bool = False) -> None:
+    """Writes within the turn's limits, to which only the last write of an entry counts."""
+    check(family, key, entry)
+    fit("a value", x, MAX_VALUE)
+    node, slot, own = Memory.here, (family, key, entry), size(key + entry) + size(x)
+    total = node.bytes - node.sizes.get(slot, 0) + own
+    if total > MAX_BYTES or (len(node.sizes) == MAX_OPERATIONS and slot not in node.sizes):
+        refuse("batch too large: write the rest in another turn")
+    node.sizes[slot], node.bytes = own, total
+    node.write(family, key, entry, x, default)
+
+
+def select(names: list[str], within: Any, stands: Any = str) -> list[str]:
+    """What lies within a range; `stands` says where a name is in the order."""
+    after, before = (None if bound is None else stands(bound) for bound in (within.after, within.before))
+    found = [name for name in names if name.startswith(within.prefix)]
+    found = [name for name in found if (after is None or stands(name) > after) and (before is None or stands(name) < before)]
+    return sorted(found, key=stands, reverse=within.backwards)[: within.limit or None]
+
+
+def page(names: list[str], get: Any = None) -> Any:
+    """The first of these names, with their values if there is a way to get them."""
+    entries = [(name, get(name)) if get else name for name in names[:MAX_PAGE]]
+    return SimpleNamespace(entries=entries, next=names[MAX_PAGE - 1] if len(names) > MAX_PAGE else None)
+
+
+def clear(names: list[str], remove: Any) -> bool:
+    """Removes these, as far as the turn goes."""
+    try:
+        for name in names:
+            remove(name)
+    except Err:
+        return False
+    return True
+
+
+@dataclass
+class Fields:
+    """A family whose values have entries. The others are made of it."""
+
+    family: str
+
+    def get(self, key: str, field: str) -> Any:
+        check(self.family, key, field)
+        return Memory.here.read(self.family, key, field)
+
+    def get_many(self, key: str, fields: list[str]) -> list[Any]:
+        return [self.get(key, field) for field in fields]
+
+    def contains(self, key: str, field: str) -> bool:
+        return self.get(key, field) is not None
+
+    def set(self, key: str, field: str, x: Any = b"") -> None:
+        write(self.family, key, field, x)
+
+    add = set
+
+    def set_default(self, key: str, field: str, x: Any) -> None:
+        if not self.contains(key, field):
+            write(self.family, key, field, x, default=True)
+
+    def remove(self, key: str, field: str) -> None:
+        if self.contains(key, field):
+            write(self.family, key, field, None)
+
+    def names(self, key: str) -> list[str]:
+        check(self.family, key)
+        return sorted(Memory.here.row(self.family, key))
+
+    def size(self, key: str) -> int:
+        return len(self.names(key))
+
+    def select(self, key: str, within: Any) -> list[str]:
+        return select(self.names(key), within)
+
+    def entries(self, key: str, within: Any) -> Any:
+        return page(self.select(key, within), None if self.family == "sets" else lambda name: self.get(key, name))
+
+    def clear(self, key: str, within: Any) -> bool:
+        return clear(self.select(key, within), lambda name: self.remove(key, name))
+
+    def select_keys(self, within: Any) -> list[str]:
+        check(self.family, f"{within.prefix}*")
+        return select([key for (family, key), row in Memory.here.rows.items() if family == self.family and row], within)
+
+    def keys(self, within: Any) -> Any:
+        return page(self.select_keys(within))
+
+
+def scalars(of: Fields, get: Any, **more: Any) -> Any:
+    """A family whose keys are listed with their values."""
+    return SimpleNamespace(get=get, get_many=lambda keys: [*map(get, keys)], entries=lambda r: page(of.select_keys(r), get), **more)
+
+
+def singles(of: Fields) -> Any:
+    """A register is a map of one field."""
+    return scalars(
+        of,
+        get=lambda key: of.get(key, ""),
+        contains=lambda key: of.contains(key, ""),
+        set=lambda key, x: of.set(key, "", x),
+        set_default=lambda key, x: of.set_default(key, "", x),
+        remove=lambda key: of.remove(key, ""),
+        clear=lambda within: clear(of.select_keys(within), lambda key: of.remove(key, "")),
+    )
+
+
+def tallies(of: Fields, least: int, most: int) -> Any:
+    """A counter has an entry for what each node added, and one for what it took away."""
+
+    def get(key: str) -> Any:
+        return min(max(sum(of.get_many(key, of.names(key))), least), most)
+
+    def add(key: str, by: int) -> None:
+        entry = ("-" if by < 0 else "+") + Memory.here.id
+        total = (of.get(key, entry) or 0) + by
+        if abs(total) >= 2**64:
+            refuse("a node counts up to 2**64-1")
+        if by:
+            of.set(key, entry, total)
+
+    return scalars(of, get, increment=add, decrement=lambda key, by: add(key, -by))
+
+
+class Lists(Fields):
+    """An element stands at its id, unless it has an entry in "moves"."""
+
+    Place_First, Place_Last, Place_Before, Place_Behind = map(case, ("First", "Last", "Before", "Behind"))
+
+    def stands(self, key: str, id: str) -> str:
+        if not re.fullmatch("([0-9a-f]{20})+", id):
+            refuse(f"{id!r} is no id of an element")
+        return Memory.here.read("moves", key, id) or id
+
+    def select(self, key: str, within: Any) -> list[str]:
+        if within.prefix:
+            refuse("elements of lists have no prefix")
+        return select(self.names(key), within, lambda id: self.stands(key, id))
+
+    def position(self, key: str, where: Any) -> str:
+        taken = [self.stands(key, id) for id in self.names(key)]
+        at = self.stands(key, where.value) if vars(where) else ""
+        if isinstance(where, (self.Place_First, self.Place_Behind)):
+            return Memory.here.position(at, min((other for other in taken if other > at), default=""))
+        return Memory.here.position(max((other for other in taken if not at or other < at), default=""), at)
+
+    def present(self, key: str, id: str) -> str:
+        return id if self.contains(key, id) else refuse(f"the list {key!r} has no element {id}")
+
+    def insert(self, key: str, where: Any, x: bytes) -> str:
+        write("lists", key, id := self.position(key, where), x)
+        return id
+
+    def move(self, key: str, id: str, where: Any) -> None:
+        write("moves", key, self.present(key, id), self.position(key, where))
+
+    def set(self, key: str, field: str, x: Any = b"") -> None:
+        write("lists", key, self.present(key, field), x)
+
+
+characters = Fields("docs")
+"""A text is a list of characters."""
+
+
+def text(key: str, part: str = "text") -> str:
+    found = characters.get_many(key, characters.names(key))
+    return "".join(found) if part == "text" else refuse(f"documents have the part text only in this version, not {part!r}")
+
+
+def splice(key: str, start: int, end: int, chunk: str) -> None:
+    taken = ["", *characters.names(key), ""]
+    fit("an edit", chunk, MAX_VALUE)
+    for at in taken[start + 1 : end + 1]:
+        Memory.here.write("docs", key, at, None)
+    at = taken[start]
+    for character in chunk:
+        at = Memory.here.position(at, taken[end + 1])
+        Memory.here.write("docs", key, at, character)
+
+
+def edit(key: str, part: str, index: int, length: int, chunk: str = "") -> None:
+    """Splices by UTF-16 units."""
+    ends = [0, *accumulate(1 if character <= "\uffff" else 2 for character in text(key, part))]
+    if index not in ends or index + length not in ends:
+        refuse("an index is not between two characters of the text")
+    splice(key, ends.index(index), ends.index(index + length), chunk)
+
+
+def set_text(key: str, part: str = "text", new: str = "") -> None:
+    old = text(key, part)
+    head = len(os.path.commonprefix([old, new]))
+    tail = len(os.path.commonprefix([old[head:][::-1], new[head:][::-1]]))
+    splice(key, head, len(old) - tail, new[head : len(new) - tail])
+
+
+def no_yjs(*_: Any) -> NoReturn:
+    refuse("a node in memory has no Yjs updates; test with numax run", "Unavailable")
+
+
+def follow(family: str, keys: str, *_: Any) -> None:
+    check(family, keys)
+    if not Memory.here.serving:
+        refuse("no request is being served")
+
+
+def publish(topic: str, payload: bytes) -> None:
+    fit("a payload", payload, 64 << 10)
+    write("messaging", topic, "", payload)
+
+
+def salted(password: str, salt: str = "") -> str:
+    """Differs each time like the host's hashes, and protects nothing."""
+    fit("a password", password, 4096)
+    return f"$test${salt or os.urandom(8).hex()}${password.encode().hex()}"
+
+
+def verify(password: str, hash: str) -> bool:
+    return salted(password, hash.split("$")[2]) == hash if hash.startswith("$test$") else refuse("this is no hash of a node in memory")
+
+
+def send(*_: Any) -> Any:
+    turn.commit()
+    refuse("a node in memory has no network; patch the module's `fetch` with unittest.mock", "Unavailable")
+
+
+common = SimpleNamespace(Range=SimpleNamespace)
+counters, pn_counters = tallies(Fields("counters"), 0, 2**64 - 1), tallies(Fields("pn-counters"), -(2**63), 2**63 - 1)
+registers, local = singles(Fields("registers")), singles(Fields("local"))
+maps, sets, lists = Fields("maps"), Fields("sets"), Lists("lists")
+docs = SimpleNamespace(
+    get=text, set=set_text, clear=set_text, remove=edit, keys=characters.keys, state_vector=no_yjs, diff=no_yjs, apply_update=no_yjs,
+    insert=lambda key, part, index, chunk: edit(key, part, index, 0, chunk),
+    json=lambda key: json.dumps({"text": [{"insert": text(key)}]} if text(key) else {}),
 )
-
-__all__ = [
-    "Err", "changes", "cluster", "common", "counters", "docs", "environment", "info", "lists", "live", "local", "maps", "messaging",
-    "passwords", "pn_counters", "registers", "send", "sets", "timers", "turn",
-]
+turn = SimpleNamespace(lock_here=lambda name: None, commit=lambda: Memory.here.commit(), rollback=lambda: Memory.here.rollback())
+"""One call at a time runs on nodes in memory, so a lock is always free."""
+timers = changes = SimpleNamespace()
+"""A test calls what was registered by itself."""
+messaging = SimpleNamespace(publish=publish)
+live = SimpleNamespace(follow=follow, recheck=follow, edit=lambda *a: follow("docs", *a), listen=lambda *a: follow("messaging", *a))
+info = SimpleNamespace(name=lambda: "test", grants=lambda: [], node=lambda: Memory.here.id)
+cluster = SimpleNamespace(peers=lambda: [peer(node.id, "alive") for node in Memory.here.linked])
+environment = SimpleNamespace(get_environment=lambda: list(os.environ.items()))
+passwords = SimpleNamespace(hash=salted, verify=verify)

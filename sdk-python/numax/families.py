@@ -28,8 +28,9 @@ Place: TypeAlias = str | dict[str, str]
 
 
 def _range(prefix: str = "", after: str | None = None, before: str | None = None, backwards: bool = False, limit: int = 0) -> Any:
-    bounds = [None if bound is None else text(bound, "a bound") for bound in (after, before)]
-    return _host.common.Range(text(prefix, "a prefix"), *bounds, bool(backwards), unsigned(limit, 32, "the limit"))
+    after, before = (None if bound is None else text(bound, "a bound") for bound in (after, before))
+    prefix, limit = text(prefix, "a prefix"), unsigned(limit, 32, "the limit")
+    return _host.common.Range(prefix=prefix, after=after, before=before, backwards=bool(backwards), limit=limit)
 
 
 def _pages(get: Callable[[Any], Any], within: dict[str, Any]) -> Iterator[Any]:

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any, TypeVar
 
 from numax import events
-from numax._node import Memory
-from numax._values import Data, data
+from numax._node import PRIVATE, Memory, peer
+from numax._values import Data, Value, data
 from numax.http import Request, Response, respond
 
 T = TypeVar("T")
@@ -19,13 +19,10 @@ class Node:
     """An empty node that runs this module: `Node(app)`, after `import app`."""
 
     def __init__(self, module: Any) -> None:
-        self._module = module
-        self._memory = Memory.here = Memory()
-
-    @property
-    def id(self) -> str:
+        self._module, self._memory = module, Memory()
+        self.id = self._memory.id
         """The node's id, as changes and messages name it."""
-        return self._memory.id
+        self._handle(getattr(module, "init", lambda: None))
 
     def http(self, method: str, target: str, body: Data = b"", headers: Mapping[str, str] | None = None) -> Response:
         """The module's answer to a request."""
@@ -37,32 +34,28 @@ class Node:
             self._memory.serving = False
             if response.status >= 500:
                 self._memory.rollback()
-            self._memory.begin()
-            response.text()  # a body that is made part by part
+            self._memory.commit()
+            response.body = b"".join(response.parts())
             return response
 
-        return self._call(call)
+        return self.turn(call)
 
     def tick(self) -> None:
         """Calls every function that the clock calls, once."""
-
-        def call() -> None:
-            for name in [request["timer"] for request in self._memory.asked or [] if "timer" in request]:
-                self._turn(partial(events.tick, name))
-
-        self._call(call)
+        for name in events._timers:
+            self._handle(events.tick, name)
 
     def run(self) -> None:
         """Runs the module's command."""
-        self._call(self._module.run)
+        self.turn(self._module.run)
 
     def turn(self, f: Callable[[], T]) -> T:
         """Does something there as one turn, which an exception takes back."""
-        return self._call(f)
+        return self._turn(f, heard=True)
 
     def shutdown(self) -> None:
         """Lets the module go."""
-        self._call(getattr(self._module, "shutdown", lambda: None))
+        self._handle(getattr(self._module, "shutdown", lambda: None))
 
     def deny(self, *families: str) -> None:
         """Denies these families: "sets"."""
@@ -74,68 +67,44 @@ class Node:
 
     def sync(self, other: Node) -> None:
         """Links two nodes: they exchange what they have, and from now on everything at once."""
-
-        def call() -> None:
-            for one, two in ((self, other), (other, self)):
-                if two not in one._memory.linked:
-                    one._memory.linked.append(two)
-                    one._turn(partial(events.peer, two.peer("alive")))
-            other._take(self._memory)
-            self._take(other._memory)
-
-        self._call(call)
+        for one, two in ((other, self), (self, other)):
+            if two not in one._memory.linked:
+                one._memory.linked.append(two)
+                one._handle(events.peer, peer(two.id, "alive"))
+        other._take(self)
+        self._take(other)
 
     def cut(self, other: Node) -> None:
         """Cuts them off from each other."""
+        for one, two in ((other, self), (self, other)):
+            if two in one._memory.linked:
+                one._memory.linked.remove(two)
+                one._handle(events.peer, peer(two.id, "dead"))
 
-        def call() -> None:
-            for one, two in ((self, other), (other, self)):
-                if two in one._memory.linked:
-                    one._memory.linked.remove(two)
-                    one._turn(partial(events.peer, two.peer("dead")))
+    def _handle(self, f: Callable[..., Any], *args: Any) -> None:
+        """A call of the long-lived instance, which does not hear of what it writes."""
+        self._turn(partial(f, *args), heard=False)
 
-        self._call(call)
+    def _take(self, other: Node) -> None:
+        self.turn(lambda: self._memory.merge([write for write in other._memory.log if write.family not in PRIVATE]))
 
-    def peer(self, state: str) -> Any:
-        """This node as others see it."""
-        return self._memory.peer(state)
-
-    def _call(self, f: Callable[[], T]) -> T:
-        """Runs `f`, after `init`, and then what hears of its doings."""
-        if self._memory.asked is None:
-            self._memory.asked = []
-            self._turn(events.ask)
-            self._turn(getattr(self._module, "init", lambda: None))
-            self._memory.started = True
-        result = self._turn(f)
-        self._tell()
-        return result
-
-    def _turn(self, f: Callable[[], T]) -> T:
-        """Runs `f` as one or more turns of this node."""
-        Memory.here = self._memory
-        self._memory.begin()
+    def _turn(self, f: Callable[[], T], heard: bool) -> T:
+        """Runs `f`, and then what hears of its doings."""
+        memory = Memory.here = self._memory
+        memory.commit()
         try:
-            return f()
+            result = f()
         except BaseException:
-            self._memory.rollback()
+            memory.rollback()
             raise
-        finally:
-            self._memory.begin()
-
-    def _tell(self) -> None:
-        """Tells of what was committed since the last time: this module, then the nodes that are linked."""
-        changes, messages = self._memory.news()
-        if changes:
-            self._turn(lambda: events.change(changes))
-        self._memory.news()  # what a handler writes it does not hear of
-        for node in (self, *self._memory.linked):
-            for message in messages:
-                node._turn(partial(events.message, message))
-        if changes:
-            for node in self._memory.linked:
-                node._take(self._memory)
-
-    def _take(self, memory: Memory) -> None:
-        self._turn(lambda: self._memory.merge(memory))
-        self._tell()
+        memory.commit()
+        news, memory.told = memory.log[memory.told :], len(memory.log)
+        if news and heard:
+            self._handle(events.change, memory.changes(news))
+        for node in memory.linked if news else ():
+            node._take(self)
+        for sent in (write for write in news if write.family == "messaging"):
+            for node in (self, *memory.linked):
+                node._handle(events.message, events.Message(sent.key, Value(sent.value), self.id))
+        Memory.here = memory
+        return result

@@ -11,25 +11,16 @@ macro_rules! collection {
     ($one:ident, $many:ident, $interface:ident, $entries:literal) => {
         impl $one<'_> {
             #[doc = concat!("The number of ", $entries, ".")]
-            ///
-            /// # Errors
-            /// See [`Error`](crate::Error).
             pub fn size(&self) -> Result<u64> {
                 Ok(host::$interface::size(self.0)?)
             }
 
             #[doc = concat!("Removes the ", $entries, " within a range, or as many as this turn still takes; false when some are left.")]
-            ///
-            /// # Errors
-            /// See [`Error`](crate::Error).
             pub fn clear(&self, within: impl Into<Range>) -> Result<bool> {
-                Ok(host::$interface::clear(self.0, &within.into().raw())?)
+                Ok(host::$interface::clear(self.0, &within.into())?)
             }
 
             #[doc = concat!("Removes all ", $entries, " within a range, in as many turns as it takes.")]
-            ///
-            /// # Errors
-            /// See [`Error`](crate::Error).
             pub fn sweep(&self, within: impl Into<Range>) -> Result {
                 let within = within.into();
                 while !self.clear(within.clone())? {
@@ -63,17 +54,11 @@ collection!(Map, Maps, maps, "fields");
 
 impl<'k> Map<'k> {
     /// A field's value; `None` when there is none.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get(&self, field: impl AsRef<str>) -> Result<Option<Value>> {
         Ok(host::maps::get(self.0, field.as_ref())?.map(Value))
     }
 
     /// The values of these fields, in their order.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get_many(
         &self,
         fields: impl IntoIterator<Item = impl Into<String>>,
@@ -84,9 +69,6 @@ impl<'k> Map<'k> {
     }
 
     /// Whether a field has a value.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn contains(&self, field: impl AsRef<str>) -> Result<bool> {
         Ok(host::maps::contains(self.0, field.as_ref())?)
     }
@@ -108,9 +90,6 @@ impl<'k> Map<'k> {
     }
 
     /// Removes a field; nothing happens when there is none.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn remove(&self, field: impl AsRef<str>) -> Result {
         Ok(host::maps::remove(self.0, field.as_ref())?)
     }
@@ -118,16 +97,13 @@ impl<'k> Map<'k> {
     /// Fields with their values.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, Value)> {
         let key = self.0;
-        Pages::new(within.into().raw(), move |range| {
+        Pages::new(within.into(), move |range| {
             let page = host::maps::entries(key, range)?;
             Ok((page.entries.into_iter().map(|(field, value)| (field, Value(value))).collect(), page.next))
         })
     }
 
     /// The whole map.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn all(&self) -> Result<BTreeMap<String, Value>> {
         self.entries(..).collect()
     }
@@ -164,17 +140,11 @@ impl<'k> Set<'k> {
     }
 
     /// Removes an element; nothing happens when it is not in the set.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn remove(&self, element: impl AsRef<str>) -> Result {
         Ok(host::sets::remove(self.0, element.as_ref())?)
     }
 
     /// Whether an element is in the set.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn contains(&self, element: impl AsRef<str>) -> Result<bool> {
         Ok(host::sets::contains(self.0, element.as_ref())?)
     }
@@ -182,16 +152,13 @@ impl<'k> Set<'k> {
     /// The elements.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, String> {
         let key = self.0;
-        Pages::new(within.into().raw(), move |range| {
+        Pages::new(within.into(), move |range| {
             let page = host::sets::entries(key, range)?;
             Ok((page.entries, page.next))
         })
     }
 
     /// The whole set, in byte order.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn all(&self) -> Result<Vec<String>> {
         self.entries(..).collect()
     }
@@ -226,9 +193,6 @@ impl<'k> List<'k> {
     }
 
     /// An element's value; `None` when it is gone or never was.
-    ///
-    /// # Errors
-    /// `Denied`, `Unavailable`.
     pub fn get(&self, id: impl AsRef<str>) -> Result<Option<Value>> {
         Ok(host::lists::get(self.0, id.as_ref())?.map(Value))
     }
@@ -242,9 +206,6 @@ impl<'k> List<'k> {
     }
 
     /// Removes an element; nothing happens when it is gone or never was.
-    ///
-    /// # Errors
-    /// `Denied`, `Quota`, `Unavailable`.
     pub fn remove(&self, id: impl AsRef<str>) -> Result {
         Ok(host::lists::remove(self.0, id.as_ref())?)
     }
@@ -252,16 +213,13 @@ impl<'k> List<'k> {
     /// Ids with values, in the order of the list.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, Value)> {
         let key = self.0;
-        Pages::new(within.into().raw(), move |range| {
+        Pages::new(within.into(), move |range| {
             let page = host::lists::entries(key, range)?;
             Ok((page.entries.into_iter().map(|(id, value)| (id, Value(value))).collect(), page.next))
         })
     }
 
     /// The whole list: ids with values.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn all(&self) -> Result<Vec<(String, Value)>> {
         self.entries(..).collect()
     }

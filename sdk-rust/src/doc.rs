@@ -22,33 +22,21 @@ impl<'k> Doc<'k> {
     }
 
     /// The whole document as JSON: text as a list of Quill's operations.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error); so for every function here.
     pub fn json(&self) -> Result<String> {
         Ok(host::docs::json(self.0)?)
     }
 
     /// Removes all content.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn clear(&self) -> Result {
         Ok(host::docs::clear(self.0)?)
     }
 
     /// The state vector as Yjs writes it.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn state_vector(&self) -> Result<Vec<u8>> {
         Ok(host::docs::state_vector(self.0)?)
     }
 
     /// What a replica with the state vector `since` lacks (`None`: everything), as a Yjs update in format 1.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn diff(&self, since: Option<&[u8]>) -> Result<Vec<u8>> {
         Ok(host::docs::diff(self.0, since)?)
     }
@@ -81,17 +69,11 @@ pub struct Part<'k> {
 
 impl Part<'_> {
     /// The text.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get(&self) -> Result<String> {
         Ok(host::docs::get(self.key, self.name)?)
     }
 
     /// Makes it read `text`, by editing only what differs.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn set(&self, text: impl AsRef<str>) -> Result {
         Ok(host::docs::set(self.key, self.name, text.as_ref())?)
     }

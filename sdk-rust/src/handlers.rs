@@ -1,5 +1,6 @@
 //! What a module answers and hears: [`on!`](crate::on).
 
+use crate::bindings::imports::numax::runtime::timers::Scope;
 use crate::{Change, Message, Named, Peer, Result, host};
 use std::fmt::Display;
 use std::time::Duration;
@@ -84,7 +85,7 @@ impl Handlers {
                     host::timers::every(timer.name, ms)?;
                 }
                 When::Cron(expression) => {
-                    host::timers::cron(timer.name, expression, host::timers::Scope::OneNode)?;
+                    host::timers::cron(timer.name, expression, Scope::OneNode)?;
                 }
             }
         }

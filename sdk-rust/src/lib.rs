@@ -32,6 +32,10 @@
 //! constants, and each call on one is one crossing into the host. [`Maps`] and its like are all values whose keys begin so.
 //! [`local`] is for what stays on this node.
 //!
+//! # Errors
+//! Reading fails with [`Error::Denied`], `Invalid` and `Unavailable`, writing with `Quota` as well; what more is to be said
+//! stands with the function. A call that failed has changed nothing, and what the turn wrote before it stays.
+//!
 //! # Turns
 //! What a guest writes is committed as one batch when it blocks, answers or returns: all of it, here and on every other
 //! node, or none of it. An error of a handler takes back what its turn wrote, and so does an answer of 500 or more. See

@@ -6,7 +6,7 @@ use crate::{Doc, Named, Result, host};
 /// Streams these values, to an `EventSource` or over a WebSocket: all of them first, then what changes.
 ///
 /// # Errors
-/// `Invalid` where no request is being served; see [`Error`](crate::Error), as for every function here.
+/// `Invalid` where no request is being served.
 pub fn follow(values: impl Named) -> Result {
     follow_in(&values, false)
 }

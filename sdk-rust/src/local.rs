@@ -5,25 +5,16 @@ use crate::range::many;
 use crate::{IntoValue, Pages, Range, Result, Value, host, turn};
 
 /// The value of a key; `None` when there is none.
-///
-/// # Errors
-/// See [`Error`](crate::Error); so for every function here.
 pub fn get(key: impl AsRef<str>) -> Result<Option<Value>> {
     Ok(host::local::get(key.as_ref())?.map(Value))
 }
 
 /// The values of these keys, in their order.
-///
-/// # Errors
-/// See [`Error`](crate::Error).
 pub fn get_many(keys: impl IntoIterator<Item = impl Into<String>>) -> Result<Vec<Option<Value>>> {
     many(keys, |keys| Ok(host::local::get_many(keys)?.into_iter().map(|value| value.map(Value)).collect()))
 }
 
 /// Whether a key has a value.
-///
-/// # Errors
-/// See [`Error`](crate::Error).
 pub fn contains(key: impl AsRef<str>) -> Result<bool> {
     Ok(host::local::contains(key.as_ref())?)
 }
@@ -37,16 +28,13 @@ pub fn set(key: impl AsRef<str>, value: impl IntoValue) -> Result {
 }
 
 /// Removes a key; nothing happens when there is none.
-///
-/// # Errors
-/// See [`Error`](crate::Error).
 pub fn remove(key: impl AsRef<str>) -> Result {
     Ok(host::local::remove(key.as_ref())?)
 }
 
 /// Keys with their values.
 pub fn entries(within: impl Into<Range>) -> Pages<'static, (String, Value)> {
-    Pages::new(within.into().raw(), |range| {
+    Pages::new(within.into(), |range| {
         let page = host::local::entries(range)?;
         Ok((page.entries.into_iter().map(|(key, value)| (key, Value(value))).collect(), page.next))
     })
@@ -57,7 +45,7 @@ pub fn entries(within: impl Into<Range>) -> Pages<'static, (String, Value)> {
 /// # Errors
 /// `Denied` when the module may not write all that begins with the range's prefix.
 pub fn clear(within: impl Into<Range>) -> Result<bool> {
-    Ok(host::local::clear(&within.into().raw())?)
+    Ok(host::local::clear(&within.into())?)
 }
 
 /// Removes all keys within a range, in as many turns as it takes.

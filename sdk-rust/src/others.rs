@@ -9,15 +9,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// committed, and not at all when the turn is taken back.
 ///
 /// # Errors
-/// `Invalid` for a payload beyond 64 KiB; see [`Error`](crate::Error).
+/// `Invalid` for a payload beyond 64 KiB.
 pub fn publish(topic: impl AsRef<str>, payload: impl IntoValue) -> Result {
     Ok(host::messaging::publish(topic.as_ref(), &payload.into_value()?)?)
 }
 
 /// The other members of the cluster that this node knows.
-///
-/// # Errors
-/// See [`Error`](crate::Error).
 pub fn peers() -> Result<Vec<Peer>> {
     Ok(host::cluster::peers()?)
 }

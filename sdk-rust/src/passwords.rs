@@ -5,7 +5,7 @@ use crate::{Result, host};
 /// What to store instead of a password, with a new salt each time.
 ///
 /// # Errors
-/// `Invalid` beyond 4,096 bytes; see [`Error`](crate::Error).
+/// `Invalid` beyond 4,096 bytes.
 pub fn hash(password: impl AsRef<str>) -> Result<String> {
     Ok(host::passwords::hash(password.as_ref())?)
 }

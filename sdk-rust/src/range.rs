@@ -1,30 +1,16 @@
 //! Parts of listings, and walking over them.
 
 use crate::Result;
-use crate::bindings::imports::numax::runtime::common as raw;
+pub use crate::bindings::imports::numax::runtime::common::Range;
 use std::ops::RangeFull;
 use std::vec;
 
-/// Part of a listing, in byte order: what all of these allow. `..` is everything. In a list `after` and `before` are ids,
-/// and a `prefix` is invalid.
-///
-/// ```
-/// # use numax::{Map, Range};
-/// let last_ten = Range { backwards: true, limit: 10, ..Range::default() };
-/// # let _ = Map("log").entries(last_ten);
-/// ```
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Range {
-    /// Only what begins with this.
-    pub prefix: String,
-    /// Only what comes behind this, which need not exist.
-    pub after: Option<String>,
-    /// Only what comes before this.
-    pub before: Option<String>,
-    /// From the end to the beginning.
-    pub backwards: bool,
-    /// At most so many; 0 for no limit.
-    pub limit: u32,
+/// Everything, as `..` is. The last ten are `Range { backwards: true, limit: 10, ..Range::default() }`.
+#[allow(clippy::derivable_impls, reason = "the type is generated")]
+impl Default for Range {
+    fn default() -> Self {
+        Self { prefix: String::new(), after: None, before: None, backwards: false, limit: 0 }
+    }
 }
 
 impl From<RangeFull> for Range {
@@ -34,15 +20,10 @@ impl From<RangeFull> for Range {
 }
 
 impl Range {
-    pub(crate) fn raw(self) -> raw::Range {
-        let Self { prefix, after, before, backwards, limit } = self;
-        raw::Range { prefix, after, before, backwards, limit }
-    }
-
     /// The same within keys that begin so.
-    pub(crate) fn below(mut self, prefix: &str) -> raw::Range {
+    pub(crate) fn below(mut self, prefix: &str) -> Range {
         self.prefix.insert_str(0, prefix);
-        self.raw()
+        self
     }
 }
 
@@ -54,14 +35,14 @@ pub(crate) type Page<T> = Result<(Vec<T>, Option<String>)>;
 /// It is no snapshot: what changes behind the entry reached is not seen, what changes after it is.
 pub struct Pages<'a, T> {
     #[allow(clippy::type_complexity)]
-    fetch: Box<dyn FnMut(&raw::Range) -> Page<T> + 'a>,
-    range: raw::Range,
+    fetch: Box<dyn FnMut(&Range) -> Page<T> + 'a>,
+    range: Range,
     page: vec::IntoIter<T>,
     more: bool,
 }
 
 impl<'a, T> Pages<'a, T> {
-    pub(crate) fn new(range: raw::Range, fetch: impl FnMut(&raw::Range) -> Page<T> + 'a) -> Self {
+    pub(crate) fn new(range: Range, fetch: impl FnMut(&Range) -> Page<T> + 'a) -> Self {
         Self { fetch: Box::new(fetch), range, page: Vec::new().into_iter(), more: true }
     }
 }
@@ -120,7 +101,7 @@ mod tests {
     use crate::Error;
 
     fn pages(range: Range) -> Pages<'static, u32> {
-        Pages::new(range.raw(), |range| {
+        Pages::new(range, |range| {
             Ok(match range.after.as_deref() {
                 None => (vec![1, 2], Some("2".into())),
                 Some("2") => (vec![], Some("3".into())),
@@ -137,8 +118,7 @@ mod tests {
 
     #[test]
     fn an_error_ends_it() {
-        let mut pages =
-            Pages::new(Range::default().raw(), |_| Err::<(Vec<u8>, _), _>(Error::Quota("x".into())));
+        let mut pages = Pages::new(Range::default(), |_| Err::<(Vec<u8>, _), _>(Error::Quota("x".into())));
         assert_eq!(pages.next(), Some(Err(Error::Quota("x".into()))));
         assert_eq!(pages.next(), None);
     }

@@ -15,16 +15,12 @@ impl Counter<'_> {
     /// Adds to it.
     ///
     /// # Errors
-    /// `Invalid` when what this node has added would pass 2^64 - 1; see [`Error`](crate::Error) for the rest, as for every
-    /// function here.
+    /// `Invalid` when what this node has added would pass 2^64 - 1.
     pub fn increment(&self, by: u64) -> Result {
         Ok(host::counters::increment(self.0, by)?)
     }
 
     /// The value, with what this turn added.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get(&self) -> Result<u64> {
         Ok(host::counters::get(self.0)?)
     }
@@ -32,9 +28,6 @@ impl Counter<'_> {
 
 impl<'k> Counters<'k> {
     /// The values of these keys, in their order.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get_many(&self, keys: impl IntoIterator<Item = impl Into<String>>) -> Result<Vec<u64>> {
         many(keys, |keys| Ok(host::counters::get_many(keys)?))
     }
@@ -74,9 +67,6 @@ impl PnCounter<'_> {
     }
 
     /// The value, with what this turn did.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get(&self) -> Result<i64> {
         Ok(host::pn_counters::get(self.0)?)
     }
@@ -84,9 +74,6 @@ impl PnCounter<'_> {
 
 impl<'k> PnCounters<'k> {
     /// The values of these keys, in their order.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get_many(&self, keys: impl IntoIterator<Item = impl Into<String>>) -> Result<Vec<i64>> {
         many(keys, |keys| Ok(host::pn_counters::get_many(keys)?))
     }
@@ -110,17 +97,11 @@ named! {
 
 impl Register<'_> {
     /// The value; `None` when there is none.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get(&self) -> Result<Option<Value>> {
         Ok(host::registers::get(self.0)?.map(Value))
     }
 
     /// Whether there is a value.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn contains(&self) -> Result<bool> {
         Ok(host::registers::contains(self.0)?)
     }
@@ -142,9 +123,6 @@ impl Register<'_> {
     }
 
     /// Removes the value; nothing happens when there is none.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn remove(&self) -> Result {
         Ok(host::registers::remove(self.0)?)
     }
@@ -152,9 +130,6 @@ impl Register<'_> {
 
 impl<'k> Registers<'k> {
     /// The values of these keys, in their order.
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
     pub fn get_many(&self, keys: impl IntoIterator<Item = impl Into<String>>) -> Result<Vec<Option<Value>>> {
         many(keys, |keys| {
             Ok(host::registers::get_many(keys)?.into_iter().map(|value| value.map(Value)).collect())

@@ -14,18 +14,20 @@
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
-use crate::memory::{self, cluster::peer, here};
+#[cfg(feature = "http")]
+use crate::http::{Body, IntoResponse, Request, Response};
+use crate::memory::node::{self, HERE, here, on, peer};
 use crate::{Handlers, Outcome, PeerState, turn};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::SystemTime;
 
 /// The answer of a handler to a request, as the host would have it made: status and body. [`Node::request`] takes and gives
 /// headers, too.
 #[cfg(feature = "http")]
-pub fn http<T: crate::http::IntoResponse>(
-    handle: impl FnOnce(crate::http::Request) -> crate::http::Result<T>,
+pub fn http<T: IntoResponse>(
+    handle: impl FnOnce(Request) -> crate::http::Result<T>,
     method: &str,
     target: &str,
-    body: impl Into<crate::http::Body>,
+    body: impl Into<Body>,
 ) -> (u16, String) {
     let request = ::http::Request::builder().method(method).uri(target).body(body.into());
     text(serve(|request| crate::http::answer(handle, request), request.expect("a method and a path")))
@@ -38,10 +40,8 @@ fn text(answer: ::http::Response<Vec<u8>>) -> (u16, String) {
 
 /// Serves a request as the host does: what was written leaves with the answer, or is taken back.
 #[cfg(feature = "http")]
-fn serve(
-    handle: impl FnOnce(crate::http::Request) -> crate::http::Response,
-    request: crate::http::Request,
-) -> ::http::Response<Vec<u8>> {
+fn serve(handle: impl FnOnce(Request) -> Response, request: Request) -> ::http::Response<Vec<u8>> {
+    turn::commit();
     here(|node| node.serving = true);
     let response = handle(request);
     here(|node| node.serving = false);
@@ -56,16 +56,14 @@ fn serve(
 }
 
 #[cfg(feature = "http")]
-type Server = Box<dyn FnMut(::http::Request<Vec<u8>>) -> crate::http::Response>;
+type Server = Box<dyn FnMut(::http::Request<Vec<u8>>) -> Response>;
 
 #[cfg(feature = "http")]
 thread_local!(static SERVER: std::cell::RefCell<Option<Server>> = const { std::cell::RefCell::new(None) });
 
 /// Answers every [`fetch`](crate::http::fetch) of this test. Without it they are `Unavailable`.
 #[cfg(feature = "http")]
-pub fn on_fetch<T: crate::http::IntoResponse>(
-    mut answer: impl FnMut(::http::Request<Vec<u8>>) -> T + 'static,
-) {
+pub fn on_fetch<T: IntoResponse>(mut answer: impl FnMut(::http::Request<Vec<u8>>) -> T + 'static) {
     SERVER.set(Some(Box::new(move |request| answer(request).into_response())));
 }
 
@@ -89,154 +87,115 @@ pub fn deny(family: &str) {
 }
 
 /// A node in memory that runs a module: `Node::new(&HANDLERS)`, which [`on!`](crate::on) has made. Values are those of the
-/// node that did something last.
+/// node that was made or called last. An error of what is not called by HTTP fails the test.
 #[derive(Debug)]
 pub struct Node(usize);
-
-/// One turn of a node; an error takes it back.
-fn turn_of(node: usize, f: impl FnOnce(&Handlers) -> Outcome) -> Outcome {
-    memory::go(node);
-    let done = f(here(|node| node.handlers));
-    if let Err(error) = &done {
-        eprintln!("{error}");
-        turn::rollback();
-    }
-    turn::commit();
-    done
-}
-
-/// Tells of what a node has committed: its module, then the nodes that it is linked with.
-fn tell(at: usize) {
-    memory::go(at);
-    let (changes, mut messages) = here(memory::Node::news);
-    if !changes.is_empty() {
-        let _ = turn_of(at, |handlers| handlers.change(&changes));
-        // What a handler writes it does not hear of.
-        messages.extend(here(memory::Node::news).1);
-    }
-    let (copy, linked) = here(|node| (node.clone(), node.peers.values().copied().collect::<Vec<_>>()));
-    for message in &messages {
-        for node in linked.iter().chain([&at]) {
-            let _ = turn_of(*node, |handlers| handlers.message(message));
-        }
-    }
-    if !changes.is_empty() {
-        for node in linked {
-            memory::go(node);
-            here(|node| node.merge(&copy));
-            tell(node);
-        }
-    }
-    memory::go(at);
-}
 
 impl Node {
     /// An empty node, on which the module has begun.
     pub fn new(handlers: &'static Handlers) -> Self {
-        let at = memory::add(memory::Node::new(handlers));
-        here(|node| node.registering = true);
-        turn_of(at, Handlers::init).expect("init");
-        here(|node| node.registering = false);
-        tell(at);
-        Self(at)
+        let node = Self(node::add(handlers));
+        node.handle(Handlers::init);
+        node
     }
 
     /// The answer to a request: status and body.
     #[cfg(feature = "http")]
-    pub fn http(&self, method: &str, target: &str, body: impl Into<crate::http::Body>) -> (u16, String) {
+    pub fn http(&self, method: &str, target: &str, body: impl Into<Body>) -> (u16, String) {
         let request = ::http::Request::builder().method(method).uri(target).body(body);
         text(self.request(request.expect("a method and a path")))
     }
 
     /// The answer to a request that has headers: an app of axum asks for a `content-type` before it reads JSON.
     #[cfg(feature = "http")]
-    pub fn request<B: Into<crate::http::Body>>(
-        &self,
-        request: ::http::Request<B>,
-    ) -> ::http::Response<Vec<u8>> {
-        memory::go(self.0);
-        let handle = here(|node| node.handlers.http).expect("a handler for HTTP");
-        let answer = serve(handle, request.map(Into::into));
-        tell(self.0);
-        answer
+    pub fn request(&self, request: ::http::Request<impl Into<Body>>) -> ::http::Response<Vec<u8>> {
+        let handle = self.handlers().http.expect("a handler for HTTP");
+        self.run(true, || serve(handle, request.map(Into::into)))
     }
 
     /// Does something there as one turn, which an error takes back.
-    ///
-    /// # Errors
-    /// As `f`.
     pub fn turn<T, E>(&self, f: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
-        memory::go(self.0);
-        let done = f();
-        if done.is_err() {
-            turn::rollback();
-        }
-        turn::commit();
-        tell(self.0);
-        done
+        self.run(true, || f().inspect_err(|_| turn::rollback()))
     }
 
     /// Has every timer go off once.
     pub fn tick(&self) {
-        memory::go(self.0);
-        for timer in here(|node| node.handlers.timers) {
-            let _ = turn_of(self.0, |_| (timer.call)());
-            tell(self.0);
-        }
+        self.handlers().timers.iter().for_each(|timer| self.handle(|_| (timer.call)()));
     }
 
     /// Sets the clock by which writes are compared.
     pub fn at(&self, time: SystemTime) {
-        let now = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        memory::go(self.0);
-        here(|node| node.now_ms = u64::try_from(now).ok());
+        on(self.0, |node| node.now = Some(time));
     }
 
     /// Takes from the module what its policy would grant of a family.
     pub fn deny(&self, family: &str) {
-        memory::go(self.0);
-        deny(family);
+        self.run(true, || deny(family));
     }
 
     /// Links two nodes: each has what the other has, now and from now on.
     pub fn sync(&self, other: &Self) {
-        self.link(other, true);
-        for (to, from) in [(other, self), (self, other)] {
-            memory::go(from.0);
-            let copy = here(|node| node.clone());
-            memory::go(to.0);
-            here(|node| node.merge(&copy));
-            tell(to.0);
-        }
-        memory::go(self.0);
+        self.link(other, PeerState::Alive);
+        other.take(self);
+        self.take(other);
     }
 
     /// Cuts the link between two nodes.
     pub fn cut(&self, other: &Self) {
-        self.link(other, false);
-        memory::go(self.0);
-    }
-
-    fn link(&self, other: &Self, there: bool) {
-        for (one, two) in [(self.0, other.0), (other.0, self.0)] {
-            memory::go(two);
-            let number = here(|node| node.number);
-            memory::go(one);
-            let was = here(|node| match there {
-                true => node.peers.insert(number, two).is_some(),
-                false => node.peers.remove(&number).is_some(),
-            });
-            if was != there {
-                let state = if there { PeerState::Alive } else { PeerState::Dead };
-                let _ =
-                    turn_of(one, |handlers| handlers.peer.map_or(Ok(()), |seen| seen(peer(number, state))));
-            }
-        }
+        self.link(other, PeerState::Dead);
     }
 
     /// Ends the module in good order.
     pub fn shutdown(self) {
-        let _ = turn_of(self.0, Handlers::shutdown);
-        tell(self.0);
+        self.handle(Handlers::shutdown);
+    }
+
+    fn link(&self, other: &Self, state: PeerState) {
+        let alive = state == PeerState::Alive;
+        for (one, two) in [(other, self.0), (self, other.0)] {
+            if on(one.0, |node| if alive { node.peers.insert(two) } else { node.peers.remove(&two) }) {
+                one.handle(|handlers| handlers.peer.map_or(Ok(()), |seen| seen(peer(two, state))));
+            }
+        }
+    }
+
+    fn handlers(&self) -> &'static Handlers {
+        on(self.0, |node| node.handlers).unwrap_or(&Handlers::NONE)
+    }
+
+    /// A call of the long-lived instance, which does not hear of what it writes.
+    fn handle(&self, f: impl FnOnce(&Handlers) -> Outcome) {
+        self.run(false, || f(self.handlers()).expect("a handler failed"));
+    }
+
+    fn take(&self, other: &Self) {
+        let log = on(other.0, |node| node.log.clone());
+        self.run(true, || here(|node| node.merge(&log)));
+    }
+
+    /// Runs `f`, and then what hears of its doings.
+    fn run<T>(&self, heard: bool, f: impl FnOnce() -> T) -> T {
+        HERE.set(self.0);
+        turn::commit();
+        let done = f();
+        turn::commit();
+        self.tell(heard);
+        HERE.set(self.0);
+        done
+    }
+
+    fn tell(&self, heard: bool) {
+        let ((changes, messages), peers) = on(self.0, |node| (node.news(), node.peers.clone()));
+        if !changes.is_empty() {
+            if heard {
+                self.handle(|handlers| handlers.change(&changes));
+            }
+            peers.iter().for_each(|node| Self(*node).take(self));
+        }
+        for message in &messages {
+            for node in [self.0].iter().chain(&peers) {
+                Self(*node).handle(|handlers| handlers.message(message));
+            }
+        }
     }
 }

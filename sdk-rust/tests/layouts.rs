@@ -102,8 +102,9 @@ fn a_chat_is_read_from_its_end_and_a_deleted_message_stays_deleted() {
         ROOM.set(&id, text)?;
         Ok(id)
     };
-    let ids: Vec<String> =
+    let mut ids: Vec<String> =
         (0..100).map(|n| on(if n % 2 == 0 { &a } else { &b }, || say(n.to_string()))).collect();
+    ids.sort(); // those of one millisecond come in any order
     a.cut(&b);
     on(&a, || ROOM.set(&ids[99], "edited"));
     on(&b, || ROOM.set(&ids[99], ""));

@@ -3,31 +3,32 @@
 package memory
 
 import (
+	"crypto/rand"
+	"fmt"
 	"math"
-	"math/big"
+	"strings"
 
-	"numax.dev/sdk/internal/bind/numax_runtime_changes"
-	"numax.dev/sdk/internal/bind/numax_runtime_cluster"
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	"numax.dev/sdk/internal/bind/numax_runtime_counters"
-	"numax.dev/sdk/internal/bind/numax_runtime_docs"
-	"numax.dev/sdk/internal/bind/numax_runtime_info"
-	"numax.dev/sdk/internal/bind/numax_runtime_lists"
-	"numax.dev/sdk/internal/bind/numax_runtime_live"
-	"numax.dev/sdk/internal/bind/numax_runtime_local"
-	"numax.dev/sdk/internal/bind/numax_runtime_maps"
-	"numax.dev/sdk/internal/bind/numax_runtime_messaging"
-	"numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
-	"numax.dev/sdk/internal/bind/numax_runtime_registers"
-	"numax.dev/sdk/internal/bind/numax_runtime_sets"
-	"numax.dev/sdk/internal/bind/numax_runtime_timers"
-	"numax.dev/sdk/internal/bind/numax_runtime_turn"
+	cluster "numax.dev/sdk/internal/bind/numax_runtime_cluster"
+	common "numax.dev/sdk/internal/bind/numax_runtime_common"
+	counters "numax.dev/sdk/internal/bind/numax_runtime_counters"
+	docs "numax.dev/sdk/internal/bind/numax_runtime_docs"
+	info "numax.dev/sdk/internal/bind/numax_runtime_info"
+	lists "numax.dev/sdk/internal/bind/numax_runtime_lists"
+	live "numax.dev/sdk/internal/bind/numax_runtime_live"
+	local "numax.dev/sdk/internal/bind/numax_runtime_local"
+	maps "numax.dev/sdk/internal/bind/numax_runtime_maps"
+	messaging "numax.dev/sdk/internal/bind/numax_runtime_messaging"
+	passwords "numax.dev/sdk/internal/bind/numax_runtime_passwords"
+	pnCounters "numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
+	registers "numax.dev/sdk/internal/bind/numax_runtime_registers"
+	sets "numax.dev/sdk/internal/bind/numax_runtime_sets"
+	turn "numax.dev/sdk/internal/bind/numax_runtime_turn"
 	"numax.dev/sdk/internal/wit/types"
 )
 
 type (
-	result[T any] = types.Result[T, numax_runtime_common.Error]
-	bounds        = numax_runtime_common.Range
+	result[T any] = types.Result[T, common.Error]
+	bounds        = common.Range
 	unit          = types.Unit
 )
 
@@ -36,13 +37,13 @@ func answer[T any](f func() T) (r result[T]) {
 	defer func() {
 		switch e := recover().(type) {
 		case nil:
-		case numax_runtime_common.Error:
-			r = types.Err[T, numax_runtime_common.Error](e)
+		case common.Error:
+			r = types.Err[T, common.Error](e)
 		default:
 			panic(e)
 		}
 	}()
-	return types.Ok[T, numax_runtime_common.Error](f())
+	return types.Ok[T, common.Error](f())
 }
 
 func one[A, T any](f func(A) T) func(A) result[T] {
@@ -71,162 +72,107 @@ func each[T any](get func(string) T) func([]string) []T {
 	}
 }
 
+// of is f for the entries of one key.
+func of[T any](key string, f func(key, entry string) T) func(string) T {
+	return func(entry string) T { return f(key, entry) }
+}
+
+// single is f for values of one entry.
+func single[T any](f func(key, entry string) T) func(string) T {
+	return func(key string) T { return f(key, "") }
+}
+
+func noYjs[T any]() T {
+	panic(common.MakeErrorUnavailable("a node in memory has no Yjs updates; test with numax run"))
+}
+
+func follow(name, keys string) unit {
+	family(name).row(keys, "")
+	return require(Here.Serving, "no request is being served")
+}
+
+// salted differs each time like the host's hashes, and protects nothing.
+func salted(password, salt string) string {
+	require(len(password) <= 4096, "a password has at most 4096 bytes")
+	return fmt.Sprintf("$test$%s$%x", salt, password)
+}
+
 func init() {
-	highest := new(big.Int).SetUint64(math.MaxUint64)
-	count := func(key string) uint64 { return sum("counters", key, new(big.Int), highest).Uint64() }
-	numax_runtime_counters.Get = one(count)
-	numax_runtime_counters.GetMany = one(each(count))
-	numax_runtime_counters.Increment = two(add("counters", "+"))
-	numax_runtime_counters.Entries = one(func(r bounds) (p numax_runtime_counters.Page) {
-		p.Entries, p.Next = entries[uint64](keysOf("counters", func(key string) any { return count(key) }), r, same)
-		return p
-	})
+	const counter, pn, register, own, fields, set family = "counters", "pn-counters", "registers", "local", "maps", "sets"
 
-	balance := func(key string) int64 {
-		return sum("pn-counters", key, big.NewInt(math.MinInt64), big.NewInt(math.MaxInt64)).Int64()
-	}
-	numax_runtime_pn_counters.Get = one(balance)
-	numax_runtime_pn_counters.GetMany = one(each(balance))
-	numax_runtime_pn_counters.Increment = two(add("pn-counters", "+"))
-	numax_runtime_pn_counters.Decrement = two(add("pn-counters", "-"))
-	numax_runtime_pn_counters.Entries = one(func(r bounds) (p numax_runtime_pn_counters.Page) {
-		p.Entries, p.Next = entries[int64](keysOf("pn-counters", func(key string) any { return balance(key) }), r, same)
-		return p
-	})
+	count := func(key string) uint64 { return counter.sum(key, 0, math.MaxUint64).Uint64() }
+	counters.Get, counters.GetMany = one(count), one(each(count))
+	counters.Increment = two(counter.add("+"))
+	counters.Entries = one(func(r bounds) counters.Page { return pairs(counter.keysIn(r), count) })
 
-	registers := fields("registers")
-	numax_runtime_registers.Get = one(func(key string) types.Option[[]byte] { return registers.get(key, "") })
-	numax_runtime_registers.GetMany = one(registers.many)
-	numax_runtime_registers.Contains = one(func(key string) bool { return registers.contains(key, "") })
-	numax_runtime_registers.Set = two(func(key string, value []byte) unit { return registers.set(key, "", value) })
-	numax_runtime_registers.SetDefault = two(func(key string, value []byte) unit { return registers.setDefault(key, "", value) })
-	numax_runtime_registers.Remove = one(func(key string) unit { return registers.remove(key, "") })
-	numax_runtime_registers.Entries = one(func(r bounds) (p numax_runtime_registers.Page) {
-		p.Entries, p.Next = entries[[]byte](registers.singles(), r, same)
-		return p
-	})
+	balance := func(key string) int64 { return pn.sum(key, math.MinInt64, math.MaxInt64).Int64() }
+	pnCounters.Get, pnCounters.GetMany = one(balance), one(each(balance))
+	pnCounters.Increment, pnCounters.Decrement = two(pn.add("+")), two(pn.add("-"))
+	pnCounters.Entries = one(func(r bounds) pnCounters.Page { return pairs(pn.keysIn(r), balance) })
 
-	local := fields("local")
-	numax_runtime_local.Get = one(func(key string) types.Option[[]byte] { return local.get(key, "") })
-	numax_runtime_local.GetMany = one(local.many)
-	numax_runtime_local.Contains = one(func(key string) bool { return local.contains(key, "") })
-	numax_runtime_local.Set = two(func(key string, value []byte) unit { return local.set(key, "", value) })
-	numax_runtime_local.Remove = one(func(key string) unit { return local.remove(key, "") })
-	numax_runtime_local.Entries = one(func(r bounds) (p numax_runtime_local.Page) {
-		p.Entries, p.Next = entries[[]byte](local.singles(), r, same)
-		return p
-	})
-	numax_runtime_local.Clear = one(func(r bounds) bool {
-		return clear(local.singles(), r, func(key string) { local.remove(key, "") }, same)
-	})
+	registers.Get, registers.GetMany = one(single(register.get)), one(each(single(register.get)))
+	registers.Contains, registers.Remove = one(single(register.contains)), one(single(register.remove))
+	registers.Set = two(func(key string, value []byte) unit { return register.set(key, "", value) })
+	registers.SetDefault = two(func(key string, value []byte) unit { return register.setDefault(key, "", value) })
+	registers.Entries = one(func(r bounds) registers.Page { return pairs(register.keysIn(r), single(register.read)) })
 
-	maps := fields("maps")
-	numax_runtime_maps.Get = two(maps.get)
-	numax_runtime_maps.GetMany = two(maps.getMany)
-	numax_runtime_maps.Contains = two(maps.contains)
-	numax_runtime_maps.Set = three(maps.set)
-	numax_runtime_maps.SetDefault = three(maps.setDefault)
-	numax_runtime_maps.Remove = two(maps.remove)
-	numax_runtime_maps.Size = one(maps.size)
-	numax_runtime_maps.Clear = two(maps.clear)
-	numax_runtime_maps.Keys = one(keys("maps"))
-	numax_runtime_maps.Entries = two(func(key string, r bounds) (p numax_runtime_maps.Page) {
-		p.Entries, p.Next = entries[[]byte](maps.all(key), r, same)
-		return p
-	})
+	local.Get, local.GetMany = one(single(own.get)), one(each(single(own.get)))
+	local.Contains, local.Remove = one(single(own.contains)), one(single(own.remove))
+	local.Set = two(func(key string, value []byte) unit { return own.set(key, "", value) })
+	local.Entries = one(func(r bounds) local.Page { return pairs(own.keysIn(r), single(own.read)) })
+	local.Clear = one(func(r bounds) bool { return removeAll(own.keysIn(r), single(own.remove)) })
 
-	sets := fields("sets")
-	numax_runtime_sets.Add = two(func(key, element string) unit { return sets.set(key, element, nil) })
-	numax_runtime_sets.Remove = two(sets.remove)
-	numax_runtime_sets.Contains = two(sets.contains)
-	numax_runtime_sets.Size = one(sets.size)
-	numax_runtime_sets.Clear = two(sets.clear)
-	numax_runtime_sets.Keys = one(keys("sets"))
-	numax_runtime_sets.Entries = two(func(key string, r bounds) numax_runtime_sets.Page {
-		found := names(sets.all(key), r)
-		return numax_runtime_sets.Page{Entries: found.Keys, Next: found.Next}
-	})
+	maps.Get, maps.Contains = two(fields.get), two(fields.contains)
+	maps.GetMany = two(func(key string, names []string) []types.Option[[]byte] { return each(of(key, fields.get))(names) })
+	maps.Set, maps.SetDefault, maps.Remove = three(fields.set), three(fields.setDefault), two(fields.remove)
+	maps.Size, maps.Clear, maps.Keys = one(fields.size), two(fields.clear), one(fields.keys)
+	maps.Entries = two(func(key string, r bounds) maps.Page { return pairs(fields.namesIn(key, r), of(key, fields.read)) })
 
-	numax_runtime_lists.Insert = three(func(key string, where numax_runtime_lists.Place, value []byte) string {
-		check("lists", key, value)
-		id := list(key).between(where)
-		lists.set(key, id, value)
-		return id
-	})
-	numax_runtime_lists.Move = three(func(key, id string, where numax_runtime_lists.Place) unit {
-		list(key).present(id)
-		put("lists", key, id+" at", list(key).between(where), 0)
-		return unit{}
-	})
-	numax_runtime_lists.Get = two(func(key, id string) types.Option[[]byte] { return list(key).get(id) })
-	numax_runtime_lists.Set = three(func(key, id string, value []byte) unit {
-		list(key).present(id)
-		return lists.set(key, id, value)
-	})
-	numax_runtime_lists.Remove = two(func(key, id string) unit { list(key).remove(id); return unit{} })
-	numax_runtime_lists.Size = one(func(key string) uint64 { return uint64(len(list(key).all())) })
-	numax_runtime_lists.Clear = two(func(key string, r bounds) bool { return clear(list(key).all(), r, list(key).remove, list(key).stands) })
-	numax_runtime_lists.Keys = one(keys("lists"))
-	numax_runtime_lists.Entries = two(func(key string, r bounds) (p numax_runtime_lists.Page) {
-		if r.Prefix != "" {
-			invalid("the ids of elements have no prefixes")
-		}
-		p.Entries, p.Next = entries[[]byte](list(key).all(), r, list(key).stands)
-		return p
-	})
+	sets.Add = two(func(key, element string) unit { return set.set(key, element, nil) })
+	sets.Contains, sets.Remove = two(set.contains), two(set.remove)
+	sets.Size, sets.Clear, sets.Keys = one(set.size), two(set.clear), one(set.keys)
+	sets.Entries = two(func(key string, r bounds) sets.Page { return first(set.namesIn(key, r)) })
 
-	numax_runtime_docs.Get = two(readPart)
-	numax_runtime_docs.Json = one(docJSON)
-	numax_runtime_docs.Set = three(setPart)
-	numax_runtime_docs.Insert = four(func(key, part string, index uint32, chunk string) unit { return edit(key, part, int(index), 0, chunk) })
-	numax_runtime_docs.Remove = four(func(key, part string, index, length uint32) unit { return edit(key, part, int(index), int(length), "") })
-	numax_runtime_docs.Clear = one(clearDoc)
-	numax_runtime_docs.Keys = one(keys("docs"))
-	numax_runtime_docs.StateVector = one(func(string) []byte { return noYjs() })
-	numax_runtime_docs.Diff = two(func(string, types.Option[[]byte]) []byte { return noYjs() })
-	numax_runtime_docs.ApplyUpdate = two(func(string, []byte) unit { noYjs(); return unit{} })
+	lists.Insert, lists.Get, lists.Remove = three(insert), two(list.get), two(list.remove)
+	lists.Move = three(func(key, id string, where lists.Place) unit {
+		return moves.set(key, present(key, id), []byte(position(key, where)))
+	})
+	lists.Set = three(func(key, id string, value []byte) unit { return list.set(key, present(key, id), value) })
+	lists.Size, lists.Clear, lists.Keys = one(list.size), two(list.clear), one(list.keys)
+	lists.Entries = two(func(key string, r bounds) lists.Page { return pairs(list.namesIn(key, r), of(key, list.read)) })
+
+	docs.Get, docs.Json, docs.Set, docs.Keys = two(text), one(docJSON), three(setText), one(doc.keys)
+	docs.Insert = four(func(key, part string, index uint32, chunk string) unit { return edit(key, part, index, 0, chunk) })
+	docs.Remove = four(func(key, part string, index, length uint32) unit { return edit(key, part, index, length, "") })
+	docs.Clear = one(func(key string) unit { return setText(key, "text", "") })
+	docs.StateVector = one(func(string) []byte { return noYjs[[]byte]() })
+	docs.Diff = two(func(string, types.Option[[]byte]) []byte { return noYjs[[]byte]() })
+	docs.ApplyUpdate = two(func(string, []byte) unit { return noYjs[unit]() })
 
 	// One call at a time runs on nodes in memory, so a lock is always free.
-	numax_runtime_turn.LockHere = one(func(string) unit { return unit{} })
-	numax_runtime_turn.Commit = func() { Here.Begin() }
-	numax_runtime_turn.Rollback = func() { Here.Rollback() }
+	turn.LockHere = one(func(string) unit { return unit{} })
+	turn.Commit = func() { Here.Commit() }
+	turn.Rollback = func() { Here.Rollback() }
 
-	asked := func() unit {
-		if Here.Started {
-			invalid("this is asked for in init")
-		}
-		return unit{}
-	}
-	numax_runtime_timers.Every = two(func(string, uint32) unit { return asked() })
-	numax_runtime_timers.Cron = three(func(string, string, numax_runtime_timers.Scope) unit { return asked() })
-	numax_runtime_changes.Watch = two(func(family, keys string) unit { check(family, keys, nil); return asked() })
-	numax_runtime_messaging.Subscribe = one(func(string) unit { return asked() })
-	numax_runtime_messaging.Publish = two(func(topic string, payload []byte) unit {
-		Here.published = append(Here.published, numax_runtime_messaging.Message{Topic: topic, Payload: payload, Node: Here.ID})
-		return unit{}
+	messaging.Publish = two(func(topic string, payload []byte) unit {
+		require(len(payload) <= 64<<10, "a payload has at most 65536 bytes")
+		return family("messaging").set(topic, "", payload)
 	})
 
-	answering := func() unit {
-		if !Here.Serving {
-			invalid("no request is being served")
-		}
-		return unit{}
-	}
-	numax_runtime_live.Follow = three(func(family, keys string, _ bool) unit { check(family, keys, nil); return answering() })
-	numax_runtime_live.Edit = three(func(string, bool, string) unit { return answering() })
-	numax_runtime_live.Listen = two(func(string, bool) unit { return answering() })
-	numax_runtime_live.Recheck = three(func(string, string, types.Option[string]) unit { return answering() })
+	live.Follow = three(func(family, keys string, _ bool) unit { return follow(family, keys) })
+	live.Edit = three(func(key string, _ bool, _ string) unit { return follow("docs", key) })
+	live.Listen = two(func(topics string, _ bool) unit { return follow("messaging", topics) })
+	live.Recheck = three(func(family, key string, _ types.Option[string]) unit { return follow(family, key) })
 
-	numax_runtime_info.Name = func() string { return "test" }
-	numax_runtime_info.Grants = func() []string { return nil }
-	numax_runtime_info.Node = func() result[string] { return answer(func() string { return Here.ID }) }
-	numax_runtime_cluster.Peers = func() result[[]numax_runtime_cluster.Peer] {
-		return answer(func() []numax_runtime_cluster.Peer {
-			var peers []numax_runtime_cluster.Peer
-			for _, other := range Here.Linked {
-				peers = append(peers, other.Peer(numax_runtime_cluster.PeerStateAlive))
-			}
-			return peers
-		})
-	}
+	info.Name = func() string { return "test" }
+	info.Grants = func() []string { return nil }
+	info.Node = func() result[string] { return types.Ok[string, common.Error](Here.ID) }
+	alive := func(id string) cluster.Peer { return cluster.Peer{Id: id, State: cluster.PeerStateAlive} }
+	cluster.Peers = func() result[[]cluster.Peer] { return one(each(alive))(Here.Peers) }
+
+	passwords.Hash = one(func(password string) string { return salted(password, rand.Text()) })
+	passwords.Verify = two(func(password, hash string) bool {
+		require(strings.HasPrefix(hash, "$test$"), "this is no hash of a node in memory")
+		return salted(password, strings.Split(hash, "$")[2]) == hash
+	})
 }

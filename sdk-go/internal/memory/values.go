@@ -4,339 +4,263 @@ package memory
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
-	"math"
+	"maps"
 	"math/big"
-	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	"numax.dev/sdk/internal/bind/numax_runtime_lists"
+	common "numax.dev/sdk/internal/bind/numax_runtime_common"
+	lists "numax.dev/sdk/internal/bind/numax_runtime_lists"
 	"numax.dev/sdk/internal/wit/types"
 )
 
-// item is a name, the value under it, and where that stands.
-type item struct {
-	name  string
-	value any
-	at    string
+const maxName, maxValue, maxPage, maxOperations, maxBytes = 8 << 10, 1 << 20, 10_000, 10_000, 4 << 20
+
+// require ends the call as invalid unless something is so: by a panic, which answer catches.
+func require(so bool, format string, values ...any) unit {
+	if !so {
+		panic(common.MakeErrorInvalid(fmt.Sprintf(format, values...)))
+	}
+	return unit{}
 }
 
-func size(value any) int {
-	switch value := value.(type) {
-	case string:
-		return len(value)
-	case []byte:
-		return len(value)
+// family has values with entries. A register is a map of one field.
+type family string
+
+// row is the entries of a value, if a call with these names may be made.
+func (f family) row(key, entry string) map[string][]*write {
+	if slices.Contains(Here.Denied, string(f)) {
+		panic(common.MakeErrorDenied(fmt.Sprintf("%s = [%q]", f, key)))
 	}
-	return 0
+	require(!strings.HasPrefix(key, "__nx/"), "keys that begin with __nx/ are reserved")
+	require(max(len(key), len(entry)) <= maxName, "a name has at most %d bytes", maxName)
+	return Here.rows[row{f, key}]
 }
 
-// check is that a call may be made: of this family, with a key and other names, and a value.
-func check(family, key string, value any, names ...string) {
-	if Here.Denied[family] {
-		panic(numax_runtime_common.MakeErrorDenied(fmt.Sprintf("%s = [%q]", family, key)))
-	}
-	if strings.HasPrefix(key, "__nx/") {
-		invalid("keys that begin with __nx/ are reserved")
-	}
-	if slices.ContainsFunc(append(names, key), func(name string) bool { return len(name) > maxName }) {
-		invalid("a name has at most %d bytes", maxName)
-	}
-	if size(value) > maxValue {
-		invalid("a value has at most %d bytes", maxValue)
-	}
+// write writes within the turn's limits, to which only the last write of an entry counts.
+func (f family) write(key, entry string, value []byte, time int64) unit {
+	f.row(key, entry)
+	require(len(value) <= maxValue, "a value has at most %d bytes", maxValue)
+	slot, own := [3]string{string(f), key, entry}, len(key)+len(entry)+len(value)
+	before, again := Here.sizes[slot]
+	total := Here.bytes - before + own
+	require(total <= maxBytes && (again || len(Here.sizes) < maxOperations), "batch too large: write the rest in another turn")
+	Here.sizes[slot], Here.bytes = own, total
+	Here.write(row{f, key}, entry, value, time)
+	return unit{}
 }
 
-func latest(writes map[dot]write) any {
-	var last dot
-	var value any
-	when := int64(-1)
-	for d, w := range writes {
-		if cmp.Or(cmp.Compare(w.time, when), cmp.Compare(d.time, last.time), cmp.Compare(d.writer, last.writer)) > 0 {
-			last, when, value = d, w.time, w.value
-		}
-	}
-	return value
-}
-
-func read(family, key, entry string) any { return latest(Here.rows[row{family, key}][entry]) }
-
-func put(family, key, entry string, value any, when int64) {
-	check(family, key, value, entry)
-	Here.charge(len(key) + len(entry) + size(value))
-	Here.write(family, key, entry, value, when)
-}
-
-func sorted(items []item) []item {
-	slices.SortFunc(items, func(a, b item) int { return cmp.Compare(a.at, b.at) })
-	return items
-}
-
-// every is the latest of every entry of a value, in byte order.
-func every(family, key string) []item {
-	var items []item
-	for entry, writes := range Here.rows[row{family, key}] {
-		items = append(items, item{entry, latest(writes), entry})
-	}
-	return sorted(items)
-}
-
-// keysOf is a family's keys, each with what value says.
-func keysOf(family string, value func(key string) any) []item {
-	check(family, "", nil)
-	var items []item
-	for r := range Here.rows {
-		if r.family == family {
-			items = append(items, item{r.key, value(r.key), r.key})
-		}
-	}
-	return sorted(items)
-}
-
-func same(name string) string { return name }
-
-// within is what lies within a range, whose bounds stands finds in the order.
-func within(items []item, r numax_runtime_common.Range, stands func(string) string) []item {
-	found := slices.DeleteFunc(items, func(i item) bool {
-		return !strings.HasPrefix(i.name, r.Prefix) || r.After.IsSome() && i.at <= stands(r.After.Some()) ||
-			r.Before.IsSome() && i.at >= stands(r.Before.Some())
-	})
-	if r.Backwards {
-		slices.Reverse(found)
-	}
-	return found
-}
-
-func page(items []item, r numax_runtime_common.Range, stands func(string) string) ([]item, types.Option[string]) {
-	found := within(items, r, stands)
-	limit := maxEntries
-	if r.Limit > 0 {
-		limit = min(limit, int(r.Limit))
-	}
-	count, bytes := 0, 0
-	for count < min(len(found), limit) {
-		bytes += len(found[count].name) + size(found[count].value)
-		if count > 0 && bytes > maxValue {
-			break
-		}
-		count++
-	}
-	if count == len(found) {
-		return found, types.None[string]()
-	}
-	return found[:count], types.Some(found[count-1].name)
-}
-
-// entries is a page of names with values.
-func entries[T any](items []item, r numax_runtime_common.Range, stands func(string) string) ([]types.Tuple2[string, T], types.Option[string]) {
-	found, next := page(items, r, stands)
-	pairs := make([]types.Tuple2[string, T], len(found))
-	for i, f := range found {
-		pairs[i] = types.Tuple2[string, T]{F0: f.name, F1: f.value.(T)}
-	}
-	return pairs, next
-}
-
-func names(items []item, r numax_runtime_common.Range) numax_runtime_common.KeyPage {
-	found, next := page(items, r, same)
-	keys := make([]string, len(found))
-	for i, f := range found {
-		keys[i] = f.name
-	}
-	return numax_runtime_common.KeyPage{Keys: keys, Next: next}
-}
-
-func keys(family string) func(numax_runtime_common.Range) numax_runtime_common.KeyPage {
-	return func(r numax_runtime_common.Range) numax_runtime_common.KeyPage {
-		return names(keysOf(family, func(string) any { return nil }), r)
-	}
-}
-
-// clear removes what lies within a range, as far as the turn goes.
-func clear(items []item, r numax_runtime_common.Range, remove func(string), stands func(string) string) bool {
-	wanted := within(items, r, stands)
-	if r.Limit > 0 {
-		wanted = wanted[:min(len(wanted), int(r.Limit))]
-	}
-	room := min(len(wanted), maxOperations-Here.operations)
-	for _, i := range wanted[:room] {
-		remove(i.name)
-	}
-	return room == len(wanted)
-}
-
-// A counter has an entry for what each node added, and one for what it took away.
-
-func sum(family, key string, least, most *big.Int) *big.Int {
-	check(family, key, nil)
-	total := new(big.Int)
-	for _, i := range every(family, key) {
-		share := new(big.Int).SetUint64(i.value.(uint64))
-		if i.name[0] == '-' {
-			share.Neg(share)
-		}
-		total.Add(total, share)
-	}
-	if total.Cmp(least) < 0 {
-		return least
-	}
-	if total.Cmp(most) > 0 {
-		return most
-	}
-	return total
-}
-
-func add(family, sign string) func(string, uint64) types.Unit {
-	return func(key string, by uint64) types.Unit {
-		check(family, key, nil)
-		before, _ := read(family, key, sign+Here.writer).(uint64)
-		if by > math.MaxUint64-before {
-			invalid("a node counts up to 2^64-1")
-		}
-		put(family, key, sign+Here.writer, before+by, 0)
-		return types.Unit{}
-	}
-}
-
-// fields is a family whose entries hold a value each.
-type fields string
-
-func (f fields) get(key, field string) types.Option[[]byte] {
-	check(string(f), key, nil, field)
-	if value, is := read(string(f), key, field).([]byte); is {
-		return types.Some(value)
+func (f family) get(key, entry string) types.Option[[]byte] {
+	if writes := f.row(key, entry)[entry]; writes != nil {
+		return types.Some(slices.Clone(writes[0].value))
 	}
 	return types.None[[]byte]()
 }
 
-func (f fields) contains(key, field string) bool { return f.get(key, field).IsSome() }
+func (f family) read(key, entry string) []byte   { return f.get(key, entry).SomeOr(nil) }
+func (f family) contains(key, entry string) bool { return f.get(key, entry).IsSome() }
+func (f family) names(key string) []string       { return slices.Sorted(maps.Keys(f.row(key, ""))) }
+func (f family) size(key string) uint64          { return uint64(len(f.row(key, ""))) }
 
-func (f fields) getMany(key string, names []string) []types.Option[[]byte] {
-	found := make([]types.Option[[]byte], len(names))
-	for i, name := range names {
-		found[i] = f.get(key, name)
+func (f family) set(key, entry string, value []byte) unit {
+	return f.write(key, entry, append([]byte{}, value...), Here.time())
+}
+
+func (f family) setDefault(key, entry string, value []byte) unit {
+	if f.contains(key, entry) {
+		return unit{}
 	}
-	return found
+	return f.write(key, entry, append([]byte{}, value...), -1)
 }
 
-func (f fields) set(key, field string, value []byte) types.Unit {
-	put(string(f), key, field, append([]byte{}, value...), 0)
-	return types.Unit{}
-}
-
-func (f fields) setDefault(key, field string, value []byte) types.Unit {
-	if !f.contains(key, field) {
-		put(string(f), key, field, append([]byte{}, value...), 1)
+func (f family) remove(key, entry string) unit {
+	if !f.contains(key, entry) {
+		return unit{}
 	}
-	return types.Unit{}
+	return f.write(key, entry, nil, Here.time())
 }
 
-func (f fields) remove(key, field string) types.Unit {
-	if f.contains(key, field) {
-		put(string(f), key, field, nil, 0)
+// within is what lies within a range; stands says where a name is in the order.
+func within(names []string, r bounds, stands func(string) string) []string {
+	if r.After.IsSome() {
+		from := stands(r.After.Some())
+		names = slices.DeleteFunc(names, func(name string) bool { return stands(name) <= from })
 	}
-	return types.Unit{}
-}
-
-func (f fields) all(key string) []item {
-	check(string(f), key, nil)
-	return every(string(f), key)
-}
-
-func (f fields) size(key string) uint64 { return uint64(len(f.all(key))) }
-
-func (f fields) clear(key string, r numax_runtime_common.Range) bool {
-	return clear(f.all(key), r, func(name string) { f.remove(key, name) }, same)
-}
-
-// singles is a registers-like family: each key holds a value.
-func (f fields) singles() []item {
-	return keysOf(string(f), func(key string) any { return read(string(f), key, "") })
-}
-
-func (f fields) many(keys []string) []types.Option[[]byte] {
-	found := make([]types.Option[[]byte], len(keys))
-	for i, key := range keys {
-		found[i] = f.get(key, "")
+	if r.Before.IsSome() {
+		to := stands(r.Before.Some())
+		names = slices.DeleteFunc(names, func(name string) bool { return stands(name) >= to })
 	}
-	return found
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, r.Prefix) })
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(stands(a), stands(b)) })
+	if r.Backwards {
+		slices.Reverse(names)
+	}
+	return names[:min(len(names), cmp.Or(int(r.Limit), len(names)))]
 }
 
-// list is a list; a moved element has a second entry, which says where it stands.
-type list string
+func same(name string) string { return name }
 
-const lists = fields("lists")
-
-var isID = regexp.MustCompile("^[0-9a-v]+$")
-
-// stands is where an element is, or was.
-func (l list) stands(id string) string {
-	if !isID.MatchString(id) {
-		invalid("%q is no id of an element", id)
+func (f family) namesIn(key string, r bounds) []string {
+	if f != list {
+		return within(f.names(key), r, same)
 	}
-	if at, moved := read("lists", string(l), id+" at").(string); moved {
-		return at
+	require(r.Prefix == "", "elements of lists have no prefix")
+	return within(f.names(key), r, of(key, stands))
+}
+
+func (f family) keysIn(r bounds) (keys []string) {
+	f.row(r.Prefix+"*", "")
+	for at, entries := range Here.rows {
+		if at.family == f && len(entries) > 0 {
+			keys = append(keys, at.key)
+		}
 	}
+	return within(keys, r, same)
+}
+
+// page has the shape of every interface's own.
+type page[T any] = struct {
+	Entries []T
+	Next    types.Option[string]
+}
+
+func first(names []string) page[string] {
+	if len(names) > maxPage {
+		return page[string]{names[:maxPage], types.Some(names[maxPage-1])}
+	}
+	return page[string]{Entries: names}
+}
+
+// pairs is a page of these names with their values.
+func pairs[T any](names []string, get func(string) T) page[types.Tuple2[string, T]] {
+	pair := func(name string) types.Tuple2[string, T] { return types.Tuple2[string, T]{F0: name, F1: get(name)} }
+	return page[types.Tuple2[string, T]]{each(pair)(first(names).Entries), first(names).Next}
+}
+
+func (f family) keys(r bounds) common.KeyPage {
+	found := first(f.keysIn(r))
+	return common.KeyPage{Keys: found.Entries, Next: found.Next}
+}
+
+// removeAll removes these, as far as the turn goes.
+func removeAll(names []string, remove func(string) unit) bool { return one(each(remove))(names).IsOk() }
+
+func (f family) clear(key string, r bounds) bool {
+	return removeAll(f.namesIn(key, r), of(key, f.remove))
+}
+
+// add counts: a counter has an entry for what each node added, and one for what it took away.
+func (f family) add(sign string) func(string, uint64) unit {
+	return func(key string, by uint64) unit {
+		total := new(big.Int).SetBytes(f.read(key, sign+Here.ID))
+		require(total.Add(total, new(big.Int).SetUint64(by)).IsUint64(), "a node counts up to 2^64-1")
+		if by == 0 {
+			return unit{}
+		}
+		return f.set(key, sign+Here.ID, total.Bytes())
+	}
+}
+
+// sum is a counter's value, or the nearer limit.
+func (f family) sum(key string, least int64, most uint64) *big.Int {
+	total := new(big.Int)
+	for _, entry := range f.names(key) {
+		share := new(big.Int).SetBytes(f.read(key, entry))
+		if entry[0] == '-' {
+			share.Neg(share)
+		}
+		total.Add(total, share)
+	}
+	total = slices.MaxFunc([]*big.Int{total, big.NewInt(least)}, (*big.Int).Cmp)
+	return slices.MinFunc([]*big.Int{total, new(big.Int).SetUint64(most)}, (*big.Int).Cmp)
+}
+
+// An element of a list stands at its id, unless it has an entry in moves. A text is a list of characters.
+const list, moves, doc family = "lists", "moves", "docs"
+
+func stands(key, id string) string {
+	require(id != "" && len(id)%20 == 0 && strings.Trim(id, "0123456789abcdef") == "", "%q is no id of an element", id)
+	return cmp.Or(string(moves.read(key, id)), id)
+}
+
+func position(key string, where lists.Place) string {
+	var low, high string
+	switch where.Tag() {
+	case lists.PlaceBehind:
+		low = stands(key, where.Behind())
+	case lists.PlaceBefore:
+		high = stands(key, where.Before())
+	}
+	backwards := where.Tag() == lists.PlaceBefore || where.Tag() == lists.PlaceLast
+	for _, at := range each(of(key, stands))(list.names(key)) {
+		if between := at > low && (high == "" || at < high); between && backwards {
+			low = at
+		} else if between {
+			high = at
+		}
+	}
+	return Here.position(low, high)
+}
+
+func insert(key string, where lists.Place, value []byte) string {
+	id := position(key, where)
+	list.set(key, id, value)
 	return id
 }
 
-func (l list) all() []item {
-	items := slices.DeleteFunc(lists.all(string(l)), func(i item) bool { return strings.HasSuffix(i.name, " at") })
-	for i := range items {
-		items[i].at = l.stands(items[i].name)
-	}
-	return sorted(items)
+func present(key, id string) string {
+	require(list.contains(key, id), "the list %q has no element %s", key, id)
+	return id
 }
 
-// between is a new position at a place.
-func (l list) between(where numax_runtime_lists.Place) string {
-	taken := l.all()
-	low, high := "", ""
-	switch where.Tag() {
-	case numax_runtime_lists.PlaceFirst:
-		if len(taken) > 0 {
-			high = taken[0].at
-		}
-	case numax_runtime_lists.PlaceLast:
-		if len(taken) > 0 {
-			low = taken[len(taken)-1].at
-		}
-	case numax_runtime_lists.PlaceBefore:
-		high = l.stands(where.Before())
-		for _, i := range taken {
-			if i.at < high {
-				low = i.at
-			}
-		}
-	case numax_runtime_lists.PlaceBehind:
-		low = l.stands(where.Behind())
-		for _, i := range slices.Backward(taken) {
-			if i.at > low {
-				high = i.at
-			}
-		}
-	}
-	return position(Here.writer, low, high)
+func text(key, part string) string {
+	require(part == "text", "documents have the part text only in this version, not %q", part)
+	return string(slices.Concat(each(of(key, doc.read))(doc.names(key))...))
 }
 
-func (l list) get(id string) types.Option[[]byte] {
-	if strings.HasSuffix(id, " at") {
-		return types.None[[]byte]()
+func docJSON(key string) string {
+	if doc.size(key) == 0 {
+		return "{}"
 	}
-	return lists.get(string(l), id)
+	quoted, _ := json.Marshal(text(key, "text")) // every string has a form in JSON
+	return fmt.Sprintf(`{"text":[{"insert":%s}]}`, quoted)
 }
 
-func (l list) present(id string) {
-	if l.get(id).IsNone() {
-		invalid("there is no element %s", id)
+func splice(key string, start, end int, chunk string) unit {
+	require(len(chunk) <= maxValue, "an edit has at most %d bytes", maxValue)
+	taken := slices.Concat([]string{""}, doc.names(key), []string{""})
+	for _, at := range taken[start+1 : end+1] {
+		Here.write(row{doc, key}, at, nil, Here.time())
 	}
+	at := taken[start]
+	for _, character := range chunk {
+		at = Here.position(at, taken[end+1])
+		Here.write(row{doc, key}, at, []byte(string(character)), Here.time())
+	}
+	return unit{}
 }
 
-func (l list) remove(id string) {
-	if l.get(id).IsSome() {
-		lists.remove(string(l), id)
-		Here.write("lists", string(l), id+" at", nil, 0)
+// edit splices by UTF-16 units.
+func edit(key, part string, index, length uint32, chunk string) unit {
+	ends := []int{0}
+	for i, character := range []rune(text(key, part)) {
+		ends = append(ends, ends[i]+utf16.RuneLen(character))
 	}
+	start, end := slices.Index(ends, int(index)), slices.Index(ends, int(index)+int(length))
+	require(start >= 0 && end >= 0, "an index is not between two characters of the text")
+	return splice(key, start, end, chunk)
+}
+
+func setText(key, part, value string) unit {
+	old, wanted, head, tail := []rune(text(key, part)), []rune(value), 0, 0
+	for head < min(len(old), len(wanted)) && old[head] == wanted[head] {
+		head++
+	}
+	for tail < min(len(old), len(wanted))-head && old[len(old)-1-tail] == wanted[len(wanted)-1-tail] {
+		tail++
+	}
+	return splice(key, head, len(old)-tail, string(wanted[head:len(wanted)-tail]))
 }

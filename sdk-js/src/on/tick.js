@@ -5,7 +5,7 @@ import { timers } from '#host';
 import { call } from '../errors.js';
 import { callable, string, u32 } from '../values.js';
 
-const noted = [];
+export const noted = [];
 
 /** `start` tells the host of a timer of this name. */
 const note = (when, f, start) => noted.push({ name: `${when} (${noted.length + 1})`, f: callable(f, 'what a timer calls'), start });

@@ -1,308 +1,235 @@
-//! Counters, registers, maps, sets and local values.
+//! The families on a node in memory, with the host's limits and errors.
 
-use super::{Answer, by_name, clear, here, invalid, page, select};
-use crate::bindings::imports::numax::runtime as raw;
-use raw::common::{KeyPage, Range};
+use super::node::{HERE, here, next_number};
+use super::{Error, Result};
+use crate::{Place, Range};
 
-fn number(bytes: &[u8]) -> u64 {
-    bytes.try_into().map_or(0, u64::from_be_bytes)
+const MAX_NAME: usize = 8 << 10;
+const MAX_VALUE: usize = 1 << 20;
+const MAX_PAGE: usize = 10_000;
+const MAX_OPERATIONS: usize = 10_000;
+const MAX_BYTES: usize = 4 << 20;
+
+pub fn require(so: bool, otherwise: impl ToString) -> Result {
+    if so { Ok(()) } else { Err(Error::Invalid(otherwise.to_string())) }
 }
 
-/// Adds to what this node has added (`+`) or taken away (`-`).
-fn tally(family: &'static str, key: &str, sign: char, by: u64) -> Answer<()> {
-    here(|node| {
-        node.check(family, key, &[], &[])?;
-        let entry = format!("{sign}{}", node.number);
-        let total = node.read(family, key, &entry).map_or(0, number);
-        let Some(total) = total.checked_add(by) else {
-            return invalid(format!("the counter {key:?} would overflow"));
-        };
-        match by {
-            0 => Ok(()),
-            _ => node.write(family, key, &entry, Some(&total.to_be_bytes()), None),
-        }
-    })
+pub fn fit(what: &str, bytes: usize, most: usize) -> Result {
+    require(bytes <= most, format_args!("{what} has at most {most} bytes"))
 }
 
-fn sum(family: &'static str, key: &str) -> Answer<i128> {
-    here(|node| {
-        node.check(family, key, &[], &[])?;
-        let parts = node.entries(family, key).into_iter().map(|(entry, total)| {
-            let total = i128::from(number(&total));
-            if entry.starts_with('-') { -total } else { total }
-        });
-        Ok(parts.sum())
-    })
+/// A value with entries, by family and key. A register is a map of one field.
+#[derive(Clone, Copy)]
+pub struct Of<'k>(pub &'static str, pub &'k str);
+
+/// That a call may be made.
+pub fn check(family: &str, key: &str, entry: &str) -> Result {
+    if here(|node| node.denied.contains(family)) {
+        return Err(Error::Denied(format!("{family} = [{key:?}]")));
+    }
+    require(!key.starts_with("__nx/"), "keys that begin with __nx/ are reserved")?;
+    fit("a name", key.len().max(entry.len()), MAX_NAME)
 }
 
-/// The keys of a family with what `get` says of each, within a range.
-macro_rules! listed {
-    ($family:literal, $within:expr, $get:expr, $size:expr) => {{
-        let within: &Range = $within;
-        let keys = here(|node| {
-            node.check($family, &format!("{}*", within.prefix), &[], &[])?;
-            Ok(node.keys($family))
-        })?;
-        let mut all = Vec::new();
-        for key in keys {
-            let value = $get(&key)?;
-            all.push((key, value));
-        }
-        page(select(by_name(all), within, str::to_owned), within, $size)
-    }};
+/// What lies within a range; `stands` says where a name is in the order.
+fn select(all: Vec<String>, within: &Range, stands: impl Fn(&str) -> Result<String>) -> Result<Vec<String>> {
+    let after = within.after.as_deref().map(&stands).transpose()?;
+    let before = within.before.as_deref().map(&stands).transpose()?;
+    let mut found = each(&all, |name| Ok((Some(stands(name)?), name.to_owned())))?;
+    found.retain(|(at, _)| *at > after && (before.is_none() || *at < before));
+    found.sort_by(|a, b| if within.backwards { b.cmp(a) } else { a.cmp(b) });
+    let names = found.into_iter().map(|(_, name)| name).filter(|name| name.starts_with(&within.prefix));
+    Ok(names.take(if within.limit == 0 { usize::MAX } else { within.limit as usize }).collect())
 }
 
-pub(crate) mod counters {
-    use super::*;
-    pub use raw::counters::Page;
-
-    pub fn increment(key: &str, by: u64) -> Answer<()> {
-        tally("counters", key, '+', by)
-    }
-
-    pub fn get(key: &str) -> Answer<u64> {
-        sum("counters", key).map(|sum| u64::try_from(sum).unwrap_or(u64::MAX))
-    }
-
-    pub fn get_many(keys: &[String]) -> Answer<Vec<u64>> {
-        keys.iter().map(|key| get(key)).collect()
-    }
-
-    pub fn entries(within: &Range) -> Answer<Page> {
-        let (entries, next) = listed!("counters", within, get, |_| 8);
-        Ok(Page { entries, next })
-    }
+pub fn keys_in(family: &str, within: &Range) -> Result<Vec<String>> {
+    check(family, &format!("{}*", within.prefix), "")?;
+    let all = here(|node| {
+        let rows = node.rows.iter().filter(|(row, entries)| row.0 == family && !entries.is_empty());
+        rows.map(|(row, _)| row.1.clone()).collect()
+    });
+    select(all, within, |key| Ok(key.to_owned()))
 }
 
-pub(crate) mod pn_counters {
-    use super::*;
-    pub use raw::pn_counters::Page;
+pub fn each<T>(names: &[String], f: impl Fn(&str) -> Result<T>) -> Result<Vec<T>> {
+    names.iter().map(|name| f(name)).collect()
+}
 
-    pub fn increment(key: &str, by: u64) -> Answer<()> {
-        tally("pn-counters", key, '+', by)
-    }
+/// Has the fields of every interface's own.
+pub struct Page<T> {
+    pub keys: Vec<String>,
+    pub entries: Vec<T>,
+    pub next: Option<String>,
+}
 
-    pub fn decrement(key: &str, by: u64) -> Answer<()> {
-        tally("pn-counters", key, '-', by)
-    }
+pub fn page(mut keys: Vec<String>) -> Page<String> {
+    let next = (keys.len() > MAX_PAGE).then(|| keys[MAX_PAGE - 1].clone());
+    keys.truncate(MAX_PAGE);
+    Page { entries: keys.clone(), keys, next }
+}
 
-    pub fn get(key: &str) -> Answer<i64> {
-        let limit = |sum| if sum < 0 { i64::MIN } else { i64::MAX };
-        sum("pn-counters", key).map(|sum| i64::try_from(sum).unwrap_or(limit(sum)))
-    }
+/// A page of these names with their values.
+pub fn pairs<T>(names: Vec<String>, get: impl Fn(&str) -> Result<T>) -> Result<Page<(String, T)>> {
+    let Page { keys, next, .. } = page(names);
+    Ok(Page { entries: each(&keys, |name| Ok((name.to_owned(), get(name)?)))?, keys, next })
+}
 
-    pub fn get_many(keys: &[String]) -> Answer<Vec<i64>> {
-        keys.iter().map(|key| get(key)).collect()
-    }
-
-    pub fn entries(within: &Range) -> Answer<Page> {
-        let (entries, next) = listed!("pn-counters", within, get, |_| 8);
-        Ok(Page { entries, next })
+/// A new position in a list, between two neighbours; "" is none.
+fn between(low: &str, high: &str) -> String {
+    let (number, node) = (next_number(), format!("{:04x}", HERE.get()));
+    let run = &low[..low.len().saturating_sub(8)];
+    match format!("{run}{number:08x}") {
+        next if run.ends_with(&node) && (high.is_empty() || *next < *high) => next,
+        _ if high.is_empty() => format!("{:08x}{node}{number:08x}", (1 << 31) + number),
+        _ => format!("{low}{:08x}{node}{number:08x}", (1 << 31) - number),
     }
 }
 
-fn field(family: &'static str, key: &str, entry: &str) -> Answer<Option<Vec<u8>>> {
-    here(|node| {
-        node.check(family, key, &[entry], &[])?;
-        Ok(node.read(family, key, entry).map(<[u8]>::to_vec))
-    })
-}
-
-fn set_field(family: &'static str, key: &str, entry: &str, value: &[u8]) -> Answer<()> {
-    here(|node| node.write(family, key, entry, Some(value), None))
-}
-
-fn default_field(family: &'static str, key: &str, entry: &str, value: &[u8]) -> Answer<()> {
-    match field(family, key, entry)? {
-        Some(_) => Ok(()),
-        None => here(|node| node.write(family, key, entry, Some(value), Some(0))),
-    }
-}
-
-fn remove_field(family: &'static str, key: &str, entry: &str) -> Answer<()> {
-    match field(family, key, entry)? {
-        Some(_) => here(|node| node.write(family, key, entry, None, None)),
-        None => Ok(()),
-    }
-}
-
-fn size(family: &'static str, key: &str) -> Answer<u64> {
-    here(|node| {
-        node.check(family, key, &[], &[])?;
-        Ok(node.entries(family, key).len() as u64)
-    })
-}
-
-fn fields(
-    family: &'static str,
-    key: &str,
-    within: &Range,
-) -> Answer<(Vec<(String, Vec<u8>)>, Option<String>)> {
-    here(|node| {
-        node.check(family, key, &[], &[])?;
-        let all = by_name(node.entries(family, key));
-        Ok(page(select(all, within, str::to_owned), within, Vec::len))
-    })
-}
-
-fn clear_fields(family: &'static str, key: &str, within: &Range) -> Answer<bool> {
-    here(|node| {
-        node.check(family, key, &[], &[])?;
-        let found = select(by_name(node.entries(family, key)), within, str::to_owned);
-        Ok(clear(node, found, within, |node, entry| node.write(family, key, entry, None, None)))
-    })
-}
-
-pub(crate) mod registers {
-    use super::*;
-    pub use raw::registers::Page;
-
-    pub fn get(key: &str) -> Answer<Option<Vec<u8>>> {
-        field("registers", key, "")
+impl Of<'_> {
+    fn row(self, entry: &str) -> Result<(&'static str, String)> {
+        check(self.0, self.1, entry).map(|()| (self.0, self.1.to_owned()))
     }
 
-    pub fn get_many(keys: &[String]) -> Answer<Vec<Option<Vec<u8>>>> {
-        keys.iter().map(|key| get(key)).collect()
-    }
-
-    pub fn contains(key: &str) -> Answer<bool> {
-        get(key).map(|value| value.is_some())
-    }
-
-    pub fn set(key: &str, value: &[u8]) -> Answer<()> {
-        set_field("registers", key, "", value)
-    }
-
-    pub fn remove(key: &str) -> Answer<()> {
-        remove_field("registers", key, "")
-    }
-
-    pub fn set_default(key: &str, value: &[u8]) -> Answer<()> {
-        default_field("registers", key, "", value)
-    }
-
-    pub fn entries(within: &Range) -> Answer<Page> {
-        let get = |key: &str| get(key).map(Option::unwrap_or_default);
-        let (entries, next) = listed!("registers", within, get, Vec::len);
-        Ok(Page { entries, next })
-    }
-}
-
-pub(crate) mod maps {
-    use super::*;
-    pub use raw::maps::Page;
-
-    pub fn get(key: &str, name: &str) -> Answer<Option<Vec<u8>>> {
-        field("maps", key, name)
-    }
-
-    pub fn get_many(key: &str, names: &[String]) -> Answer<Vec<Option<Vec<u8>>>> {
-        names.iter().map(|name| get(key, name)).collect()
-    }
-
-    pub fn contains(key: &str, name: &str) -> Answer<bool> {
-        get(key, name).map(|value| value.is_some())
-    }
-
-    pub fn set(key: &str, name: &str, value: &[u8]) -> Answer<()> {
-        set_field("maps", key, name, value)
-    }
-
-    pub fn remove(key: &str, name: &str) -> Answer<()> {
-        remove_field("maps", key, name)
-    }
-
-    pub fn set_default(key: &str, name: &str, value: &[u8]) -> Answer<()> {
-        default_field("maps", key, name, value)
-    }
-
-    pub fn entries(key: &str, within: &Range) -> Answer<Page> {
-        fields("maps", key, within).map(|(entries, next)| Page { entries, next })
-    }
-
-    pub fn size(key: &str) -> Answer<u64> {
-        super::size("maps", key)
-    }
-
-    pub fn clear(key: &str, within: &Range) -> Answer<bool> {
-        clear_fields("maps", key, within)
-    }
-
-    pub fn keys(within: &Range) -> Answer<KeyPage> {
-        super::super::keys("maps", within)
-    }
-}
-
-pub(crate) mod sets {
-    use super::*;
-    pub use raw::sets::Page;
-
-    pub fn add(key: &str, element: &str) -> Answer<()> {
-        set_field("sets", key, element, &[])
-    }
-
-    pub fn remove(key: &str, element: &str) -> Answer<()> {
-        remove_field("sets", key, element)
-    }
-
-    pub fn contains(key: &str, element: &str) -> Answer<bool> {
-        field("sets", key, element).map(|value| value.is_some())
-    }
-
-    pub fn entries(key: &str, within: &Range) -> Answer<Page> {
-        let (entries, next) = fields("sets", key, within)?;
-        Ok(Page { entries: entries.into_iter().map(|(element, _)| element).collect(), next })
-    }
-
-    pub fn size(key: &str) -> Answer<u64> {
-        super::size("sets", key)
-    }
-
-    pub fn clear(key: &str, within: &Range) -> Answer<bool> {
-        clear_fields("sets", key, within)
-    }
-
-    pub fn keys(within: &Range) -> Answer<KeyPage> {
-        super::super::keys("sets", within)
-    }
-}
-
-pub(crate) mod local {
-    use super::*;
-    pub use raw::local::Page;
-
-    pub fn get(key: &str) -> Answer<Option<Vec<u8>>> {
-        field("local", key, "")
-    }
-
-    pub fn get_many(keys: &[String]) -> Answer<Vec<Option<Vec<u8>>>> {
-        keys.iter().map(|key| get(key)).collect()
-    }
-
-    pub fn contains(key: &str) -> Answer<bool> {
-        get(key).map(|value| value.is_some())
-    }
-
-    pub fn set(key: &str, value: &[u8]) -> Answer<()> {
-        set_field("local", key, "", value)
-    }
-
-    pub fn remove(key: &str) -> Answer<()> {
-        remove_field("local", key, "")
-    }
-
-    pub fn entries(within: &Range) -> Answer<Page> {
-        let get = |key: &str| get(key).map(Option::unwrap_or_default);
-        let (entries, next) = listed!("local", within, get, Vec::len);
-        Ok(Page { entries, next })
-    }
-
-    pub fn clear(within: &Range) -> Answer<bool> {
+    /// Writes within the turn's limits, to which only the last write of an entry counts.
+    fn write(self, entry: &str, value: Option<&[u8]>, default: bool) -> Result {
+        let (slot, bytes) = ((self.row(entry)?, entry.to_owned()), value.unwrap_or_default().len());
+        fit("a value", bytes, MAX_VALUE)?;
         here(|node| {
-            node.check("local", &format!("{}*", within.prefix), &[], &[])?;
-            let all = by_name(node.keys("local").into_iter().map(|key| (key, ())));
-            let found = select(all, within, str::to_owned);
-            Ok(super::clear(node, found, within, |node, key| node.write("local", key, "", None, None)))
+            let (before, own) = (node.sizes.get(&slot), self.1.len() + entry.len() + bytes);
+            let total = node.bytes - before.unwrap_or(&0) + own;
+            let room = before.is_some() || node.sizes.len() < MAX_OPERATIONS;
+            require(room && total <= MAX_BYTES, "batch too large: write the rest in another turn")?;
+            node.write(slot.0.clone(), entry, value.map(Vec::from), default);
+            node.sizes.insert(slot, own);
+            node.bytes = total;
+            Ok(())
         })
+    }
+
+    pub fn get(self, entry: &str) -> Result<Option<Vec<u8>>> {
+        self.row(entry).map(|row| here(|node| node.read(&row, entry)))
+    }
+
+    pub fn bytes(self, entry: &str) -> Result<Vec<u8>> {
+        self.get(entry).map(Option::unwrap_or_default)
+    }
+
+    pub fn set(self, entry: &str, value: &[u8]) -> Result {
+        self.write(entry, Some(value), false)
+    }
+
+    pub fn set_default(self, entry: &str, value: &[u8]) -> Result {
+        if self.get(entry)?.is_some() { Ok(()) } else { self.write(entry, Some(value), true) }
+    }
+
+    pub fn remove(self, entry: &str) -> Result {
+        if self.get(entry)?.is_none() { Ok(()) } else { self.write(entry, None, false) }
+    }
+
+    pub fn names(self) -> Result<Vec<String>> {
+        self.row("").map(|row| here(|node| node.rows.entry(row).or_default().keys().cloned().collect()))
+    }
+
+    pub fn names_in(self, within: &Range) -> Result<Vec<String>> {
+        let is_list = self.0 == "lists";
+        require(!is_list || within.prefix.is_empty(), "elements of lists have no prefix")?;
+        select(self.names()?, within, |name| if is_list { self.stands(name) } else { Ok(name.to_owned()) })
+    }
+
+    pub fn entries(self, within: &Range) -> Result<Page<(String, Vec<u8>)>> {
+        pairs(self.names_in(within)?, |name| self.bytes(name))
+    }
+
+    pub fn clear(self, within: &Range) -> Result<bool> {
+        Ok(each(&self.names_in(within)?, |name| self.remove(name)).is_ok())
+    }
+
+    /// A counter has an entry for what each node added, and one for what it took away.
+    fn share(self, entry: &str) -> Result<i128> {
+        Ok(self.bytes(entry)?.try_into().map_or(0, i128::from_be_bytes))
+    }
+
+    pub fn add(self, by: i128) -> Result {
+        let entry = format!("{} {}", by.signum(), HERE.get());
+        let total = self.share(&entry)? + by;
+        require(total.abs() <= u64::MAX.into(), "a node counts up to 2^64-1")?;
+        if by == 0 { Ok(()) } else { self.set(&entry, &total.to_be_bytes()) }
+    }
+
+    pub fn sum(self) -> Result<i128> {
+        Ok(each(&self.names()?, |entry| self.share(entry))?.iter().sum())
+    }
+
+    /// An element of a list stands at its id, unless it has an entry in `moves`.
+    fn stands(self, id: &str) -> Result<String> {
+        let is_id = id.len().is_multiple_of(20) && id.bytes().all(|digit| digit.is_ascii_hexdigit());
+        require(is_id && !id.is_empty(), format_args!("{id:?} is no id of an element"))?;
+        Ok(String::from_utf8_lossy(&Of("moves", self.1).get(id)?.unwrap_or(id.into())).into())
+    }
+
+    pub fn position(self, place: &Place) -> Result<String> {
+        let taken = each(&self.names()?, |id| self.stands(id))?.into_iter();
+        let at = if let Place::Before(id) | Place::Behind(id) = place { &self.stands(id)? } else { "" };
+        Ok(match place {
+            Place::Last => between(&taken.max().unwrap_or_default(), ""),
+            Place::Before(_) => between(&taken.filter(|other| **other < *at).max().unwrap_or_default(), at),
+            _ => between(at, &taken.filter(|other| **other > *at).min().unwrap_or_default()),
+        })
+    }
+
+    pub fn insert(self, place: &Place, value: &[u8]) -> Result<String> {
+        let id = self.position(place)?;
+        self.set(&id, value).map(|()| id)
+    }
+
+    /// The list, if it has this element.
+    pub fn with(self, id: &str) -> Result<Self> {
+        require(self.get(id)?.is_some(), format_args!("the list {:?} has no element {id}", self.1))?;
+        Ok(self)
+    }
+
+    /// A text is a list of characters.
+    pub fn text(self, part: &str) -> Result<String> {
+        require(part == "text", "documents have the part text only in this version")?;
+        Ok(String::from_utf8_lossy(&each(&self.names()?, |at| self.bytes(at))?.concat()).into())
+    }
+
+    pub fn json(self) -> Result<String> {
+        let escaped = |c| match c {
+            '"' | '\\' | ..' ' => format!("\\u{:04x}", u32::from(c)),
+            _ => c.into(),
+        };
+        let text: String = self.text("text")?.chars().map(escaped).collect();
+        Ok(if text.is_empty() { "{}".into() } else { format!(r#"{{"text":[{{"insert":"{text}"}}]}}"#) })
+    }
+
+    fn splice(self, start: usize, end: usize, chunk: &str) -> Result {
+        fit("an edit", chunk.len(), MAX_VALUE)?;
+        let taken = [vec![String::new()], self.names()?, vec![String::new()]].concat();
+        let write = |at: &str, value| here(|node| node.write((self.0, self.1.to_owned()), at, value, false));
+        taken[start + 1..=end].iter().for_each(|at| write(at, None));
+        let mut at = taken[start].clone();
+        for character in chunk.chars() {
+            at = between(&at, &taken[end + 1]);
+            write(&at, Some(character.to_string().into()));
+        }
+        Ok(())
+    }
+
+    /// Splices by UTF-16 units.
+    pub fn edit(self, part: &str, index: u32, length: u32, chunk: &str) -> Result {
+        let units: Vec<_> = self.text(part)?.encode_utf16().collect();
+        let count = |end: u32| Some(String::from_utf16(units.get(..end as usize)?).ok()?.chars().count());
+        match (count(index), count(index.saturating_add(length))) {
+            (Some(start), Some(end)) => self.splice(start, end, chunk),
+            _ => Err(Error::Invalid("an index is not between two characters of the text".into())),
+        }
+    }
+
+    pub fn set_text(self, part: &str, value: &str) -> Result {
+        let (old, new) = (Vec::from_iter(self.text(part)?.chars()), Vec::from_iter(value.chars()));
+        let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
+        let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();
+        self.splice(head, old.len() - tail, &String::from_iter(&new[head..new.len() - tail]))
     }
 }
