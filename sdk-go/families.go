@@ -3,13 +3,12 @@ package numax
 import (
 	"iter"
 
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	"numax.dev/sdk/internal/bind/numax_runtime_counters"
-	"numax.dev/sdk/internal/bind/numax_runtime_lists"
-	"numax.dev/sdk/internal/bind/numax_runtime_maps"
-	"numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
-	"numax.dev/sdk/internal/bind/numax_runtime_registers"
-	"numax.dev/sdk/internal/bind/numax_runtime_sets"
+	counters "numax.dev/sdk/internal/bind/numax_runtime_counters"
+	lists "numax.dev/sdk/internal/bind/numax_runtime_lists"
+	maps "numax.dev/sdk/internal/bind/numax_runtime_maps"
+	pnCounters "numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
+	registers "numax.dev/sdk/internal/bind/numax_runtime_registers"
+	sets "numax.dev/sdk/internal/bind/numax_runtime_sets"
 	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
@@ -22,11 +21,11 @@ func (c Counter) Pattern() (family, keys string) { return "counters", string(c) 
 
 // Increment adds by. ErrInvalid when what this node has added would pass 2^64-1.
 func (c Counter) Increment(by uint64) error {
-	return call.Done(call.Two(numax_runtime_counters.Increment, string(c), by))
+	return call.Done(call.Two(counters.Increment, string(c), by))
 }
 
 // Get is the value.
-func (c Counter) Get() (uint64, error) { return call.One(numax_runtime_counters.Get, string(c)) }
+func (c Counter) Get() (uint64, error) { return call.One(counters.Get, string(c)) }
 
 // PnCounter is a counter that goes both ways, and below zero when two nodes take away what was there once.
 type PnCounter string
@@ -36,16 +35,16 @@ func (c PnCounter) Pattern() (family, keys string) { return "pn-counters", strin
 
 // Increment adds by.
 func (c PnCounter) Increment(by uint64) error {
-	return call.Done(call.Two(numax_runtime_pn_counters.Increment, string(c), by))
+	return call.Done(call.Two(pnCounters.Increment, string(c), by))
 }
 
 // Decrement takes by away.
 func (c PnCounter) Decrement(by uint64) error {
-	return call.Done(call.Two(numax_runtime_pn_counters.Decrement, string(c), by))
+	return call.Done(call.Two(pnCounters.Decrement, string(c), by))
 }
 
 // Get is the value.
-func (c PnCounter) Get() (int64, error) { return call.One(numax_runtime_pn_counters.Get, string(c)) }
+func (c PnCounter) Get() (int64, error) { return call.One(pnCounters.Get, string(c)) }
 
 // Register is one value; of concurrent writes the later one wins.
 type Register string
@@ -54,29 +53,23 @@ type Register string
 func (r Register) Pattern() (family, keys string) { return "registers", string(r) }
 
 // Get is the value; nil when there is none.
-func (r Register) Get() (Value, error) {
-	return maybe(call.One(numax_runtime_registers.Get, string(r)))
-}
+func (r Register) Get() (Value, error) { return maybe(call.One(registers.Get, string(r))) }
 
 // Contains says whether there is a value.
-func (r Register) Contains() (bool, error) {
-	return call.One(numax_runtime_registers.Contains, string(r))
-}
+func (r Register) Contains() (bool, error) { return call.One(registers.Contains, string(r)) }
 
 // Set writes the value: a string, []byte or JSON(x).
 func (r Register) Set(x any) error {
-	return keep(x, func(b []byte) (types.Unit, error) { return call.Two(numax_runtime_registers.Set, string(r), b) })
+	return keep(x, func(b []byte) (types.Unit, error) { return call.Two(registers.Set, string(r), b) })
 }
 
 // SetDefault writes a value where there is none. It gives way to any other write, wherever and whenever that was made.
 func (r Register) SetDefault(x any) error {
-	return keep(x, func(b []byte) (types.Unit, error) { return call.Two(numax_runtime_registers.SetDefault, string(r), b) })
+	return keep(x, func(b []byte) (types.Unit, error) { return call.Two(registers.SetDefault, string(r), b) })
 }
 
 // Remove removes the value.
-func (r Register) Remove() error {
-	return call.Done(call.One(numax_runtime_registers.Remove, string(r)))
-}
+func (r Register) Remove() error { return call.Done(call.One(registers.Remove, string(r))) }
 
 // Map is fields, each like a Register.
 type Map string
@@ -85,56 +78,47 @@ type Map string
 func (m Map) Pattern() (family, keys string) { return "maps", string(m) }
 
 // Get is a field's value; nil when there is none.
-func (m Map) Get(field string) (Value, error) {
-	return maybe(call.Two(numax_runtime_maps.Get, string(m), field))
-}
+func (m Map) Get(field string) (Value, error) { return maybe(call.Two(maps.Get, string(m), field)) }
 
 // GetMany is the values of several fields.
 func (m Map) GetMany(fields ...string) ([]Value, error) {
 	return many(func(names []string) ([]Value, error) {
-		return values(call.Two(numax_runtime_maps.GetMany, string(m), names))
+		return values(call.Two(maps.GetMany, string(m), names))
 	}, fields)
 }
 
 // Contains says whether a field has a value.
-func (m Map) Contains(field string) (bool, error) {
-	return call.Two(numax_runtime_maps.Contains, string(m), field)
-}
+func (m Map) Contains(field string) (bool, error) { return call.Two(maps.Contains, string(m), field) }
 
 // Set writes a field: a string, []byte or JSON(x).
 func (m Map) Set(field string, x any) error {
-	return keep(x, func(b []byte) (types.Unit, error) { return call.Three(numax_runtime_maps.Set, string(m), field, b) })
+	return keep(x, func(b []byte) (types.Unit, error) { return call.Three(maps.Set, string(m), field, b) })
 }
 
 // SetDefault is as that of a Register.
 func (m Map) SetDefault(field string, x any) error {
 	return keep(x, func(b []byte) (types.Unit, error) {
-		return call.Three(numax_runtime_maps.SetDefault, string(m), field, b)
+		return call.Three(maps.SetDefault, string(m), field, b)
 	})
 }
 
 // Remove removes a field; nothing happens when there is none.
-func (m Map) Remove(field string) error {
-	return call.Done(call.Two(numax_runtime_maps.Remove, string(m), field))
-}
+func (m Map) Remove(field string) error { return call.Done(call.Two(maps.Remove, string(m), field)) }
 
 // Entries walks over the fields.
 func (m Map) Entries(within ...Range) iter.Seq2[Entry, error] {
-	return pages(raw("", within), func(r numax_runtime_common.Range) ([]types.Tuple2[string, []uint8], types.Option[string], error) {
-		page, err := call.Two(numax_runtime_maps.Entries, string(m), r)
-		return page.Entries, page.Next, err
-	}, entry)
+	return pages(raw("", within), func(r bounds) (maps.Page, error) { return call.Two(maps.Entries, string(m), r) }, entry)
 }
 
 // All is every field, for what fits in memory; the function All reads them from JSON.
 func (m Map) All() ([]Entry, error) { return all(m.Entries()) }
 
 // Size is the number of fields.
-func (m Map) Size() (uint64, error) { return call.One(numax_runtime_maps.Size, string(m)) }
+func (m Map) Size() (uint64, error) { return call.One(maps.Size, string(m)) }
 
 // Clear removes the fields within a range, or as many as this turn still takes; false when some are left for another turn.
 func (m Map) Clear(within ...Range) (bool, error) {
-	return call.Two(numax_runtime_maps.Clear, string(m), raw("", within))
+	return call.Two(maps.Clear, string(m), raw("", within))
 }
 
 // Sweep removes all of a range, in as many turns as it takes.
@@ -147,37 +131,32 @@ type Set string
 func (s Set) Pattern() (family, keys string) { return "sets", string(s) }
 
 // Add adds an element.
-func (s Set) Add(element string) error {
-	return call.Done(call.Two(numax_runtime_sets.Add, string(s), element))
-}
+func (s Set) Add(element string) error { return call.Done(call.Two(sets.Add, string(s), element)) }
 
 // Remove removes an element; nothing happens when it is not in the set.
 func (s Set) Remove(element string) error {
-	return call.Done(call.Two(numax_runtime_sets.Remove, string(s), element))
+	return call.Done(call.Two(sets.Remove, string(s), element))
 }
 
 // Contains says whether an element is in the set.
 func (s Set) Contains(element string) (bool, error) {
-	return call.Two(numax_runtime_sets.Contains, string(s), element)
+	return call.Two(sets.Contains, string(s), element)
 }
 
 // Entries walks over the elements.
 func (s Set) Entries(within ...Range) iter.Seq2[string, error] {
-	return pages(raw("", within), func(r numax_runtime_common.Range) ([]string, types.Option[string], error) {
-		page, err := call.Two(numax_runtime_sets.Entries, string(s), r)
-		return page.Entries, page.Next, err
-	}, same)
+	return pages(raw("", within), func(r bounds) (sets.Page, error) { return call.Two(sets.Entries, string(s), r) }, same)
 }
 
 // All is every element, for what fits in memory.
 func (s Set) All() ([]string, error) { return all(s.Entries()) }
 
 // Size is the number of elements.
-func (s Set) Size() (uint64, error) { return call.One(numax_runtime_sets.Size, string(s)) }
+func (s Set) Size() (uint64, error) { return call.One(sets.Size, string(s)) }
 
 // Clear is as that of a Map.
 func (s Set) Clear(within ...Range) (bool, error) {
-	return call.Two(numax_runtime_sets.Clear, string(s), raw("", within))
+	return call.Two(sets.Clear, string(s), raw("", within))
 }
 
 // Sweep is as that of a Map.
@@ -187,19 +166,19 @@ func (s Set) Sweep(within ...Range) error { return sweep(s.Clear, within) }
 type List string
 
 // Place is where in a list. A neighbour that is gone still says where it stood.
-type Place = numax_runtime_lists.Place
+type Place = lists.Place
 
 // The ends of a list.
 var (
-	First = numax_runtime_lists.MakePlaceFirst()
-	Last  = numax_runtime_lists.MakePlaceLast()
+	First = lists.MakePlaceFirst()
+	Last  = lists.MakePlaceLast()
 )
 
 // Before is right before the element of this id.
-func Before(id string) Place { return numax_runtime_lists.MakePlaceBefore(id) }
+func Before(id string) Place { return lists.MakePlaceBefore(id) }
 
 // Behind is right behind the element of this id.
-func Behind(id string) Place { return numax_runtime_lists.MakePlaceBehind(id) }
+func Behind(id string) Place { return lists.MakePlaceBehind(id) }
 
 // Pattern names it.
 func (l List) Pattern() (family, keys string) { return "lists", string(l) }
@@ -210,46 +189,39 @@ func (l List) Insert(where Place, x any) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return call.Three(numax_runtime_lists.Insert, string(l), where, bytes)
+	return call.Three(lists.Insert, string(l), where, bytes)
 }
 
 // Move moves an element, which keeps its id. ErrInvalid when it is gone.
 func (l List) Move(id string, where Place) error {
-	return call.Done(call.Three(numax_runtime_lists.Move, string(l), id, where))
+	return call.Done(call.Three(lists.Move, string(l), id, where))
 }
 
 // Get is an element's value; nil when it is gone.
-func (l List) Get(id string) (Value, error) {
-	return maybe(call.Two(numax_runtime_lists.Get, string(l), id))
-}
+func (l List) Get(id string) (Value, error) { return maybe(call.Two(lists.Get, string(l), id)) }
 
 // Set writes an element anew, where it stands. ErrInvalid when it is gone.
 func (l List) Set(id string, x any) error {
-	return keep(x, func(b []byte) (types.Unit, error) { return call.Three(numax_runtime_lists.Set, string(l), id, b) })
+	return keep(x, func(b []byte) (types.Unit, error) { return call.Three(lists.Set, string(l), id, b) })
 }
 
 // Remove removes an element; nothing happens when it is gone.
-func (l List) Remove(id string) error {
-	return call.Done(call.Two(numax_runtime_lists.Remove, string(l), id))
-}
+func (l List) Remove(id string) error { return call.Done(call.Two(lists.Remove, string(l), id)) }
 
 // Entries walks over the elements: ids with values.
 func (l List) Entries(within ...Range) iter.Seq2[Entry, error] {
-	return pages(raw("", within), func(r numax_runtime_common.Range) ([]types.Tuple2[string, []uint8], types.Option[string], error) {
-		page, err := call.Two(numax_runtime_lists.Entries, string(l), r)
-		return page.Entries, page.Next, err
-	}, entry)
+	return pages(raw("", within), func(r bounds) (lists.Page, error) { return call.Two(lists.Entries, string(l), r) }, entry)
 }
 
 // All is every element, for what fits in memory.
 func (l List) All() ([]Entry, error) { return all(l.Entries()) }
 
 // Size is the number of elements.
-func (l List) Size() (uint64, error) { return call.One(numax_runtime_lists.Size, string(l)) }
+func (l List) Size() (uint64, error) { return call.One(lists.Size, string(l)) }
 
 // Clear is as that of a Map.
 func (l List) Clear(within ...Range) (bool, error) {
-	return call.Two(numax_runtime_lists.Clear, string(l), raw("", within))
+	return call.Two(lists.Clear, string(l), raw("", within))
 }
 
 // Sweep is as that of a Map.

@@ -3,7 +3,6 @@ package numax
 import (
 	"iter"
 
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
 	"numax.dev/sdk/internal/bind/numax_runtime_local"
 	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
@@ -35,10 +34,7 @@ func (local) Remove(key string) error { return call.Done(call.One(numax_runtime_
 
 // Entries walks over keys with their values.
 func (local) Entries(within ...Range) iter.Seq2[Entry, error] {
-	return pages(raw("", within), func(r numax_runtime_common.Range) ([]types.Tuple2[string, []uint8], types.Option[string], error) {
-		page, err := call.One(numax_runtime_local.Entries, r)
-		return page.Entries, page.Next, err
-	}, entry)
+	return pages(raw("", within), func(r bounds) (numax_runtime_local.Page, error) { return call.One(numax_runtime_local.Entries, r) }, entry)
 }
 
 // Clear removes the keys within a range, or as many as this turn still takes; false when some are left for another turn.

@@ -3,14 +3,13 @@ package numax
 import (
 	"iter"
 
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	"numax.dev/sdk/internal/bind/numax_runtime_counters"
-	"numax.dev/sdk/internal/bind/numax_runtime_docs"
-	"numax.dev/sdk/internal/bind/numax_runtime_lists"
-	"numax.dev/sdk/internal/bind/numax_runtime_maps"
-	"numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
-	"numax.dev/sdk/internal/bind/numax_runtime_registers"
-	"numax.dev/sdk/internal/bind/numax_runtime_sets"
+	counters "numax.dev/sdk/internal/bind/numax_runtime_counters"
+	docs "numax.dev/sdk/internal/bind/numax_runtime_docs"
+	lists "numax.dev/sdk/internal/bind/numax_runtime_lists"
+	maps "numax.dev/sdk/internal/bind/numax_runtime_maps"
+	pnCounters "numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
+	registers "numax.dev/sdk/internal/bind/numax_runtime_registers"
+	sets "numax.dev/sdk/internal/bind/numax_runtime_sets"
 	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
@@ -37,22 +36,22 @@ func (d Docs) Pattern() (family, keys string)       { return "docs", string(d) +
 
 // Keys walks over the keys.
 func (m Maps) Keys(within ...Range) iter.Seq2[string, error] {
-	return keys(numax_runtime_maps.Keys, string(m), within)
+	return keys(maps.Keys, string(m), within)
 }
 
 // Keys walks over the keys.
 func (s Sets) Keys(within ...Range) iter.Seq2[string, error] {
-	return keys(numax_runtime_sets.Keys, string(s), within)
+	return keys(sets.Keys, string(s), within)
 }
 
 // Keys walks over the keys.
 func (l Lists) Keys(within ...Range) iter.Seq2[string, error] {
-	return keys(numax_runtime_lists.Keys, string(l), within)
+	return keys(lists.Keys, string(l), within)
 }
 
 // Keys walks over the keys.
 func (d Docs) Keys(within ...Range) iter.Seq2[string, error] {
-	return keys(numax_runtime_docs.Keys, string(d), within)
+	return keys(docs.Keys, string(d), within)
 }
 
 // Count is a counter's key with its value.
@@ -65,39 +64,30 @@ func count[N uint64 | int64](e types.Tuple2[string, N]) Count[N] { return Count[
 
 // Entries walks over keys with values.
 func (c Counters) Entries(within ...Range) iter.Seq2[Count[uint64], error] {
-	return pages(raw(string(c), within), func(r numax_runtime_common.Range) ([]types.Tuple2[string, uint64], types.Option[string], error) {
-		page, err := call.One(numax_runtime_counters.Entries, r)
-		return page.Entries, page.Next, err
-	}, count)
+	return pages(raw(string(c), within), func(r bounds) (counters.Page, error) { return call.One(counters.Entries, r) }, count)
 }
 
 // Entries walks over keys with values.
 func (c PnCounters) Entries(within ...Range) iter.Seq2[Count[int64], error] {
-	return pages(raw(string(c), within), func(r numax_runtime_common.Range) ([]types.Tuple2[string, int64], types.Option[string], error) {
-		page, err := call.One(numax_runtime_pn_counters.Entries, r)
-		return page.Entries, page.Next, err
-	}, count)
+	return pages(raw(string(c), within), func(r bounds) (pnCounters.Page, error) { return call.One(pnCounters.Entries, r) }, count)
 }
 
 // Entries walks over keys with values.
 func (v Registers) Entries(within ...Range) iter.Seq2[Entry, error] {
-	return pages(raw(string(v), within), func(r numax_runtime_common.Range) ([]types.Tuple2[string, []uint8], types.Option[string], error) {
-		page, err := call.One(numax_runtime_registers.Entries, r)
-		return page.Entries, page.Next, err
-	}, entry)
+	return pages(raw(string(v), within), func(r bounds) (registers.Page, error) { return call.One(registers.Entries, r) }, entry)
 }
 
 // GetMany is the values of these keys.
 func (c Counters) GetMany(keys ...string) ([]uint64, error) {
-	return many(func(names []string) ([]uint64, error) { return call.One(numax_runtime_counters.GetMany, names) }, keys)
+	return many(func(names []string) ([]uint64, error) { return call.One(counters.GetMany, names) }, keys)
 }
 
 // GetMany is the values of these keys.
 func (c PnCounters) GetMany(keys ...string) ([]int64, error) {
-	return many(func(names []string) ([]int64, error) { return call.One(numax_runtime_pn_counters.GetMany, names) }, keys)
+	return many(func(names []string) ([]int64, error) { return call.One(pnCounters.GetMany, names) }, keys)
 }
 
 // GetMany is the values of these keys.
 func (v Registers) GetMany(keys ...string) ([]Value, error) {
-	return many(func(names []string) ([]Value, error) { return values(call.One(numax_runtime_registers.GetMany, names)) }, keys)
+	return many(func(names []string) ([]Value, error) { return values(call.One(registers.GetMany, names)) }, keys)
 }

@@ -44,14 +44,21 @@ func raw(prefix string, within []Range) numax_runtime_common.Range {
 	}
 }
 
+// page is what the pages of all interfaces look like.
+type page[T any] = struct {
+	Entries []T
+	Next    types.Option[string]
+}
+
+type bounds = numax_runtime_common.Range
+
 // pages walks over a listing, page by page. After an error it ends.
-func pages[T, U any](
-	rest numax_runtime_common.Range, get func(numax_runtime_common.Range) ([]T, types.Option[string], error), show func(T) U,
-) iter.Seq2[U, error] {
+func pages[P ~page[T], T, U any](rest bounds, get func(bounds) (P, error), show func(T) U) iter.Seq2[U, error] {
 	return func(yield func(U, error) bool) {
 		rest := rest
 		for {
-			found, next, err := get(rest)
+			got, err := get(rest)
+			found, next := page[T](got).Entries, page[T](got).Next
 			if err != nil {
 				var none U
 				yield(none, err)
@@ -85,9 +92,9 @@ type keyPage = types.Result[numax_runtime_common.KeyPage, numax_runtime_common.E
 
 // keys lists the keys of a family that begin so.
 func keys(list func(numax_runtime_common.Range) keyPage, prefix string, within []Range) iter.Seq2[string, error] {
-	return pages(raw(prefix, within), func(r numax_runtime_common.Range) ([]string, types.Option[string], error) {
-		page, err := call.One(list, r)
-		return page.Keys, page.Next, err
+	return pages(raw(prefix, within), func(r bounds) (page[string], error) {
+		got, err := call.One(list, r)
+		return page[string]{got.Keys, got.Next}, err
 	}, same)
 }
 

@@ -26,7 +26,7 @@ func Handle(h http.Handler) { guest.Here.HTTP = h }
 
 // Func is a handler that answers with what it returns: a string as text, []byte as it is, nil with 204, anything else as JSON. An
 // error takes back what the turn wrote: one of Fail is that answer; a refused call is answered with 403, 400, 429 or 503; any
-// other error with 500, and its text goes to the log.
+// other error with 500, and its text goes to the log. For HTML and other types there is http.HandlerFunc.
 type Func func(r *http.Request) (any, error)
 
 // ServeHTTP is that of http.Handler.
@@ -40,8 +40,11 @@ func (f Func) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	case string:
+		// Left to be guessed, what a user has stored could be served as HTML.
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		body.WriteString(answer)
 	case []byte:
+		w.Header().Set("Content-Type", "application/octet-stream")
 		body.Write(answer)
 	default:
 		w.Header().Set("Content-Type", "application/json")

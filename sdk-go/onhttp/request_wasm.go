@@ -2,6 +2,7 @@ package onhttp
 
 import (
 	"net/http"
+	"net/url"
 	"strconv"
 
 	"numax.dev/sdk/internal/bind/wasi_http_types"
@@ -25,7 +26,10 @@ func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *bodies.Reader
 		name = method.Other()
 	}
 	target := in.PathWithQuery().SomeOr("/")
-	request, err := http.NewRequest(name, target, body)
+	request, err := http.NewRequest(name, "", body)
+	if err == nil {
+		request.URL, err = url.ParseRequestURI(target) // to NewRequest, //a/b is the path /b of the host a
+	}
 	if err != nil {
 		return nil, body, err
 	}

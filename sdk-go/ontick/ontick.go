@@ -16,7 +16,10 @@ import (
 // Every has f called on every node that runs the module, so long after its last call has ended; at most every millisecond.
 func Every(period time.Duration, f func() error) {
 	add(fmt.Sprintf("every %v", period), f, func(name string) (types.Unit, error) {
-		return call.Two(numax_runtime_timers.Every, name, uint32(min(max(period.Milliseconds(), 1), 1<<32-1)))
+		if period.Milliseconds() >= 1<<32 {
+			return types.Unit{}, call.Invalid("a period has at most 49 days; take Cron")
+		}
+		return call.Two(numax_runtime_timers.Every, name, uint32(max(period.Milliseconds(), 1)))
 	})
 }
 

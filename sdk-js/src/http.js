@@ -4,7 +4,7 @@
 
 import { Fields, OutgoingBody, OutgoingResponse, ResponseOutparam } from 'wasi:http/types@0.2.12';
 import { HttpError, answer } from './errors.js';
-import { env } from './others.js';
+import { env, turn } from './others.js';
 import { callable } from './values.js';
 import { Body, headersOf, joined, latin1, write } from './wasi.js';
 
@@ -91,6 +91,7 @@ async function serve(app, incoming, out) {
     }
     OutgoingBody.finish(body, undefined);
   } catch (e) {
+    turn.rollback();
     // A client that has gone away, or asked for the head alone, is no fault of the module.
     if (e?.payload?.tag !== 'closed') console.error(`the answer broke off: ${e?.payload ? JSON.stringify(e.payload) : e}\n${e?.stack ?? ''}`);
     stream?.[Symbol.dispose]();

@@ -2,12 +2,12 @@
 
 import * as host from '#host';
 import { NumaxError, call } from './errors.js';
-import { bytes, string } from './values.js';
+import { bytes, named, peer, string } from './values.js';
 
 export const turn = {
   lockHere: (name) => call(host.turn.lockHere, string(name, 'the name of a lock')),
-  commit: () => host.turn.commit(),
-  rollback: () => host.turn.rollback(),
+  commit: () => call(host.turn.commit),
+  rollback: () => call(host.turn.rollback),
 };
 
 /** Items a turn takes: a tenth of the host's limit leaves room for ten writes for each. */
@@ -21,7 +21,7 @@ export function* inTurns(items) {
   }
 }
 
-export const follow = ({ family, pattern }, { news = false } = {}) => call(host.live.follow, family, pattern, Boolean(news));
+export const follow = (values, { news = false } = {}) => call(host.live.follow, named(values).family, values.pattern, Boolean(news));
 
 export const live = {
   edit: ({ key }, { write = false, name = '' } = {}) => call(host.live.edit, key, Boolean(write), string(name, 'a name')),
@@ -31,12 +31,11 @@ export const live = {
 
 export const publish = (topic, payload) => call(host.messaging.publish, string(topic, 'a topic'), bytes(payload, 'the payload'));
 
-export const peers = () =>
-  call(host.cluster.peers).map(({ rttMicros, ...peer }) => ({ ...peer, rttMicros: rttMicros === undefined ? undefined : Number(rttMicros) }));
+export const peers = () => call(host.cluster.peers).map(peer);
 
 export const info = {
-  name: () => host.info.name(),
-  grants: () => host.info.grants(),
+  name: () => call(host.info.name),
+  grants: () => call(host.info.grants),
   node: () => call(host.info.node),
 };
 
@@ -50,7 +49,7 @@ export async function fetch(url, { timeout = 30_000, ...init } = {}) {
   return call(host.send, new Request(url, init), Math.ceil(timeout));
 }
 
-const settings = () => Object.fromEntries(host.environment.getEnvironment());
+const settings = () => Object.fromEntries(call(host.environment.getEnvironment));
 
 export const env = /* @__PURE__ */ new Proxy(
   {},

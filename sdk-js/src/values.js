@@ -9,7 +9,7 @@ const U64_MAX = 2n ** 64n - 1n;
 /** The engine hands larger ones on as other numbers, though the host's take 32 bits. Nothing that is counted so is as large. */
 const U32_MAX = 2 ** 31 - 1;
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 const invalid = (detail) => new NumaxError('invalid', detail);
 const shown = (v) => (typeof v === 'string' ? JSON.stringify(v) : `${String(v)} (${v === null ? 'null' : typeof v})`);
@@ -61,6 +61,15 @@ export function callable(value, what) {
   if (typeof value !== 'function') throw new TypeError(`${what} must be a function, not ${shown(value)}`);
   return value;
 }
+
+/** One value or many, to watch and to follow. */
+export function named(values) {
+  if (!values?.family) throw new TypeError(`expected a value such as map('todos'), not ${shown(values)}`);
+  return { family: values.family, pattern: values.pattern };
+}
+
+/** A member, with a number for the host's BigInt, which has no form in JSON. */
+export const peer = ({ rttMicros, ...rest }) => ({ ...rest, rttMicros: rttMicros === undefined ? undefined : Number(rttMicros) });
 
 /** What is stored: bytes as they are, or a text in UTF-8. */
 export function bytes(value, what = 'the value') {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { NumaxError, counter, docs, id, inTurns, json, list, local, map, maps, register, registers, set } from '@numax/sdk';
+import { NumaxError, counter, docs, env, id, info, inTurns, json, list, local, map, maps, register, registers, set, turn, watch } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
+import { refuse } from '../src/errors.js';
+import { handler, onPeer } from '../src/on/peer.js';
 
 const fails = (f, code) => assert.throws(f, (e) => (code === TypeError ? e instanceof TypeError : e instanceof NumaxError && e.code === code));
 
@@ -15,6 +17,7 @@ test('what the engine would turn into something else is refused', () => {
     fails(() => register('a').set(text), 'invalid');
   }
   for (const x of [undefined, null, 5, {}, []]) fails(() => register('a').set(x), TypeError);
+  fails(() => watch('todos', () => {}), TypeError);
   fails(() => list('a').insert('middle', 'x'), TypeError);
   fails(() => [...map('a').entries({ limit: -1 })], 'invalid');
   assert.equal(counter('a').get(), 0);
@@ -28,6 +31,8 @@ test('what is read can say its text and its JSON', () => {
   assert.equal(`${register('b').get()} ${JSON.stringify(register('b').get())}`, 'hi "hi"');
   assert.throws(() => register('b').get().json(), SyntaxError);
   assert.throws(() => json(undefined), TypeError);
+  register('c').set('\ufeffa');
+  assert.equal(register('c').get().text(), '\ufeffa');
 });
 
 test('many values are listed by what their keys begin with', () => {
@@ -58,4 +63,17 @@ test('more than a turn holds', () => {
 test('ids sort by time', () => {
   assert.ok(id(1000) < id(2000) && id(Date.now() - 5) < id() && id() < id(Date.now() + 5));
   assert.notEqual(id(), id());
+});
+
+test('nothing reaches the host while the module is built', (t) => {
+  refuse('not now');
+  t.after(() => refuse(undefined));
+  for (const f of [() => env.GREETING, info.name, info.grants, turn.commit, turn.rollback]) assert.throws(f, /not now/);
+});
+
+test('a member has a form in JSON', async () => {
+  let heard;
+  onPeer((peer) => (heard = JSON.stringify(peer)));
+  await handler.onPeer({ rttMicros: 5n });
+  assert.equal(heard, '{"rttMicros":5}');
 });

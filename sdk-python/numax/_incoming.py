@@ -10,7 +10,7 @@ from typing import Any
 from componentize_py_types import Err, Ok
 from wit_world.imports import http_types as _types
 
-from numax import _handlers
+from numax import _handlers, _host
 from numax._values import text
 from numax.errors import HttpError
 from numax.http import Request, Response, respond
@@ -52,6 +52,7 @@ def _send(response: Response, outgoing: Any, out: Any) -> None:
                 _write(stream, part)
         _types.OutgoingBody.finish(body, None)
     except Exception as error:
+        _host.turn.rollback()
         # A client that has gone away, or asked for the head alone, is no fault of the module.
         if not _closed(error):
             traceback.print_exc()

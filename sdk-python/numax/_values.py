@@ -39,7 +39,7 @@ def _shown(x: Any) -> Any:
 
 def dumps(x: Any) -> str:
     """JSON without needless spaces."""
-    return json.dumps(x, default=_shown, ensure_ascii=False, separators=(",", ":"))
+    return json.dumps(x, default=_shown, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
 
 def Json(x: Any) -> Value:  # noqa: N802

@@ -160,9 +160,32 @@ class Collection(Named, Clearable, Generic[T]):
     def __iter__(self) -> Iterator[T]:
         return self.entries()
 
+    def __bool__(self) -> bool:
+        return self.size() > 0
 
-class Map(Collection[tuple[str, Value]]):
-    """Fields, each like a `Register`. `"field" in map` asks for one."""
+    def __len__(self) -> int:
+        # `list(x)` and `sorted(x)` ask for the length first, which would double their calls of the host. They ignore this error.
+        raise TypeError(f"a {type(self).__name__} has no len(): ask for its .size()")
+
+
+class Subscripted:
+    """`x[name]`, `x[name] = value` and `del x[name]` are `get`, `set` and `remove`; to read what is not there is a `KeyError`."""
+
+    def __getitem__(self: Any, name: str) -> Value:
+        found: Value | None = self.get(name)
+        if found is None:
+            raise KeyError(name)
+        return found
+
+    def __setitem__(self: Any, name: str, x: Data) -> None:
+        self.set(name, x)
+
+    def __delitem__(self: Any, name: str) -> None:
+        self.remove(name)
+
+
+class Map(Collection[tuple[str, Value]], Subscripted):
+    """Fields, each like a `Register`. `"field" in map` asks for one, `map["field"]` reads and writes it."""
 
     family = "maps"
 
@@ -312,7 +335,7 @@ class Doc(Named):
         call(_host.docs.apply_update, self.key, data(update, "an update"))
 
 
-class Local(Clearable):
+class Local(Clearable, Subscripted):
     """Values of this node alone: durable, ordered, never replicated. Iterating gives `entries`."""
 
     def get(self, key: str) -> Value | None:

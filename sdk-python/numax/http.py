@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from http.cookies import SimpleCookie
 from typing import Any, TypeAlias, TypeVar
 from urllib.parse import parse_qsl, unquote
 
@@ -56,8 +55,9 @@ class Request:
 
     def cookie(self, name: str, default: str | None = None) -> str | None:
         """A cookie's value."""
-        found = SimpleCookie(self.header("cookie") or "").get(name)
-        return found.value if found else default
+        # Not by `SimpleCookie`, to which one cookie with a space or with JSON hides all others.
+        cookies = (cookie.strip().partition("=") for key, line in self.headers if key.lower() == "cookie" for cookie in line.split(";"))
+        return next((value for key, _, value in cookies if key == name), default)
 
     @property
     def body(self) -> Value:
@@ -83,7 +83,7 @@ class Request:
         """The body read as JSON; what is none is answered with 400."""
         try:
             return self.body.json()
-        except ValueError as error:
+        except (ValueError, RecursionError) as error:
             why = str(error)
         raise HttpError(400, f"the body is no JSON: {why}")
 
@@ -112,7 +112,7 @@ class Response:
     def text(self) -> str:
         """The body read as UTF-8."""
         self.body = b"".join(self.parts())
-        return self.body.decode()
+        return Value(self.body).text()
 
     def json(self) -> Any:
         """The body read as JSON."""

@@ -1,6 +1,7 @@
 import unittest
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
 import numax
 from numax import Counter, Docs, Invalid, Json, List, Map, Maps, Register, Registers, Set, in_turns, local
@@ -39,12 +40,21 @@ class Values(unittest.TestCase):
         self.assertEqual((there.text(), there.json()), ('"text"', "text"))
         self.assertEqual(Json({"a": there}), b'{"a":"\\"text\\""}')
         self.assertRaises(TypeError, Json, object())
+        self.assertRaises(ValueError, Json, float("nan"))
 
     def test_what_the_language_expects(self) -> None:
         Set("s").add("a")
         Map("m").set("f", "x")
         self.assertTrue("a" in Set("s") and "b" not in Set("s") and "f" in Map("m"))
-        self.assertEqual((list(Set("s")), dict(Map("m"))), (["a"], {"f": b"x"}))
+        with patch.object(Set, "size", side_effect=AssertionError("a call more")):
+            self.assertEqual((list(Set("s")), sorted(Set("s")), dict(Map("m"))), (["a"], ["a"], {"f": b"x"}))
+        self.assertRaisesRegex(TypeError, r"\.size\(\)", len, Map("m"))
+        self.assertTrue(Map("m") and not Map("empty"))
+        for fields in (Map("m"), local):
+            fields["g"] = ""
+            self.assertEqual(fields["g"], b"")
+            del fields["g"]
+            self.assertRaises(KeyError, lambda: fields["g"])
 
     def test_many_values_are_listed_by_what_their_keys_begin_with(self) -> None:
         for key in ("a:1", "a:2", "b:1"):

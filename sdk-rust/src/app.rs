@@ -1,10 +1,14 @@
 //! Apps of axum.
 
 use crate::Error;
-use crate::http::{Body, HttpError, Request, Result, StatusCode};
+use crate::http::{Body, HttpError, Request, Result, StatusCode, body::part};
 use ::axum::Router;
+use ::axum::body::{Bytes, HttpBody};
 use ::axum::response::IntoResponse;
-use std::pin::pin;
+use http_body::Frame;
+use http_body_util::BodyExt as _;
+use std::io::{self, Read};
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 use tower_service::Service as _;
 
@@ -38,18 +42,66 @@ fn now<F: Future>(future: F) -> F::Output {
     }
 }
 
+/// A request's body that is still coming.
+struct Coming<R>(R);
+
+impl<R: Read + Unpin> HttpBody for Coming<R> {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        Poll::Ready(part(&mut self.0).map(|part| Ok(Frame::data(part?.into()))))
+    }
+}
+
+fn write(mut body: ::axum::body::Body, out: &mut dyn io::Write) -> io::Result<()> {
+    while let Some(frame) = now(body.frame()) {
+        out.write_all(&frame.map_err(io::Error::other)?.into_data().unwrap_or_default())?;
+    }
+    Ok(())
+}
+
 /// An app of axum as a handler: `numax::on!(http => numax::axum(app))` with `fn app() -> axum::Router`. An error of numax
 /// or an [`HttpError`] takes back what the turn wrote, though axum answers it, and so does any answer of 500 or more.
 pub fn axum(app: fn() -> Router) -> impl Fn(Request) -> Result {
     move |request| {
-        let (head, body) = request.into_parts();
-        let request = ::http::Request::from_parts(head, ::axum::body::Body::from(body.read()?));
+        let (head, mut body) = request.into_parts();
+        let body = match body.rest.take() {
+            Some(rest) => {
+                ::axum::body::Body::new(Coming(io::Cursor::new(body.bytes).chain(rest.into_inner())))
+            }
+            None => body.read()?.into(),
+        };
+        let request = ::http::Request::from_parts(head, body);
         let answer = now(app().call(request)).unwrap_or_else(|never| match never {});
         if answer.extensions().get::<TakeBack>().is_some() {
             crate::turn::rollback();
         }
-        let (head, body) = answer.into_parts();
-        let body = now(http_body_util::BodyExt::collect(body))?.to_bytes();
-        Ok(::http::Response::from_parts(head, Body::from(body.to_vec())))
+        // axum has put the length into the head, where it is known.
+        Ok(answer.map(|body| Body::stream(|out| write(body, out))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_bodies_are_streams_both_ways() {
+        let echo = axum(|| Router::new().fallback(async |body: ::axum::body::Body| body));
+        let ask = |rest: Box<dyn Read + Send>| {
+            let mut body = Body::from("first ");
+            body.rest = Some(rest.into());
+            echo(Request::new(body)).unwrap().into_body()
+        };
+        assert_eq!(ask(Box::new(&b"second"[..])).read().unwrap(), b"first second");
+
+        struct Broken;
+        impl Read for Broken {
+            fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+                Err(io::ErrorKind::UnexpectedEof.into())
+            }
+        }
+        assert!(ask(Box::new(Broken)).read().is_err(), "the answer has begun before the request's end");
     }
 }

@@ -1,6 +1,6 @@
 //! Values with entries: maps, sets and lists.
 
-use crate::range::many;
+use crate::range::{many, pages};
 use crate::{IntoValue, Pages, Range, Result, Value, host, named, turn};
 use std::collections::BTreeMap;
 
@@ -33,10 +33,7 @@ macro_rules! collection {
         impl<'k> $many<'k> {
             /// Their keys.
             pub fn keys(&self, within: impl Into<Range>) -> Pages<'k, String> {
-                Pages::new(within.into().below(self.0), |range| {
-                    let page = host::$interface::keys(range)?;
-                    Ok((page.keys, page.next))
-                })
+                pages!(within.into().below(self.0), |range| host::$interface::keys(range), keys)
             }
         }
     };
@@ -97,10 +94,7 @@ impl<'k> Map<'k> {
     /// Fields with their values.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, Value)> {
         let key = self.0;
-        Pages::new(within.into(), move |range| {
-            let page = host::maps::entries(key, range)?;
-            Ok((page.entries.into_iter().map(|(field, value)| (field, Value(value))).collect(), page.next))
-        })
+        pages!(within.into(), |range| host::maps::entries(key, range), entries, Value)
     }
 
     /// The whole map.
@@ -111,7 +105,7 @@ impl<'k> Map<'k> {
     /// The whole map, its values read from JSON.
     ///
     /// # Errors
-    /// `Invalid` when one is no JSON of a `T`.
+    /// `Json` when one is no JSON of a `T`.
     #[cfg(feature = "json")]
     pub fn json<T: serde::de::DeserializeOwned>(&self) -> Result<BTreeMap<String, T>> {
         let entry =
@@ -152,10 +146,7 @@ impl<'k> Set<'k> {
     /// The elements.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, String> {
         let key = self.0;
-        Pages::new(within.into(), move |range| {
-            let page = host::sets::entries(key, range)?;
-            Ok((page.entries, page.next))
-        })
+        pages!(within.into(), |range| host::sets::entries(key, range), entries)
     }
 
     /// The whole set, in byte order.
@@ -213,10 +204,7 @@ impl<'k> List<'k> {
     /// Ids with values, in the order of the list.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, Value)> {
         let key = self.0;
-        Pages::new(within.into(), move |range| {
-            let page = host::lists::entries(key, range)?;
-            Ok((page.entries.into_iter().map(|(id, value)| (id, Value(value))).collect(), page.next))
-        })
+        pages!(within.into(), |range| host::lists::entries(key, range), entries, Value)
     }
 
     /// The whole list: ids with values.

@@ -1,5 +1,6 @@
 //! Documents.
 
+use crate::range::pages;
 use crate::{Pages, Range, Result, host, named};
 
 named! {
@@ -53,10 +54,7 @@ impl<'k> Doc<'k> {
 impl<'k> Docs<'k> {
     /// Their keys.
     pub fn keys(&self, within: impl Into<Range>) -> Pages<'k, String> {
-        Pages::new(within.into().below(self.0), |range| {
-            let page = host::docs::keys(range)?;
-            Ok((page.keys, page.next))
-        })
+        pages!(within.into().below(self.0), |range| host::docs::keys(range), keys)
     }
 }
 

@@ -15,6 +15,8 @@ pub enum Error {
     Quota(String),
     /// The node, which cannot do this at present: its storage is full or read-only, or it is shutting down.
     Unavailable(String),
+    /// The module's author: what is stored is not the JSON that was expected, or what is to be stored has no such form.
+    Json(String),
 }
 
 /// A result with this crate's [`Error`].
@@ -27,6 +29,7 @@ impl fmt::Display for Error {
             Self::Invalid(what) => write!(f, "invalid: {what}"),
             Self::Quota(what) => write!(f, "over quota: {what}"),
             Self::Unavailable(why) => write!(f, "not available at present: {why}"),
+            Self::Json(why) => f.write_str(why),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! What a module answers and hears: [`on!`](crate::on).
 
 use crate::bindings::imports::numax::runtime::timers::Scope;
-use crate::{Change, Message, Named, Peer, Result, host};
+use crate::{Change, Error, Message, Named, Peer, Result, host};
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -81,8 +81,8 @@ impl Handlers {
         for timer in self.timers {
             match timer.when {
                 When::Every(period) => {
-                    let ms = u32::try_from(period.as_millis()).unwrap_or(u32::MAX);
-                    host::timers::every(timer.name, ms)?;
+                    let long = |_| Error::Invalid("a period has at most 49 days; take cron".into());
+                    host::timers::every(timer.name, period.as_millis().try_into().map_err(long)?)?;
                 }
                 When::Cron(expression) => {
                     host::timers::cron(timer.name, expression, Scope::OneNode)?;

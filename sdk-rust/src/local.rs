@@ -1,7 +1,7 @@
 //! Values of this node alone: durable, ordered, never replicated. What a turn writes here and to replicated values is one
 //! batch.
 
-use crate::range::many;
+use crate::range::{many, pages};
 use crate::{IntoValue, Pages, Range, Result, Value, host, turn};
 
 /// The value of a key; `None` when there is none.
@@ -34,10 +34,7 @@ pub fn remove(key: impl AsRef<str>) -> Result {
 
 /// Keys with their values.
 pub fn entries(within: impl Into<Range>) -> Pages<'static, (String, Value)> {
-    Pages::new(within.into(), |range| {
-        let page = host::local::entries(range)?;
-        Ok((page.entries.into_iter().map(|(key, value)| (key, Value(value))).collect(), page.next))
-    })
+    pages!(within.into(), |range| host::local::entries(range), entries, Value)
 }
 
 /// Removes the keys within a range, or as many as this turn still takes; false when some are left.

@@ -82,6 +82,17 @@ impl<T> Iterator for Pages<'_, T> {
     }
 }
 
+/// [`Pages`] over a listing of the host. Each interface has a type of its own for a page, so this is no function.
+macro_rules! pages {
+    ($within:expr, |$range:ident| $fetch:expr, $field:ident $(, $show:expr)?) => {
+        Pages::new($within, move |$range| {
+            let page = $fetch?;
+            Ok((page.$field$(.into_iter().map(|(name, value)| (name, $show(value))).collect())?, page.next))
+        })
+    };
+}
+pub(crate) use pages;
+
 /// Asks for the values of several names until it has all: an answer has those that fit a page.
 pub(crate) fn many<T>(
     names: impl IntoIterator<Item = impl Into<String>>,

@@ -1,6 +1,6 @@
 //! Values that are one thing each: counters and registers.
 
-use crate::range::many;
+use crate::range::{many, pages};
 use crate::{IntoValue, Pages, Range, Result, Value, host, named};
 
 named! {
@@ -34,10 +34,7 @@ impl<'k> Counters<'k> {
 
     /// Keys with their values.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, u64)> {
-        Pages::new(within.into().below(self.0), |range| {
-            let page = host::counters::entries(range)?;
-            Ok((page.entries, page.next))
-        })
+        pages!(within.into().below(self.0), |range| host::counters::entries(range), entries)
     }
 }
 
@@ -80,10 +77,7 @@ impl<'k> PnCounters<'k> {
 
     /// Keys with their values.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, i64)> {
-        Pages::new(within.into().below(self.0), |range| {
-            let page = host::pn_counters::entries(range)?;
-            Ok((page.entries, page.next))
-        })
+        pages!(within.into().below(self.0), |range| host::pn_counters::entries(range), entries)
     }
 }
 
@@ -138,9 +132,6 @@ impl<'k> Registers<'k> {
 
     /// Keys with their values.
     pub fn entries(&self, within: impl Into<Range>) -> Pages<'k, (String, Value)> {
-        Pages::new(within.into().below(self.0), |range| {
-            let page = host::registers::entries(range)?;
-            Ok((page.entries.into_iter().map(|(key, value)| (key, Value(value))).collect(), page.next))
-        })
+        pages!(within.into().below(self.0), |range| host::registers::entries(range), entries, Value)
     }
 }

@@ -17,11 +17,11 @@ impl Value {
     /// What the JSON says.
     ///
     /// # Errors
-    /// `Invalid` when it is none, or not that of a `T`.
+    /// `Json` when it is none, or not that of a `T`.
     #[cfg(feature = "json")]
     pub fn json<T: serde::de::DeserializeOwned>(&self) -> Result<T> {
         serde_json::from_slice(&self.0)
-            .map_err(|e| crate::Error::Invalid(format!("what is stored is no such JSON: {e}")))
+            .map_err(|e| crate::Error::Json(format!("what is stored is no such JSON: {e}")))
     }
 }
 
@@ -41,11 +41,14 @@ impl serde::Serialize for Value {
 }
 
 /// What can be stored: a text as its UTF-8, bytes as they are, and everything else by `Json(…)`.
+#[diagnostic::on_unimplemented(
+    note = "texts and bytes are stored as they are; anything else as `numax::Json(…)`"
+)]
 pub trait IntoValue {
     /// The bytes.
     ///
     /// # Errors
-    /// `Invalid` when it has no form in JSON.
+    /// `Json` when it has no form in JSON.
     fn into_value(self) -> Result<Vec<u8>>;
 }
 
@@ -84,6 +87,6 @@ pub struct Json<T = serde_json::Value>(pub T);
 #[cfg(feature = "json")]
 impl<T: serde::Serialize> IntoValue for Json<T> {
     fn into_value(self) -> Result<Vec<u8>> {
-        serde_json::to_vec(&self.0).map_err(|e| crate::Error::Invalid(format!("it has no form in JSON: {e}")))
+        serde_json::to_vec(&self.0).map_err(|e| crate::Error::Json(format!("it has no form in JSON: {e}")))
     }
 }

@@ -24,10 +24,10 @@ const LOG: List = List("log");
 numax::on! {
     http => handle,
     every(Duration::from_secs(30)) => || log("tick"),
-    cron("0 6 * * *") => || log("morning"), // in memory only
+    cron("0 6 * * *") => || log("morning"),
     watch(TODOS) => |changes: &[Change]| changes.iter().try_for_each(|change| log(&change.key)),
-    subscribe("orders.>") => |message: numax::Message| log(&message.topic), // in memory only
-    peer => |_| log("peer"), // in memory only
+    subscribe("orders.>") => |message: numax::Message| log(&message.topic),
+    peer => |_| log("peer"),
     init => || log("begin"),
     shutdown => || log("end"),
 }
@@ -51,6 +51,13 @@ fn handle(request: Request) -> Result {
             Counter("tries").increment(1)?;
             (how.parse::<u16>()?, how).into_response()
         }
+        ["POST", "echo"] => request.into_body().into_response(),
+        ["POST", "break"] => Body::stream(|out| {
+            writeln!(out, "begun")?;
+            Counter("tries").increment(1).map_err(std::io::Error::other)?;
+            Err(std::io::Error::other("as told"))
+        })
+        .into_response(),
         ["POST", "order"] => numax::publish("orders.new", "tea")?.into_response(),
         _ => Err(HttpError(404, "no such thing here"))?,
     })

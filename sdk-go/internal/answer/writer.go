@@ -7,6 +7,8 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
+
+	"numax.dev/sdk/turn"
 )
 
 // smallBody is held back before the head is sent: the length of an answer that fits is known and stands in its head, as
@@ -38,6 +40,7 @@ type writer struct {
 
 // Serve answers a request with h. A panic is logged, and answered with 500 as long as nothing has been sent.
 func Serve(h http.Handler, r *http.Request, to Sink) {
+	r.RemoteAddr = "0.0.0.0:0" // wasi:http does not say who asks, and middleware fails on what is no address
 	w := newWriter(to, r.Method == http.MethodHead)
 	w.close(run(h, w, r))
 }
@@ -128,6 +131,7 @@ func run(h http.Handler, w *writer, r *http.Request) (complete bool) {
 		if p == nil {
 			return
 		}
+		turn.Rollback()
 		if p != http.ErrAbortHandler {
 			fmt.Fprintf(os.Stderr, "http: panic serving %s %s: %v\n%s", r.Method, r.URL, p, debug.Stack())
 		}

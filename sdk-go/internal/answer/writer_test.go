@@ -2,10 +2,14 @@ package answer
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"numax.dev/sdk"
+	_ "numax.dev/sdk/internal/memory"
 )
 
 // memory is a sink that keeps the answer.
@@ -131,5 +135,18 @@ func TestAClientThatIsGoneIsAnError(t *testing.T) {
 	})
 	if !m.finished || m.complete {
 		t.Fatalf("%+v", m)
+	}
+}
+
+func TestAnAnswerThatIsBrokenOffTakesBack(t *testing.T) {
+	Serve(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if _, _, err := net.SplitHostPort(r.RemoteAddr); err != nil {
+			t.Error(err)
+		}
+		numax.Counter("tries").Increment(1)
+		panic(http.ErrAbortHandler)
+	}), &http.Request{}, &memory{})
+	if tries, err := numax.Counter("tries").Get(); tries != 0 || err != nil {
+		t.Error(tries, err)
 	}
 }

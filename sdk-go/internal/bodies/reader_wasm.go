@@ -18,11 +18,12 @@ type Reader struct {
 	body   *wasi_http_types.IncomingBody
 	stream *wasi_io_streams.InputStream
 	rest   []byte // read and not yet asked for
+	end    error  // why there is no more: a body that was cut off must not seem whole to who reads again
 }
 
 // NewReader reads what a message's Consume has given.
 func NewReader(body types.Result[*wasi_http_types.IncomingBody, types.Unit]) *Reader {
-	b := &Reader{}
+	b := &Reader{end: io.EOF}
 	if body.IsOk() {
 		b.body = body.Ok()
 		if s := b.body.Stream(); s.IsOk() {
@@ -63,16 +64,16 @@ func (b *Reader) Read(p []byte) (int, error) {
 // next waits for the next part. At its end the stream is let go, so that nobody waits for it again.
 func (b *Reader) next(size int) ([]byte, error) {
 	if b.stream == nil {
-		return nil, io.EOF
+		return nil, b.end
 	}
 	r := b.stream.BlockingRead(uint64(size))
 	if r.IsOk() {
 		return r.Ok(), nil
 	}
-	err := streamError(r.Err(), io.EOF)
+	b.end = streamError(r.Err(), io.EOF)
 	b.stream.Drop()
 	b.stream = nil
-	return nil, err
+	return nil, b.end
 }
 
 // Close lets the handles go, the stream before the body that it belongs to.

@@ -15,8 +15,8 @@ import (
 	"numax.dev/sdk/lifecycle"
 	"numax.dev/sdk/onchange"
 	"numax.dev/sdk/onhttp"
-	"numax.dev/sdk/onmessage" // in memory only
-	"numax.dev/sdk/onpeer"    // in memory only
+	"numax.dev/sdk/onmessage"
+	"numax.dev/sdk/onpeer"
 	"numax.dev/sdk/ontick"
 	"numax.dev/sdk/run" // in memory only
 	"numax.dev/sdk/turn"
@@ -45,7 +45,13 @@ func main() {
 	mux.Handle("POST /transfer", onhttp.Func(transfer))
 	onhttp.Handle(mux)
 
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, os.Getenv("GREETING")) })
+	mux.Handle("GET /{$}", onhttp.Func(func(*http.Request) (any, error) { return os.Getenv("GREETING"), nil }))
+	mux.HandleFunc("POST /echo", func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) })
+	mux.HandleFunc("POST /break", func(w http.ResponseWriter, _ *http.Request) {
+		w.(http.Flusher).Flush()
+		numax.Counter("tries").Increment(1)
+		panic("as told")
+	})
 	mux.HandleFunc("GET /export", func(w http.ResponseWriter, _ *http.Request) {
 		for todo, err := range todos.Entries() {
 			fmt.Fprintln(w, todo.Name, todo.Value, err)
@@ -63,15 +69,15 @@ func main() {
 		return nil, err
 	}))
 	ontick.Every(30*time.Second, func() error { hear("tick"); return numax.Counter("ticks").Increment(1) })
-	ontick.Cron("0 6 * * *", func() error { hear("morning"); return nil }) // in memory only
+	ontick.Cron("0 6 * * *", func() error { hear("morning"); return nil })
 	onchange.Watch(todos, func(changes []numax.Change) error {
 		for _, c := range changes {
 			hear(c.Key, c.Entries, map[bool]string{true: "there", false: "here"}[c.Remote])
 		}
 		return nil
 	})
-	onmessage.Subscribe("orders.>", func(m numax.Message) error { hear(m.Topic, m.Payload); return nil }) // in memory only
-	onpeer.Handle(func(p numax.Peer) error { hear(p.State); return nil })                                 // in memory only
+	onmessage.Subscribe("orders.>", func(m numax.Message) error { hear(m.Topic, m.Payload); return nil })
+	onpeer.Handle(func(p numax.Peer) error { hear(p.State); return nil })
 	lifecycle.Handle(log("begin"), log("end"))
 	run.Handle(log("run")) // in memory only
 }

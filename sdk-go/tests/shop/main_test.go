@@ -95,3 +95,8 @@ func TestTwoNodesAgreeWhenTheySeeEachOtherAgain(t *testing.T) {
 	want := `{"1":{"title":"later","done":false},"2":{"title":"milk","done":false}}`
 	equal(t, []string{todos(a), todos(b)}, []string{want, want})
 }
+
+func TestAStringIsNeverTakenForHTML(t *testing.T) {
+	t.Setenv("GREETING", "<script>")
+	equal(t, numaxtest.New(t, main).HTTP("GET", "/", "").Header().Get("Content-Type"), "text/plain; charset=utf-8")
+}

@@ -1,6 +1,6 @@
 // Functions that are called when members of the cluster come and go.
 
-import { callable } from '../values.js';
+import { callable, peer } from '../values.js';
 
 const noted = [];
 
@@ -8,7 +8,7 @@ export const onPeer = (f) => void noted.push(callable(f, 'what hears of members'
 
 /** `peer-handler`. */
 export const handler = {
-  async onPeer(peer) {
-    for (const f of noted) await f(peer);
+  async onPeer(given) {
+    for (const f of noted) await f(peer(given));
   },
 };

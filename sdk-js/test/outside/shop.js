@@ -36,13 +36,18 @@ app.post('/fail/:how', (c) => {
   if (how === 'object') register('a').set({ not: 'bytes' });
   return c.text(how, Number(how));
 });
+app.post('/echo', (c) => c.body(c.req.raw.body));
+app.post('/break', (c) => {
+  const pull = () => { counter('tries').increment(); throw new Error('as told'); };
+  return c.body(new ReadableStream({ pull }, { highWaterMark: 0 }));
+});
 app.post('/order', (c) => { publish('orders.new', json({ item: 'tea' })); return c.text('', Number(c.req.query('status') ?? 200)); });
 
 every(30_000, () => { heard.push('tick'); counter('ticks').increment(); });
-cron('0 6 * * *', () => { heard.push('morning'); }); // in memory only
+cron('0 6 * * *', () => { heard.push('morning'); });
 watch(todos, (changes) => { heard.push(...changes.map(({ key, entries, remote }) => `${key} ${entries} ${remote ? 'there' : 'here'}`)); });
-subscribe('orders.>', ({ topic, payload }) => { heard.push(`${topic} ${payload.json().item}`); }); // in memory only
-onPeer(({ state }) => { heard.push(state); }); // in memory only
+subscribe('orders.>', ({ topic, payload }) => { heard.push(`${topic} ${payload.json().item}`); });
+onPeer(({ state }) => { heard.push(state); });
 
 export function init() { list('log').insert('last', 'begin'); }
 export function shutdown() { list('log').insert('last', 'end'); }

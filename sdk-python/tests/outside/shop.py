@@ -3,7 +3,7 @@
 import os
 
 from numax import Counter, HttpError, Json, List, Map, PnCounter, Register, Request, Response, every, follow, publish, turn, watch
-from numax import cron, on_peer, subscribe  # in memory only
+from numax import cron, on_peer, subscribe
 
 heard = []
 todos = Map("todos")  # id → {"title": …, "done": …}
@@ -27,6 +27,10 @@ def http(request: Request):
             return (f"{key} {todo.text()}\n" for key, todo in todos)
         case ["POST", "fail", how]:
             return fail(how)
+        case ["POST", "echo"]:
+            return request.chunks()
+        case ["POST", "break"]:
+            return map(fail, ["error"])
         case ["POST", "order"]:
             publish("orders.new", Json({"item": "tea"}))
             return Response(status=request.query("status", int, 200))
@@ -63,10 +67,10 @@ def changed(changes):
 
 
 every(30, tick)
-cron("0 6 * * *", lambda: heard.append("morning"))  # in memory only
+cron("0 6 * * *", lambda: heard.append("morning"))
 watch(todos, changed)
-subscribe("orders.>", lambda message: heard.append(f"{message.topic} {message.payload.json()['item']}"))  # in memory only
-on_peer(lambda peer: heard.append(peer.state))  # in memory only
+subscribe("orders.>", lambda message: heard.append(f"{message.topic} {message.payload.json()['item']}"))
+on_peer(lambda peer: heard.append(peer.state))
 
 
 def init():

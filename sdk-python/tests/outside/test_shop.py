@@ -22,7 +22,7 @@ class Shop(unittest.TestCase):
         self.assertEqual(node.http("GET", "/export").text(), '1 {"title":"tea","done":false}\n')
         self.assertEqual(node.http("GET", "/events").status, 204)
         self.assertEqual(node.http("PUT", "/todos/1", "{").status, 400)
-        answer = node.http("GET", "/cookie", headers={"Cookie": "a=b; name=Ann", "user-agent": "x"})
+        answer = node.http("GET", "/cookie", headers={"Cookie": 'a={"b": 1}; name=Ann', "user-agent": "x"})
         self.assertEqual((answer.text(), answer.headers["x-agent"]), ("Ann", "x"))
 
     def test_a_transfer_never_does_half(self):

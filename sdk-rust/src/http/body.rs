@@ -9,9 +9,9 @@ type Writer = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()>>;
 /// The body of a request or of an answer: bytes, and perhaps more of it that is still to come or to be written.
 #[derive(Default)]
 pub struct Body {
-    pub(super) bytes: Vec<u8>,
+    pub(crate) bytes: Vec<u8>,
     /// What of a request follows the first megabyte.
-    pub(super) rest: Option<RefCell<Box<dyn Read>>>,
+    pub(crate) rest: Option<RefCell<Box<dyn Read + Send>>>,
     writer: Option<Writer>,
     /// The decoded segments of the request's path.
     pub(super) route: OnceCell<Vec<String>>,
@@ -29,11 +29,6 @@ impl Body {
         Self { writer: Some(Box::new(write)), ..Self::default() }
     }
 
-    #[cfg(target_arch = "wasm32")]
-    pub(super) fn of_request(bytes: Vec<u8>, rest: Option<Box<dyn Read>>) -> Self {
-        Self { bytes, rest: rest.map(RefCell::new), ..Self::default() }
-    }
-
     /// The first megabyte of a request, or all that is not a stream of an answer.
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
@@ -43,25 +38,29 @@ impl Body {
     ///
     /// # Errors
     /// When what is still to come cannot be read or written.
-    pub fn read(mut self) -> io::Result<Vec<u8>> {
-        if let Some(rest) = self.rest.take() {
-            rest.into_inner().read_to_end(&mut self.bytes)?;
-        }
-        let mut bytes = std::mem::take(&mut self.bytes);
-        self.write(&mut bytes)?;
-        Ok(bytes)
+    pub fn read(self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.write(&mut bytes).map(|()| bytes)
     }
 
-    /// Whether its length is known.
-    #[cfg(target_arch = "wasm32")]
-    pub(super) fn length(&self) -> Option<usize> {
-        self.writer.is_none().then_some(self.bytes.len())
+    /// Whether more follows its bytes.
+    pub fn is_stream(&self) -> bool {
+        self.rest.is_some() || self.writer.is_some()
     }
 
-    /// Writes what is no bytes yet.
     pub(super) fn write(self, out: &mut dyn Write) -> io::Result<()> {
+        out.write_all(&self.bytes)?;
+        if let Some(rest) = self.rest {
+            io::copy(&mut rest.into_inner(), out)?;
+        }
         self.writer.map_or(Ok(()), |write| write(out))
     }
+}
+
+/// The next part of what is still to come; none at its end.
+pub(crate) fn part(rest: &mut dyn Read) -> Option<io::Result<Vec<u8>>> {
+    let mut part = vec![0; 64 << 10];
+    rest.read(&mut part).map(|length| (length > 0).then(|| part[..length].to_vec())).transpose()
 }
 
 impl fmt::Debug for Body {

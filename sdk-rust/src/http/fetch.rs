@@ -42,7 +42,7 @@ impl Fetch {
 
     /// With a body.
     pub fn body(self, body: impl IntoValue) -> Self {
-        Self { body: body.into_value().map(|bytes| bytes.to_vec()), ..self }
+        Self { body: body.into_value(), ..self }
     }
 
     /// How long the server may be silent, instead of 30 s.

@@ -4,7 +4,7 @@
 //! 1 MiB is there before the handler runs; a larger one is read with [`RequestExt::chunks`]. What the turn has written leaves
 //! with the answer, and is taken back by an error, whatever its status.
 
-mod body;
+pub(crate) mod body;
 mod fetch;
 #[cfg(target_arch = "wasm32")]
 mod outgoing;
@@ -15,7 +15,7 @@ mod wasi;
 
 pub use body::Body;
 pub use fetch::{Fetch, fetch};
-pub use request::{Chunks, RequestExt};
+pub use request::RequestExt;
 #[cfg(feature = "axum")]
 pub(crate) use response::parts;
 pub use response::{HttpError, IntoResponse};

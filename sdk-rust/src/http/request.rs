@@ -1,8 +1,9 @@
 //! What a request says of itself.
 
+use super::body::part;
 use super::{HttpError, Request, Result};
 use std::fmt::Display;
-use std::io::{self, Read as _};
+use std::io;
 use std::str::FromStr;
 
 /// Shorter ways to what most handlers ask a request for.
@@ -30,14 +31,15 @@ pub trait RequestExt {
     fn json<T: serde::de::DeserializeOwned>(&self) -> Result<T>;
 
     /// The body, part by part, however large it is. To wait for a part ends the turn.
-    fn chunks(&self) -> Chunks<'_>;
+    fn chunks(&self) -> impl Iterator<Item = io::Result<Vec<u8>>>;
 }
 
 impl RequestExt for Request {
     fn route(&self) -> Vec<&str> {
-        let path = self.body().route.get_or_init(|| {
-            self.uri().path().split('/').filter(|s| !s.is_empty()).map(|segment| decoded(segment)).collect()
-        });
+        let path = self
+            .body()
+            .route
+            .get_or_init(|| self.uri().path().split('/').filter(|s| !s.is_empty()).map(decoded).collect());
         let method = if self.method() == "HEAD" { "GET" } else { self.method().as_str() };
         std::iter::once(method).chain(path.iter().map(String::as_str)).collect()
     }
@@ -73,34 +75,10 @@ impl RequestExt for Request {
             .map_err(|e| HttpError(400, format!("the body: {e}")))?)
     }
 
-    fn chunks(&self) -> Chunks<'_> {
-        Chunks { request: self, begun: false }
-    }
-}
-
-/// Parts of a request's body.
-pub struct Chunks<'a> {
-    request: &'a Request,
-    begun: bool,
-}
-
-impl Iterator for Chunks<'_> {
-    type Item = io::Result<Vec<u8>>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let body = self.request.body();
-        if !std::mem::replace(&mut self.begun, true) && !body.bytes.is_empty() {
-            return Some(Ok(body.bytes.clone()));
-        }
-        let mut part = vec![0; 64 << 10];
-        match body.rest.as_ref()?.borrow_mut().read(&mut part) {
-            Ok(0) => None,
-            Ok(length) => {
-                part.truncate(length);
-                Some(Ok(part))
-            }
-            Err(e) => Some(Err(e)),
-        }
+    fn chunks(&self) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+        let body = self.body();
+        let first = (!body.bytes.is_empty()).then(|| Ok(body.bytes.clone()));
+        first.into_iter().chain(std::iter::from_fn(|| part(&mut *body.rest.as_ref()?.borrow_mut())))
     }
 }
 

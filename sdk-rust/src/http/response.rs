@@ -90,16 +90,15 @@ impl<T: IntoResponse> IntoResponse for (u16, T) {
 
 /// Status and text for the client of an error of numax. The line that the policy lacks is for the operator.
 pub(crate) fn parts(error: &Error) -> (u16, String) {
-    let status = match error {
-        Error::Denied(_) => {
-            eprintln!("{error}");
-            return (403, "denied\n".to_owned());
-        }
-        Error::Invalid(_) => 400,
-        Error::Quota(_) => 429,
-        Error::Unavailable(_) => 503,
+    let (status, text) = match error {
+        Error::Invalid(_) => return (400, format!("{error}\n")),
+        Error::Quota(_) => return (429, format!("{error}\n")),
+        Error::Unavailable(_) => return (503, format!("{error}\n")),
+        Error::Denied(_) => (403, "denied\n"),
+        Error::Json(_) => (500, "internal error\n"),
     };
-    (status, format!("{error}\n"))
+    eprintln!("{error}");
+    (status, text.to_owned())
 }
 
 /// The answer to an error.
@@ -133,6 +132,8 @@ mod tests {
         assert_eq!(answer(HttpError(409, "no".to_owned())), (409, "no\n".into()));
         assert_eq!(answer(Error::Denied("counters = [\"x\"]".into())), (403, "denied\n".into()));
         assert_eq!(answer("a secret"), (500, "internal error\n".into()));
+        #[cfg(feature = "json")]
+        assert_eq!(answer(crate::Value("{".into()).json::<u8>().unwrap_err()).0, 500);
         assert_eq!(().into_response().status(), 204);
     }
 }

@@ -4,6 +4,7 @@ use super::{Body, IntoResponse as _, Request, Response};
 use crate::Handlers;
 use crate::bindings::imports::wasi::http::types as raw;
 use crate::bindings::imports::wasi::io::streams::{InputStream, OutputStream, StreamError};
+use std::cell::RefCell;
 use std::io::{self, Read, Write};
 
 /// What of a body is read before the handler runs: waiting for a body ends a turn, and handlers are to have one.
@@ -49,8 +50,11 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     }
     let mut rest = Vec::new();
     let more = room == 0 && body.part(&mut rest, STEP)?;
-    let rest = more.then(|| Box::new(io::Cursor::new(rest).chain(body)) as Box<dyn Read>);
-    request.body(Body::of_request(bytes, rest)).map_err(io::Error::other)
+    let mut whole = Body::from(bytes);
+    if more {
+        whole.rest = Some(RefCell::new(Box::new(io::Cursor::new(rest).chain(body))));
+    }
+    request.body(whole).map_err(io::Error::other)
 }
 
 /// What of a request or an answer is still to come. A stream goes before its body, and that before its message.
@@ -100,9 +104,9 @@ fn send(out: raw::ResponseOutparam, answer: Response) {
             eprintln!("the header {name} was left out: {error}");
         }
     }
-    if let Some(length) = body.length().filter(|_| !head.headers.contains_key("content-length")) {
+    if !body.is_stream() && !head.headers.contains_key("content-length") {
         // A known length spares the client the chunks.
-        let _ = headers.append("content-length", length.to_string().as_bytes());
+        let _ = headers.append("content-length", body.bytes.len().to_string().as_bytes());
     }
     let outgoing = raw::OutgoingResponse::new(headers);
     // Every status that the crate `http` takes is one.
@@ -110,13 +114,11 @@ fn send(out: raw::ResponseOutparam, answer: Response) {
     let sink = outgoing.body();
     raw::ResponseOutparam::set(out, Ok(outgoing));
     let Ok(sink) = sink else { return };
-    if let Ok(stream) = sink.write() {
-        let mut out = Outgoing(stream);
-        if let Err(e) = out.write_all(&body.bytes).and_then(|()| body.write(&mut out)) {
-            // Without its end the client sees that the body is not whole.
-            eprintln!("the answer was cut off: {e}");
-            return;
-        }
+    if let Ok(Err(e)) = sink.write().map(|stream| body.write(&mut Outgoing(stream))) {
+        // Without its end the client sees that the body is not whole.
+        crate::turn::rollback();
+        eprintln!("the answer was cut off: {e}");
+        return;
     }
     let _ = raw::OutgoingBody::finish(sink, None);
 }

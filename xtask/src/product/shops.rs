@@ -10,7 +10,7 @@ use std::net::{Shutdown, TcpStream};
 use std::path::PathBuf;
 use std::{fs, thread};
 
-/// Ends the lines of a shop that register what this host does not call yet, or would make a command of it.
+/// Ends the lines of a shop that would make a command of it.
 const LEFT_OUT: &str = "in memory only";
 
 const POLICY: &str = r#"version = 1
@@ -19,6 +19,9 @@ counters = ["*"]
 pn-counters = ["*"]
 maps = ["*"]
 lists = ["*"]
+cluster = true
+messaging.publish = ["orders.>"]
+messaging.subscribe = ["orders.>"]
 env = ["GREETING"]
 network.serve = true
 random = true
@@ -86,6 +89,12 @@ fn shop(bench: &Bench, language: Language) -> Result<()> {
     };
 
     cut_off(&url)?;
+    // Just beyond what is read before the handler runs: this client does not read before it has sent all.
+    let large = "x".repeat((1 << 20) + 100);
+    let (status, echo) = ask("POST", &format!("{url}/echo"), &large)?;
+    ensure!(status == 200 && echo == large, "/echo: {status}, {} bytes\n{}", echo.len(), node.stop());
+    let broken = ask("POST", &format!("{url}/break"), "");
+    ensure!(!matches!(broken, Ok((200, _))), "an answer that broke off seems whole: {broken:?}");
     for (method, path, body, status, begins) in [
         ("GET", "", "", 200, "Hi"),
         ("PUT", "todos/1", TODO, 204, ""),
