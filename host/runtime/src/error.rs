@@ -209,7 +209,12 @@ impl std::fmt::Display for ImportReport {
                 env!("CARGO_PKG_VERSION")
             ),
             ImportStatus::Version { offered } => {
-                write!(f, "{name}: wrong version; this node offers {offered}; build it for that")
+                write!(f, "{name}: wrong version; this node offers {offered}; build it again for that")?;
+                f.write_str(if name.starts_with("numax:") {
+                    ", with this program's `numax build`"
+                } else {
+                    ""
+                })
             }
             ImportStatus::Unknown { meant: Some(meant) } => {
                 write!(f, "{name}: unknown to this node; did you mean {meant}?")

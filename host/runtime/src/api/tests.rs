@@ -1,14 +1,16 @@
-//! What calls cost the host, which no guest can see.
+//! What no guest can see or bring about: what calls cost the host, and the order of two guests' calls.
 
 use super::page::within;
-use crate::bindings::host::common::Range;
+use crate::bindings::host::{common::Range, pn_counters::Host as _};
 use crate::session::{ModuleGrant, Session};
 use crate::{Allocation, Backend, Bus, Engine, EngineConfig, Runtime};
 use numax_crdt::{Key, Kind, NodeId};
 use numax_policy::Policy;
 use numax_replica::{Draft, Replica, ReplicaConfig};
 use numax_store::{MemDisk, MemGenerations};
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Waker};
 
 struct Alone(Replica, Bus);
 
@@ -42,11 +44,18 @@ async fn session() -> Session {
     (0..3000).for_each(|number| draft.register_set(&key(number), vec![0; 1000].into()).unwrap());
     replica.commit(draft.take()).await.unwrap();
     replica.view().unwrap();
+    let [session] = sessions(replica, "registers = ['2999']");
+    session
+}
+
+/// Sessions of one module.
+fn sessions<const N: usize>(replica: Replica, grants: &str) -> [Session; N] {
     let engine = Engine::new(EngineConfig { allocation: Allocation::OnDemand, ..EngineConfig::default() });
-    let policy = Policy::parse("[capabilities]\nregisters = ['2999']", "test").unwrap();
+    let policy = Policy::parse(&format!("[capabilities]\n{grants}"), "test").unwrap();
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), policy, None));
     let cpu = Arc::new(crate::instance::CpuMeter::new(None, Arc::default(), Arc::default()));
-    Session::new(grant, &Runtime::new(engine.unwrap(), Arc::new(Alone(replica, Bus::default()))), cpu)
+    let runtime = Runtime::new(engine.unwrap(), Arc::new(Alone(replica, Bus::default())));
+    [(); N].map(|()| Session::new(grant.clone(), &runtime, cpu.clone()))
 }
 
 #[tokio::test]
@@ -79,4 +88,50 @@ async fn a_turn_does_not_keep_all_that_it_has_read() {
         read.await.unwrap().unwrap();
     }
     assert!(attempts > 1, "the first row was still there");
+}
+
+/// Two turns move three of five each, unless less than nothing would be left. The bits of `order` say whose call is next.
+async fn move_stock(both: &mut [Session; 2], order: u32, lock: bool) -> (i64, i64) {
+    let [source, target] = ["source", "target"].map(|name| format!("{name} {order} {lock}"));
+    both[0].increment(source.clone(), 5).await.unwrap();
+    both[0].commit().await.unwrap();
+    let (mut done, mut left) = ([0; 2], [0; 2]);
+    // Who had to wait makes the rest of its calls afterwards.
+    for who in (0..10).map(|bit| (order >> bit & 1) as usize).chain([0, 1].repeat(5)) {
+        let session = &mut both[who];
+        match done[who] {
+            0 if lock => {
+                let taken = pin!(session.lock(source.clone())).poll(&mut Context::from_waker(Waker::noop()));
+                if taken.map(Result::unwrap).is_pending() {
+                    continue;
+                }
+            }
+            1 => session.decrement(source.clone(), 3).await.unwrap(),
+            2 => session.increment(target.clone(), 3).await.unwrap(),
+            3 => left[who] = session.get(source.clone()).await.unwrap(),
+            4 => {
+                if left[who] < 0 {
+                    session.rollback();
+                }
+                session.commit().await.unwrap();
+            }
+            _ => {}
+        }
+        done[who] += 1;
+    }
+    assert!(done.iter().all(|calls| *calls >= 5), "{order:010b}: {done:?}");
+    (both[0].get(source).await.unwrap(), both[0].get(target).await.unwrap())
+}
+
+#[tokio::test]
+async fn a_lock_keeps_stock_from_being_moved_twice_in_every_order_of_calls() {
+    let config = ReplicaConfig::new("", NodeId([1; 32]));
+    let replica = Replica::open_on(config, Arc::new(MemDisk::new()), Arc::new(MemGenerations::new()));
+    let mut both = sessions(replica.unwrap(), "pn-counters = ['*']");
+    let mut unlocked = std::collections::BTreeSet::new();
+    for order in (0..1_u32 << 10).filter(|order| order.count_ones() == 5) {
+        assert_eq!(move_stock(&mut both, order, true).await, (2, 3), "{order:010b}");
+        unlocked.insert(move_stock(&mut both, order, false).await);
+    }
+    assert_eq!(unlocked, [(2, 3), (-1, 6)].into(), "without it: once or twice, but never half");
 }

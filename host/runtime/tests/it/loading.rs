@@ -215,7 +215,7 @@ fn a_known_interface_in_another_version_is_told_apart() {
     assert!(
         text.contains(
             "numax:runtime/counters@0.9.0: wrong version; this node offers numax:runtime/counters@0.2.0"
-        ),
+        ) && text.contains("build it again for that, with this program's `numax build`"),
         "{text}"
     );
 }
