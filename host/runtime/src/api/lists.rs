@@ -70,18 +70,19 @@ impl Host for Session {
         self.read(List, &key, |d, key| d.list_size(key)).await
     }
 
-    async fn clear(&mut self, key: String, within: Range) -> Answer<bool> {
+    async fn clear(&mut self, key: String, mut within: Range) -> Answer<bool> {
         let key = self.writable(List, &key, 0)?;
-        let mut removed = 0;
+        let (limit, mut removed) = (within.limit, 0);
         loop {
             let ListPage { items, next } = elements(self, &key, &within).await?;
             let remove = |d: &mut Draft, (id, _): &(Position, Bytes)| d.list_remove(&key, id);
             if !page::remove_all(self, &items, &mut removed, remove).await? {
                 return Ok(false);
             }
-            if next.is_none() || within.limit > 0 && removed >= within.limit {
+            if next.is_none() || limit > 0 && removed >= limit {
                 return Ok(true);
             }
+            within.limit = limit.saturating_sub(removed);
         }
     }
 

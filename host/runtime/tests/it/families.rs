@@ -123,6 +123,9 @@ async fn a_list_of_several_pages_is_walked_in_order_with_what_the_turn_inserts()
     wanted.insert(501, (made[1].as_str().unwrap().to_owned(), "in the middle".to_owned()));
     assert_eq!(entries(&made[3]), wanted);
     assert_eq!(entries(&tell(&server, json!([["lists.entries", "l", {}]])).await[0]), wanted);
+    let cleared =
+        tell(&server, json!([["lists.clear", "l", {"limit": 1500}], ["lists.entries", "l", {}]])).await;
+    assert_eq!(entries(&cleared[1]), wanted[1500..]);
 }
 
 #[tokio::test]
