@@ -3,6 +3,7 @@
 mod cpu;
 mod data;
 mod memory;
+mod preempt;
 mod stack;
 mod store;
 

@@ -3,6 +3,7 @@
 use super::cpu::CpuMeter;
 use super::data::{Data, Outputs};
 use super::memory::MemoryLimit;
+use super::preempt::Preempt;
 use super::stack::describe;
 use crate::deterministic::FUEL_PER_MS;
 use crate::error::RunError;
@@ -78,6 +79,7 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     store.set_max_component_handles(2 * MAX_HANDLES);
     store.set_hostcall_fuel(HOSTCALL_BYTES);
     if store.data().deterministic.is_none() {
+        store.call_hook_async(Preempt);
         store.epoch_deadline_callback(move |store| {
             let Network { runtime, grant } = &store.data().hooks.network;
             if let Some(profiles) = runtime.engine().profiles() {

@@ -120,8 +120,6 @@ impl Scan {
             }
             let Some(last) = page.next.filter(|_| listing.count() < self.limit) else { break };
             rest = rest.behind(&last);
-            // A large `skip` walks the whole store, and no epoch interrupts the host.
-            tokio::task::yield_now().await;
         }
         listing.write(&mut c.memory)
     }

@@ -24,7 +24,6 @@ macro_rules! link {
     (@$l:ident $file:ident $name:ident [$($param:ident: $ty:ty,)*] [$($args:tt)*]) => {
         $l.func_wrap_async(NAMESPACE, stringify!($name), |mut caller: Caller<'_, Data>, ($($param,)*): ($($ty,)*)| {
             Box::new(async move {
-                caller.data_mut().session.preempt().await?;
                 let answer = async { $file::$name(Call::of(&mut caller)?, $($args)*).await }.await;
                 code(&caller.data().session, stringify!($name), answer)
             })
@@ -78,7 +77,6 @@ pub(super) fn build(engine: &Engine) -> Result<Linker<Data>> {
     l.func_wrap(NAMESPACE, "abort", system::abort)?;
     l.func_wrap_async(NAMESPACE, "host_log", |mut caller: Caller<'_, Data>, (ptr, len)| {
         Box::new(async move {
-            caller.data_mut().session.preempt().await?;
             let answer = async { system::host_log_v2(Call::of(&mut caller)?, Span { ptr, len }).await }.await;
             code(&caller.data().session, "host_log", answer).map(drop)
         })

@@ -10,7 +10,6 @@ mod error;
 mod grant;
 mod locks;
 mod outbox;
-mod preempt;
 mod quota;
 mod registrations;
 
@@ -349,7 +348,7 @@ impl Session {
         &mut self,
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
-        // The error ends the guest on its way there: see `check_cpu`.
+        // One call may take many steps. A guest that is refused here ends at its next function or call.
         self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         // Before the step, which cannot be taken back alone: so the count lags by one write.
         self.count_memory()?;
@@ -362,6 +361,22 @@ impl Session {
         self.gate.reach(seen);
         self.storage_failed |= matches!(result, Err(SessionError::Unavailable(_)));
         result
+    }
+
+    /// Lets others go first if the guest has let a tick pass.
+    ///
+    /// # Errors
+    /// If it has used up its CPU quota.
+    pub(crate) async fn preempt(&mut self) -> Result<(), RunError> {
+        if self.cpu.is_overdue() {
+            self.cpu.tick().map_err(|quota| self.out_of_cpu(quota))?.await;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn out_of_cpu(&self, quota: Duration) -> RunError {
+        self.grant.exceeded(Quota::Cpu);
+        RunError::CpuQuota { quota }
     }
 
     /// Counts what the turn has written and published as the module's memory.

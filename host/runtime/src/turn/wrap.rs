@@ -54,7 +54,6 @@ macro_rules! wrap {
             |mut cx: wasmtime::StoreContextMut<'_, $crate::instance::Data>, ($($arg,)*): ($($ty,)*)| {
                 Box::new(async move {
                     let $data = cx.data_mut();
-                    $data.session.preempt().await?;
                     $body
                 })
             },

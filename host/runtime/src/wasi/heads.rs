@@ -65,7 +65,6 @@ fn sets(l: &mut Linker<Data>, interface: &str) -> Result<()> {
         "[static]fields.from-list",
         |mut cx: StoreContextMut<'_, Data>, (entries,): (Vec<(String, Vec<u8>)>,)| {
             let d = cx.data_mut();
-            d.session.check_cpu()?;
             let made = HostFields::from_list(&mut d.http(), entries);
             Ok((match made {
                 Ok(made) => Ok(counted(d, made)?),

@@ -143,14 +143,43 @@ async fn a_profile_names_the_function_that_burns_the_time() {
 
 #[tokio::test]
 async fn calls_in_a_row_without_a_loop_are_held_to_the_quota() {
-    let text = format!(
-        r#"(module (import "nx" "hash_sha256" (func $hash (param i32 i32 i32 i32) (result i32)))
-            (memory (export "memory") 32) (func (export "run") {}))"#,
-        "(drop (call $hash (i32.const 0) (i32.const 1000000) (i32.const 0) (i32.const 32)))".repeat(3000)
+    let core = |import: &str, arguments: &str| {
+        format!(
+            r#"(module (import {import} (func $f (param {}) (result i32)))
+                (memory (export "memory") 32) (func (export "run") {}))"#,
+            "i32 ".repeat(arguments.matches("i32").count()),
+            format!("{arguments} call $f drop ").repeat(3000)
+        )
+    };
+    let legacy = core(r#""nx" "hash_sha256""#, "i32.const 0 i32.const 1000000 i32.const 0 i32.const 32");
+    let preview1 = core(r#""wasi_snapshot_preview1" "random_get""#, "i32.const 0 i32.const 1000000");
+    // wasmtime's own function, whose answer needs no allocator of the guest.
+    let component = format!(
+        r#"(component
+            (import "wasi:http/types@0.2.0" (instance $http
+                (export "fields" (type $fields (sub resource)))
+                (export "[constructor]fields" (func (result (own $fields))))
+                (export "[method]fields.has" (func (param "self" (borrow $fields)) (param "name" string) (result bool)))))
+            (core module $memory (memory (export "memory") 128))
+            (core instance $memory (instantiate $memory))
+            (alias core export $memory "memory" (core memory $bytes))
+            (core func $new (canon lower (func $http "[constructor]fields")))
+            (core func $has (canon lower (func $http "[method]fields.has") (memory $bytes)))
+            (core module $main
+                (import "" "new" (func $new (result i32)))
+                (import "" "has" (func $has (param i32 i32 i32) (result i32)))
+                (func (export "run") (result i32) (local i32) call $new local.set 0 {} i32.const 0))
+            (core instance $main (instantiate $main (with "" (instance (export "new" (func $new)) (export "has" (func $has))))))
+            (func $run (result (result)) (canon lift (core func $main "run")))
+            (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#,
+        "local.get 0 i32.const 0 i32.const 8000000 call $has drop ".repeat(3000)
     );
-    let (node, engine, policy) = (Node::new(), new_engine(10), policy("[quotas]\ncpu_ms_per_run = 20"));
-    let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
-    let module = artifact.unwrap().load(&engine).unwrap();
-    let ended = Runtime::new(engine, node.backend()).run_command(&module).await;
-    assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{ended:?}");
+    let (node, engine) = (Node::new(), new_engine(10));
+    for (name, text) in [("component", component), ("preview 1", preview1), ("legacy", legacy)] {
+        let policy = policy("capabilities.random = true\nquotas.cpu_ms_per_run = 20");
+        let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
+        let module = artifact.unwrap().load(&engine).unwrap();
+        let ended = Runtime::new(engine.clone(), node.backend()).run_command(&module).await;
+        assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{name}: {ended:?}");
+    }
 }

@@ -107,7 +107,6 @@ impl Bucket {
             bytes += size_of::<(String, Vec<u8>)>() + key.len() + value.as_ref().map_or(0, Vec::len);
             fits("answer", bytes, MAX_ANSWER)?;
             found.push((key, value));
-            tokio::task::consume_budget().await;
         }
         Ok(found)
     }
@@ -159,8 +158,6 @@ impl Bucket {
                 return Ok(all);
             }
             after = next;
-            // No epoch interrupts the host.
-            tokio::task::yield_now().await;
         }
     }
 }

@@ -5,7 +5,6 @@ use super::bucket::Bucket;
 use super::{Answer, Failure};
 use crate::instance::Data;
 use crate::session::SessionError;
-use tokio::task::consume_budget;
 use wasmtime::Result;
 use wasmtime::component::{ComponentType, Linker, LinkerInstance, Lower, Resource, ResourceType};
 
@@ -126,14 +125,12 @@ fn batch_writes(l: &mut Instance<'_>) -> Result<()> {
     on_bucket!(l, "set-many", Error, |d, b, entries: Vec<(String, Vec<u8>)>| {
         for (key, value) in entries {
             b.set(d, &key, &value).await?;
-            consume_budget().await;
         }
         Ok(())
     });
     on_bucket!(l, "delete-many", Error, |d, b, keys: Vec<String>| {
         for key in keys {
             b.delete(&mut d.session, &key).await?;
-            consume_budget().await;
         }
         Ok(())
     });

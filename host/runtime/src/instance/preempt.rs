@@ -1,0 +1,29 @@
+//! Interrupts a guest at its calls of the host. wasmtime looks at the epoch only where a function or a loop of the guest
+//! begins, so thousands of costly calls in a row, without either, would hold their thread to the end.
+
+use super::data::Data;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::Poll;
+use wasmtime::{CallHook, CallHookHandler, Result, StoreContextMut};
+
+pub(crate) struct Preempt;
+
+impl CallHookHandler<Data> for Preempt {
+    // Written out, because `async_trait` would allocate twice for every call of the host.
+    fn handle_call_event<'hook, 'store, 'future>(
+        &'hook self,
+        mut store: StoreContextMut<'store, Data>,
+        event: CallHook,
+    ) -> Pin<Box<dyn Future<Output = Result<()>> + Send + 'future>>
+    where
+        'hook: 'future,
+        'store: 'future,
+    {
+        if matches!(event, CallHook::CallingHost) && store.data().cpu.is_overdue() {
+            return Box::pin(async move { Ok(store.data_mut().session.preempt().await?) });
+        }
+        // This future has no size, so its box allocates nothing.
+        Box::pin(poll_fn(|_| Poll::Ready(Ok(()))))
+    }
+}
