@@ -2,10 +2,59 @@
 
 use std::{
     fs::{File, Metadata},
-    io::{self, ErrorKind},
+    io::{self, ErrorKind, Read},
     path::Path,
     time::SystemTime,
 };
+
+#[cfg(unix)]
+use rustix::fs::{Mode, OFlags};
+
+/// Opening a pipe would wait for its writer, and a terminal could become this process's.
+#[cfg(unix)]
+const READ: OFlags = OFlags::RDONLY.union(OFlags::NONBLOCK).union(OFlags::NOCTTY).union(OFlags::CLOEXEC);
+
+/// Reads a file that somebody else may have put there. What is judged is the open file, not its name.
+///
+/// # Errors
+/// For a pipe, a device, and more than `max_bytes`. Else the system's.
+pub fn read_regular(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
+    #[cfg(unix)]
+    let file = File::from(rustix::fs::open(path, READ, Mode::empty())?);
+    #[cfg(not(unix))]
+    let file = File::open(path)?;
+    let about = file.metadata()?;
+    // Of a folder the system's error says more.
+    if !about.is_dir() && (!about.is_file() || about.len() > max_bytes) {
+        return Err(io::Error::other(format!("it must be a regular file of at most {max_bytes} bytes")));
+    }
+    let mut bytes = Vec::with_capacity(usize::try_from(about.len()).unwrap_or_default());
+    file.take(max_bytes).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Opens a canonical path for reading, folder by folder, and follows no link that has got into it since it was resolved.
+/// Windows, where making a link is a privilege, follows them.
+///
+/// # Errors
+/// If any part is a link. Else the system's.
+pub fn open_canonical(path: &Path) -> io::Result<File> {
+    #[cfg(unix)]
+    {
+        use rustix::fs::{open, openat};
+        let through = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        // So a folder on the way need not be readable.
+        #[cfg(target_os = "linux")]
+        let through = through | OFlags::PATH;
+        let mut parts = path.strip_prefix("/").map_err(|_| ErrorKind::InvalidInput)?.iter();
+        let name = parts.next_back().ok_or(ErrorKind::IsADirectory)?;
+        let root = open("/", through, Mode::empty())?;
+        let folder = parts.try_fold(root, |folder, part| openat(folder, part, through, Mode::empty()))?;
+        Ok(openat(folder, name, READ | OFlags::NOFOLLOW, Mode::empty())?.into())
+    }
+    #[cfg(not(unix))]
+    File::open(path)
+}
 
 /// Reads from a position on, and gives how many bytes there were: none at the end of the file.
 ///

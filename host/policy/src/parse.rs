@@ -8,7 +8,7 @@ use numax_crdt::limits::RESERVED_PREFIX;
 use crate::capability::{Access, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
-use crate::policy::{BUILT, Http, Policy, PolicyError, Quotas, Reuse, WasiVersion};
+use crate::policy::{BUILT, Http, Policy, Quotas, Reuse, WasiVersion};
 use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::TomlError;
@@ -19,18 +19,8 @@ const CAPABILITIES: &[&str] = &["keyvalue", "cluster", "messaging", "network", "
 /// The same in the words of the first generation. Its families stood under `crdt`.
 const OLD: &[&str] = &["db", "crdt", "net"];
 
-impl Policy {
-    /// Reads a policy. `file` is the name that errors show, and from where the folders of `fs` count.
-    ///
-    /// # Errors
-    /// [`PolicyError::Invalid`] with everything that is wrong, each with its place.
-    pub fn parse(text: &str, file: &str) -> Result<Self, PolicyError> {
-        policy(text, file).map_err(PolicyError::Invalid)
-    }
-}
-
 /// Reads a whole policy.
-fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
+pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
     read(file, text, ROOT, |root| {
         let mut policy = Policy { text: text.to_owned(), ..Policy::default_denied() };
         version(root);

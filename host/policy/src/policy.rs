@@ -1,49 +1,14 @@
 //! The policy of one module.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::capability::{Access, Capability, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
-use crate::toml_report::TomlError;
 
 /// How a policy begins that `numax build` has put beside a component.
 pub const BUILT: &str = "# Written by `numax build`";
-
-/// Why there is no policy.
-#[derive(Debug, thiserror::Error)]
-pub enum PolicyError {
-    /// There is no file beside the module.
-    #[error(
-        "{module} has no policy: {path} does not exist, and a module without a policy does not start\n\
-         make the least one with:  numax policy init {module}"
-    )]
-    Missing {
-        /// The module.
-        module: String,
-        /// Where its policy is looked for.
-        path: String,
-    },
-    /// A project was named, not a module.
-    #[error("{path} is a folder, not a component: `numax build {path}` makes one and prints its name")]
-    Folder {
-        /// The folder.
-        path: String,
-    },
-    /// The file cannot be read.
-    #[error("cannot read the policy {path}: {source}")]
-    Read {
-        /// The file.
-        path: String,
-        /// Why.
-        source: io::Error,
-    },
-    /// The file is wrong.
-    #[error("{0}")]
-    Invalid(TomlError),
-}
 
 /// Which WASI a module may use.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -134,49 +99,6 @@ impl Policy {
     #[must_use]
     pub fn default_denied() -> Self {
         Self::default()
-    }
-
-    /// Reads a policy file.
-    ///
-    /// # Errors
-    /// If it cannot be read, or as [`Policy::parse`].
-    pub fn load(path: &Path) -> Result<Self, PolicyError> {
-        let file = path.display().to_string();
-        match std::fs::read_to_string(path) {
-            Ok(text) => Self::parse(&text, &file),
-            Err(source) => Err(PolicyError::Read { path: file, source }),
-        }
-    }
-
-    /// Reads the policy beside a module (see [`path_for`]).
-    ///
-    /// # Errors
-    /// [`PolicyError::Missing`] if there is none, or as [`Policy::load`].
-    pub fn load_beside(module: &Path) -> Result<Self, PolicyError> {
-        let path = path_for(module);
-        match Self::load(&path) {
-            _ if module.is_dir() => Err(PolicyError::Folder { path: module.display().to_string() }),
-            Err(PolicyError::Read { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
-                Err(PolicyError::Missing {
-                    module: module.display().to_string(),
-                    path: path.display().to_string(),
-                })
-            }
-            other => other,
-        }
-    }
-
-    /// The project's own policy, if the copy of it that `numax build` put beside the module is older: edits count from the
-    /// next build on, and nothing else would say so.
-    #[must_use]
-    pub fn newer_source(module: &Path) -> Option<PathBuf> {
-        let text = std::fs::read_to_string(path_for(module)).ok()?;
-        let (first, copy) = text.split_once('\n')?;
-        let name = module.file_stem()?.to_string_lossy();
-        let source =
-            in_project(&module.parent()?.join(".."), &name).into_iter().find(|path| path.is_file())?;
-        let differs = std::fs::read_to_string(&source).is_ok_and(|own| own != copy);
-        (first.starts_with(BUILT) && differs).then_some(source)
     }
 
     /// The text that it was read from, which is what a signature covers.
@@ -307,17 +229,4 @@ impl Policy {
     pub fn quotas(&self) -> &Quotas {
         &self.quotas
     }
-}
-
-/// Where somebody may have written the policy of a project's module, the first that is there counting.
-#[must_use]
-pub fn in_project(project: &Path, name: &str) -> [PathBuf; 2] {
-    [project.join(format!("{name}.policy.toml")), project.join("policy.toml")]
-}
-
-/// Where the policy of a module is: `<stem>.policy.toml` beside it.
-#[must_use]
-pub fn path_for(module: &Path) -> PathBuf {
-    let stem = module.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-    module.with_file_name(format!("{stem}.policy.toml"))
 }

@@ -101,7 +101,7 @@ impl ModuleConfig {
     /// # Errors
     /// If that is missing or wrong.
     pub fn read_policy(&self) -> Result<Policy, PolicyError> {
-        self.policy.as_deref().map_or_else(|| Policy::load_beside(&self.path), Policy::load)
+        self.policy.as_deref().map_or_else(|| Policy::load_beside(&self.path), Policy::load_regular)
     }
 
     /// What the module is called.

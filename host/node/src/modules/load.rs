@@ -1,12 +1,11 @@
 //! From a module's files to a loaded module.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use numax_policy::Policy;
-use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, LoadError, Module, ModuleOptions};
+use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions};
 
 use super::ModuleError;
 use crate::NodeError;
@@ -15,23 +14,6 @@ use crate::signing::{Subject, Verifier};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
-
-/// Bytes of a module's file: the most that the parser of WebAssembly takes.
-const MAX_MODULE: u64 = 1 << 30;
-
-/// Bytes of a policy's file.
-const MAX_POLICY: u64 = 1 << 20;
-
-/// Refuses pipes, devices and huge files: modules load one at a time, so a read that never ends would hold up all of them.
-/// Missing files and folders are left to the reader, whose errors say more.
-pub(crate) fn ensure_regular(path: &Path, max_bytes: u64) -> io::Result<()> {
-    match path.metadata() {
-        Ok(about) if !about.is_dir() && (!about.is_file() || about.len() > max_bytes) => {
-            Err(io::Error::other(format!("it must be a regular file of at most {max_bytes} bytes")))
-        }
-        _ => Ok(()),
-    }
-}
 
 /// The engine of a node.
 pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engine, ModuleError> {
@@ -78,9 +60,6 @@ pub async fn load(
     let verifier = Verifier::new(node);
     let loading = blocking(move || {
         let name = config.name();
-        for (path, max_bytes) in [(config.path.clone(), MAX_MODULE), (config.policy_path(), MAX_POLICY)] {
-            ensure_regular(&path, max_bytes).map_err(|source| LoadError::Read { path, source })?;
-        }
         let (policy, policy_path) = (config.read_policy(), config.policy_path());
         if config.policy.is_none()
             && let Some(source) = Policy::newer_source(&config.path)

@@ -30,7 +30,6 @@ use keeper::{First, Keeper, Kept};
 
 pub use error::ModuleError;
 pub use keeper::{State, Status};
-pub(crate) use load::ensure_regular;
 pub use load::{audit_log, load};
 
 /// Everything that runs on a node. Clones are the same.

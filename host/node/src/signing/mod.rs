@@ -15,7 +15,6 @@ use numax_policy::Policy;
 use numax_policy::signature::{Signed, Statement, path_for};
 
 use crate::config::NodeConfig;
-use crate::modules::ensure_regular;
 use serials::Serials;
 
 /// Bytes of a signature file, which has some 600.
@@ -173,9 +172,9 @@ impl Verifier {
 }
 
 fn read(file: &Path) -> Result<Option<Signed>, Reason> {
-    match ensure_regular(file, MAX_SIGNATURE).and_then(|()| std::fs::read_to_string(file)) {
-        Ok(text) => Ok(Some(
-            Signed::parse(&text, &file.display().to_string())
+    match numax_os::files::read_regular(file, MAX_SIGNATURE) {
+        Ok(bytes) => Ok(Some(
+            Signed::parse(&String::from_utf8_lossy(&bytes), &file.display().to_string())
                 .map_err(|_| Reason::Malformed(file.to_owned()))?,
         )),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

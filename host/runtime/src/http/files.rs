@@ -9,8 +9,9 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty};
+use numax_os::files::open_canonical;
 use percent_encoding::percent_decode_str;
-use std::fs::{File, Metadata};
+use std::fs::Metadata;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -177,7 +178,7 @@ impl Stored {
 
     /// The first piece of these bytes.
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {
-        let mut file = File::open(&self.path)?;
+        let mut file = open_canonical(&self.path)?;
         let about = file.metadata()?;
         if (about.len(), about.modified().ok()) != (self.length, self.modified) {
             return Err(io::Error::other("it has changed while it was sent"));
@@ -338,6 +339,22 @@ mod tests {
             "/.",
         ] {
             assert_eq!(name(path), None, "{path}");
+        }
+    }
+
+    #[test]
+    fn a_link_that_comes_after_the_check_is_not_followed() {
+        for swapped in ["public/docs/page", "public/docs", "public"] {
+            let root = tempfile::tempdir().unwrap();
+            let at = |name| root.path().canonicalize().unwrap().join(name);
+            std::fs::create_dir_all(at("public/docs")).unwrap();
+            std::fs::write(at("public/docs/page"), "text").unwrap();
+            let file = Stored::at(&at("public"), at("public/docs/page")).unwrap();
+            assert_eq!(file.read(&(0..4)).unwrap(), "text");
+            // Length and time stay the same.
+            std::fs::rename(at(swapped), at("outside")).unwrap();
+            numax_os::files::symlink(at("outside"), at(swapped)).unwrap();
+            assert!(file.read(&(0..4)).is_err(), "{swapped}");
         }
     }
 

@@ -6,10 +6,14 @@ use crate::engine::Engine;
 use crate::error::{ImportReport, LoadError};
 use crate::legacy::{Program, Settings};
 use crate::session::ModuleGrant;
+use numax_os::files::read_regular;
 use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
+
+/// Bytes of a module's file: the most that the parser of WebAssembly takes.
+const MAX_MODULE: u64 = 1 << 30;
 
 /// A component with its policy. Nothing of it is compiled, so that it can be looked at within milliseconds.
 #[derive(Clone, Debug)]
@@ -34,8 +38,8 @@ impl Artifact {
         if options.name.is_empty() {
             options.name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         }
-        let component =
-            std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
+        let component = read_regular(path, MAX_MODULE)
+            .map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
         let files = policy.files(path).map(|folder| with_real_parent(&folder).unwrap_or(folder));
         Ok(Artifact { files, path: Some(path.to_owned()), ..Artifact::new(component, policy, options)? })
     }

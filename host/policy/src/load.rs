@@ -1,0 +1,125 @@
+//! Where a policy's file is, and reading it.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::policy::{BUILT, Policy};
+use crate::toml_report::TomlError;
+
+/// Bytes of a module's policy.
+const MAX_POLICY: u64 = 1 << 20;
+
+/// Why there is no policy.
+#[derive(Debug, thiserror::Error)]
+pub enum PolicyError {
+    /// There is no file beside the module.
+    #[error(
+        "{module} has no policy: {path} does not exist, and a module without a policy does not start\n\
+         make the least one with:  numax policy init {module}"
+    )]
+    Missing {
+        /// The module.
+        module: String,
+        /// Where its policy is looked for.
+        path: String,
+    },
+    /// A project was named, not a module.
+    #[error("{path} is a folder, not a component: `numax build {path}` makes one and prints its name")]
+    Folder {
+        /// The folder.
+        path: String,
+    },
+    /// The file cannot be read.
+    #[error("cannot read the policy {path}: {source}")]
+    Read {
+        /// The file.
+        path: String,
+        /// Why.
+        source: io::Error,
+    },
+    /// The file is wrong.
+    #[error("{0}")]
+    Invalid(TomlError),
+}
+
+impl Policy {
+    /// Reads a policy. `file` is the name that errors show, and from where the folders of `fs` count.
+    ///
+    /// # Errors
+    /// [`PolicyError::Invalid`] with everything that is wrong, each with its place.
+    pub fn parse(text: &str, file: &str) -> Result<Self, PolicyError> {
+        crate::parse::policy(text, file).map_err(PolicyError::Invalid)
+    }
+
+    /// Reads a policy file.
+    ///
+    /// # Errors
+    /// If it cannot be read, or as [`Policy::parse`].
+    pub fn load(path: &Path) -> Result<Self, PolicyError> {
+        Self::from_file(path, std::fs::read_to_string(path))
+    }
+
+    /// The same for a node, which loads one module at a time: a read that never ends would hold up all of them.
+    ///
+    /// # Errors
+    /// As [`Policy::load`], and for pipes, devices and huge files.
+    pub fn load_regular(path: &Path) -> Result<Self, PolicyError> {
+        Self::from_file(path, read_regular(path))
+    }
+
+    fn from_file(path: &Path, text: io::Result<String>) -> Result<Self, PolicyError> {
+        let file = path.display().to_string();
+        match text {
+            Ok(text) => Self::parse(&text, &file),
+            Err(source) => Err(PolicyError::Read { path: file, source }),
+        }
+    }
+
+    /// Reads the policy beside a module (see [`path_for`]).
+    ///
+    /// # Errors
+    /// [`PolicyError::Missing`] if there is none, or as [`Policy::load_regular`].
+    pub fn load_beside(module: &Path) -> Result<Self, PolicyError> {
+        let path = path_for(module);
+        match Self::load_regular(&path) {
+            _ if module.is_dir() => Err(PolicyError::Folder { path: module.display().to_string() }),
+            Err(PolicyError::Read { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
+                Err(PolicyError::Missing {
+                    module: module.display().to_string(),
+                    path: path.display().to_string(),
+                })
+            }
+            other => other,
+        }
+    }
+
+    /// The project's own policy, if the copy of it that `numax build` put beside the module is older: edits count from the
+    /// next build on, and nothing else would say so.
+    #[must_use]
+    pub fn newer_source(module: &Path) -> Option<PathBuf> {
+        let text = read_regular(&path_for(module)).ok()?;
+        let (first, copy) = text.split_once('\n')?;
+        let name = module.file_stem()?.to_string_lossy();
+        let source =
+            in_project(&module.parent()?.join(".."), &name).into_iter().find(|path| path.is_file())?;
+        let differs = read_regular(&source).is_ok_and(|own| own != copy);
+        (first.starts_with(BUILT) && differs).then_some(source)
+    }
+}
+
+fn read_regular(path: &Path) -> io::Result<String> {
+    io::read_to_string(numax_os::files::read_regular(path, MAX_POLICY)?.as_slice())
+}
+
+/// Where somebody may have written the policy of a project's module, the first that is there counting.
+#[must_use]
+pub fn in_project(project: &Path, name: &str) -> [PathBuf; 2] {
+    [project.join(format!("{name}.policy.toml")), project.join("policy.toml")]
+}
+
+/// Where the policy of a module is: `<stem>.policy.toml` beside it.
+#[must_use]
+pub fn path_for(module: &Path) -> PathBuf {
+    let stem = module.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
+    module.with_file_name(format!("{stem}.policy.toml"))
+}
