@@ -18,6 +18,7 @@ pub(crate) mod heads;
 mod hooks;
 mod pipe;
 mod stdio;
+mod throttle;
 
 pub(crate) use hooks::{Hooks, WAITING};
 pub(crate) use stdio::LineLog;
@@ -28,6 +29,7 @@ use crate::module::Module;
 use clocks::Stopped;
 use pipe::Pipe;
 use std::sync::Arc;
+use throttle::Throttled;
 use wasmtime_wasi::WasiCtxBuilder;
 
 /// Random bytes that one call may ask for: enough for a key or a buffer, too few to hold a thread.
@@ -55,6 +57,10 @@ pub(crate) fn context(
         Stdio::To([out, err]) => {
             b.stdout(Pipe::new(out)).stderr(Pipe::new(err));
         }
+        Stdio::Inherit if deterministic.is_none() => {
+            b.inherit_stdout().stderr(Throttled::new(std::io::stderr()));
+        }
+        // A guest can tell whether it has to wait, so that would differ from run to run.
         Stdio::Inherit => {
             b.inherit_stdout().inherit_stderr();
         }

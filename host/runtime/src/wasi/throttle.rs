@@ -1,0 +1,98 @@
+//! Standard error of a command that shares it with the node's log. A command that writes too much has to wait; dropping
+//! instead would lose its last words, which say why it failed.
+
+use bytes::Bytes;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::io::AsyncWrite;
+use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
+use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
+
+/// The time that a byte costs: 250 kB a second, about what other modules may log.
+const BYTE: Duration = Duration::from_micros(4);
+
+/// How far a command may be ahead of that before it waits.
+const BURST: Duration = Duration::from_secs(4);
+
+/// What a guest may write at once.
+const PERMIT: usize = 64 << 10;
+
+/// A standard stream, or one handle of it.
+pub(super) struct Throttled<S> {
+    inner: S,
+    /// When all that was written is paid for.
+    paid: Arc<Mutex<Instant>>,
+}
+
+impl<S> Throttled<S> {
+    pub(super) fn new(inner: S) -> Self {
+        Throttled { inner, paid: Arc::new(Mutex::new(Instant::now())) }
+    }
+
+    /// Counts so many bytes, and says how long to wait behind them.
+    fn wait_after(&self, bytes: usize) -> Duration {
+        let (mut paid, now) = (self.paid.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        *paid = now.max(*paid) + BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+        paid.saturating_duration_since(now + BURST)
+    }
+}
+
+impl<S: IsTerminal> IsTerminal for Throttled<S> {
+    fn is_terminal(&self) -> bool {
+        self.inner.is_terminal()
+    }
+}
+
+impl<S: StdoutStream> StdoutStream for Throttled<S> {
+    // For WASI 0.3, which is not linked.
+    fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
+        self.inner.async_stream()
+    }
+
+    fn p2_stream(&self) -> Box<dyn OutputStream> {
+        Box::new(Throttled { inner: self.inner.p2_stream(), paid: self.paid.clone() })
+    }
+}
+
+#[async_trait::async_trait]
+impl Pollable for Throttled<Box<dyn OutputStream>> {
+    async fn ready(&mut self) {
+        let wait = self.wait_after(0);
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        self.inner.ready().await;
+    }
+}
+
+impl OutputStream for Throttled<Box<dyn OutputStream>> {
+    fn write(&mut self, bytes: Bytes) -> StreamResult<()> {
+        // Several handles may each have a permit.
+        if self.wait_after(bytes.len()) > BURST {
+            return Err(StreamError::trap("a write that was not permitted"));
+        }
+        self.inner.write(bytes)
+    }
+
+    fn flush(&mut self) -> StreamResult<()> {
+        self.inner.flush()
+    }
+
+    fn check_write(&mut self) -> StreamResult<usize> {
+        Ok(if self.wait_after(0).is_zero() { self.inner.check_write()?.min(PERMIT) } else { 0 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_flood_has_to_wait_on_every_handle_and_traps_if_it_does_not() {
+        let (stderr, piece) = (Throttled::new(std::io::empty()), Bytes::from(vec![0; PERMIT]));
+        let write = || stderr.p2_stream().write(piece.clone());
+        assert!((0..1000).any(|_| write().is_ok() && stderr.p2_stream().check_write().unwrap() == 0));
+        assert_eq!(stderr.p2_stream().write_ready().await.unwrap(), PERMIT);
+        assert!((0..1000).any(|_| matches!(write(), Err(StreamError::Trap(_)))));
+    }
+}
