@@ -129,3 +129,22 @@ impl<'p> BuildCtx<'p> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_projects_of_a_user_share_their_tools() {
+        let name = format!("test-{}", std::process::id());
+        let [first, second] = [(); 2].map(|()| {
+            let folder = tempfile::tempdir().unwrap();
+            fs::write(folder.path().join("package.json"), "{}").unwrap();
+            let project = Project::open(folder.path()).unwrap();
+            BuildCtx::new(&project, &mut BuildOptions::default()).tools(&name).unwrap().0
+        });
+        assert_eq!(first, second);
+        fs::remove_file(first.with_extension("lock")).unwrap();
+        fs::remove_dir(first).unwrap();
+    }
+}

@@ -91,3 +91,45 @@ impl Body for Received {
         self.announced.map(SizeHint::with_exact).unwrap_or_default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::AsyncWriteExt;
+
+    fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
+        let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
+        [&length[1..], &[kind, flags, 0, 0, 0, stream], payload].concat()
+    }
+
+    /// The most memory that an unread body takes whose 200 small pieces come between large frames of no meaning.
+    fn peak<B>(keep: impl FnOnce(RecvStream) -> B) -> u64 {
+        let exchange = async {
+            let (mut client, server) = tokio::io::duplex(16 << 10);
+            // No settings, then POST http:///.
+            let start = [
+                b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".into(),
+                frame(4, 0, 0, &[]),
+                frame(1, 4, 1, &[0x83, 0x86, 0x84]),
+            ];
+            client.write_all(&start.concat()).await.unwrap();
+            let mut server = h2::server::handshake(server).await.unwrap();
+            let (request, _respond) = server.accept().await.unwrap().unwrap();
+            let _unread = keep(request.into_body());
+            tokio::spawn(async move { server.accept().await });
+            let piece = [frame(0, 0, 1, &[0; 300]), frame(0xf0, 0, 0, &[0; 16_000])].concat();
+            for _ in 0..200 {
+                client.write_all(&piece).await.unwrap();
+            }
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        allocation_counter::measure(|| runtime.block_on(exchange)).bytes_max
+    }
+
+    #[test]
+    fn an_unread_body_holds_its_bytes_and_not_the_buffers_they_came_in() {
+        let (ours, plain) = (peak(|stream| Received::new(stream, None)), peak(|stream| stream));
+        assert!(ours < 400_000, "{ours} bytes");
+        assert!(plain > 1_000_000, "h2 holds only {plain} bytes by itself: copying may be needless now");
+    }
+}

@@ -75,8 +75,30 @@ async fn an_answer_that_breaks_off_resets_its_stream_alone() {
     let node = Node::new();
     let server = serve(&node, load(Guest::Turns, "h2-trap", OPEN)).await;
     let client = connect(server.addr()).await;
-    assert_eq!(text(ask(&client, "GET", "/trap", b"").await).await, Err(Some(Reason::INTERNAL_ERROR)));
+    let request = Request::get("http://test/trap").body(()).unwrap();
+    let (answer, _) = client.clone().send_request(request, true).unwrap();
+    // A reset discards what has not been sent, which may include the head.
+    let whole = async { text(answer.await.map_err(|e| e.reason())?).await };
+    assert_eq!(soon("a reset", whole).await, Err(Some(Reason::INTERNAL_ERROR)));
     assert_eq!(text(ask(&client, "GET", "/seq", b"").await).await.unwrap(), "onetwothree");
+}
+
+#[tokio::test]
+async fn a_client_can_send_one_window_ahead_on_each_of_a_hundred_streams() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Web, "h2-ahead", OPEN)).await;
+    let mut client = connect(server.addr()).await;
+    let request = Request::post("http://test/stall").body(()).unwrap();
+    let (answer, mut body) = client.send_request(request, false).unwrap();
+    let (_answer, mut sent) = (soon("an answer", answer).await.unwrap(), 0);
+    for _ in 0..5 {
+        body.reserve_capacity(1 << 20);
+        sent += body.capacity();
+        body.send_data(vec![0; body.capacity()].into(), false).unwrap();
+        // A round trip, in which a larger window would arrive.
+        text(ask(&client, "GET", "/instance", b"").await).await.unwrap();
+    }
+    assert_eq!((sent, client.current_max_send_streams()), (64 << 10, 100));
 }
 
 #[tokio::test]
