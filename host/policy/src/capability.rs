@@ -1,5 +1,6 @@
 //! The things that can be granted, typed.
 
+use std::borrow::Cow;
 use std::path::PathBuf;
 
 use numax_crdt::{Kind, limits};
@@ -77,6 +78,32 @@ pub enum Capability {
     Env,
     /// Files. Subject: the guest's path.
     Fs,
+}
+
+/// What a [`Capability`] is used on.
+#[derive(Debug, Clone, Copy)]
+pub enum Subject<'a> {
+    /// One key, topic, address or other name; empty where there is none. Only a key need not be text.
+    One(&'a [u8]),
+    /// Many keys. Reading needs some of them, because the others are left out; writing needs all.
+    Keys(&'a KeyPattern),
+}
+
+impl<'a> Subject<'a> {
+    /// As it stands in a log.
+    #[must_use]
+    pub fn text(self) -> Cow<'a, str> {
+        match self {
+            Self::One(name) => String::from_utf8_lossy(name),
+            Self::Keys(keys) => keys.to_string().into(),
+        }
+    }
+}
+
+impl<'a, T: AsRef<[u8]> + ?Sized> From<&'a T> for Subject<'a> {
+    fn from(name: &'a T) -> Self {
+        Self::One(name.as_ref())
+    }
 }
 
 /// Which keys may be read and which written. Keys that numax reserves are in neither.

@@ -1,7 +1,6 @@
 //! What lifts a denial: the very line to add.
 
-use crate::capability::Capability;
-use crate::pattern::KeyPattern;
+use crate::capability::{Capability, Subject};
 use crate::text::quote;
 
 /// What a denial says instead of a line, if every line would grant more than was denied.
@@ -27,19 +26,15 @@ pub fn line(capability: Capability, subject: &str) -> String {
 /// The [`line()`] for a name that a guest used, and that its client may have chosen. None if a policy would read the name
 /// as a pattern, or not at all.
 #[must_use]
-pub fn for_name(capability: Capability, name: &str) -> Option<String> {
-    let unfit = match capability {
+pub fn exact_line(capability: Capability, subject: Subject<'_>) -> Option<String> {
+    let name = subject.text();
+    let unfit = match (capability, subject) {
+        (_, Subject::Keys(keys)) => keys.start().contains('*'),
         // A subscription is meant as a pattern.
-        Capability::Subscribe => false,
-        Capability::KeyValue => crate::parse::store(name).is_err(),
-        Capability::Publish => name.contains(['*', '>']),
+        (Capability::Subscribe, _) => false,
+        (Capability::KeyValue, _) => crate::parse::store(&name).is_err(),
+        (Capability::Publish, _) => name.contains(['*', '>']),
         _ => name.contains('*'),
     };
-    (!unfit).then(|| line(capability, name))
-}
-
-/// The same for the keys that a guest lists, watches or clears.
-#[must_use]
-pub fn for_keys(capability: Capability, keys: &KeyPattern) -> Option<String> {
-    (!keys.start().contains('*')).then(|| line(capability, &keys.to_string()))
+    (!unfit).then(|| line(capability, &name))
 }

@@ -30,7 +30,7 @@ pub mod text;
 pub mod toml_reader;
 pub mod toml_report;
 
-pub use capability::{Access, Capability, FsGrant, Values};
+pub use capability::{Access, Capability, FsGrant, Subject, Values};
 pub use diff::Diff;
 pub use handler::Handler;
 pub use load::{PolicyError, in_project, path_for};

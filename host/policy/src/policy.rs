@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::capability::{Access, Capability, FsGrant, Values};
+use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
 
@@ -123,32 +123,40 @@ impl Policy {
 
     /// Whether this is granted, on this subject.
     #[must_use]
-    pub fn allows(&self, capability: Capability, subject: &str) -> bool {
+    pub fn allows<'a>(&self, capability: Capability, subject: impl Into<Subject<'a>>) -> bool {
+        let subject = subject.into();
+        let name = || subject.text();
         let listed = |list: &[Endpoint]| {
-            Endpoint::parse(subject).is_ok_and(|one| list.iter().any(|granted| granted.covers(&one)))
+            Endpoint::parse(&name()).is_ok_and(|one| list.iter().any(|granted| granted.covers(&one)))
         };
         match capability {
-            Capability::Read(values) => self.access(values).can_read(subject.as_bytes()),
-            Capability::Write(values) => self.access(values).can_write(subject.as_bytes()),
-            Capability::KeyValue => self.stores.iter().any(|granted| granted == subject),
+            Capability::Read(values) => match subject {
+                Subject::One(key) => self.access(values).can_read(key),
+                Subject::Keys(keys) => self.access(values).can_read_some(keys),
+            },
+            Capability::Write(values) => match subject {
+                Subject::One(key) => self.access(values).can_write(key),
+                Subject::Keys(keys) => self.access(values).can_write_all(keys),
+            },
+            Capability::KeyValue => self.stores.iter().any(|granted| *granted == name()),
             Capability::Cluster => self.cluster,
-            Capability::Publish => self.publish.iter().any(|granted| granted.matches(subject)),
-            Capability::Subscribe => TopicPattern::parse(subject)
+            Capability::Publish => self.publish.iter().any(|granted| granted.matches(&name())),
+            Capability::Subscribe => TopicPattern::parse(&name())
                 .is_ok_and(|wanted| self.subscribe.iter().any(|granted| granted.contains(&wanted))),
             Capability::Serve => self.serve,
-            Capability::Outbound => Outbound::parse(subject)
+            Capability::Outbound => Outbound::parse(&name())
                 .is_ok_and(|one| self.outbound.iter().any(|granted| granted.covers(&one))),
             Capability::Tcp => listed(&self.tcp),
             Capability::Udp => listed(&self.udp),
             // A socket cannot be connected to a name without looking it up.
-            Capability::Resolve => Host::parse(subject).is_ok_and(|one| {
+            Capability::Resolve => Host::parse(&name()).is_ok_and(|one| {
                 let of_sockets = self.tcp.iter().chain(&self.udp).map(|endpoint| &endpoint.host);
                 self.resolve.iter().chain(of_sockets).any(|granted| granted.covers(&one))
             }),
             Capability::Random => self.random,
             Capability::Time => self.time,
-            Capability::Env => self.env.matches(subject.as_bytes()),
-            Capability::Fs => self.fs.iter().any(|granted| granted.guest == subject),
+            Capability::Env => self.env.matches(name().as_bytes()),
+            Capability::Fs => self.fs.iter().any(|granted| granted.guest == name()),
         }
     }
 

@@ -3,12 +3,12 @@
 use super::Answer;
 use crate::backend::{PeerState, PeerView};
 use crate::bindings::host::cluster::{self, Host, Peer};
-use crate::session::Session;
+use crate::session::{Cost, Session};
 use numax_policy::Capability;
 
 impl Host for Session {
     async fn peers(&mut self) -> Answer<Vec<Peer>> {
-        self.authorise(Capability::Cluster, "")?;
+        self.authorise(Capability::Cluster, "", Cost::Free)?;
         Ok(self.backend().peers().into_iter().map(Peer::from).collect())
     }
 }

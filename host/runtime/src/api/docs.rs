@@ -3,7 +3,7 @@
 use super::{Answer, page};
 use crate::bindings::host::common::{KeyPage, Range};
 use crate::bindings::host::docs::Host;
-use crate::session::{Session, SessionError, fits};
+use crate::session::{Cost, Session, SessionError, fits};
 use numax_crdt::Key;
 use numax_crdt::Kind::Doc;
 use numax_crdt::limits::MAX_TEXT_UPDATE;
@@ -71,7 +71,7 @@ impl Host for Session {
         is_text(&part)?;
         let key = self.writable(Doc, &key, value.len())?;
         // What it does not change shows what was there.
-        self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default())?;
+        self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
         self.step(|d| set(d, &key, &value)).await
     }
 

@@ -76,7 +76,9 @@ impl Host for Session {
         loop {
             let ListPage { items, next } = elements(self, &key, &within).await?;
             let remove = |d: &mut Draft, (id, _): &(Position, Bytes)| d.list_remove(&key, id);
-            if !page::remove_all(self, &items, &mut removed, remove).await? {
+            if !page::remove_all(self, (List.into(), key.as_bytes().into()), &items, &mut removed, remove)
+                .await?
+            {
                 return Ok(false);
             }
             if next.is_none() || limit > 0 && removed >= limit {

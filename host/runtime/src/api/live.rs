@@ -2,7 +2,7 @@
 
 use super::{Answer, family, pattern};
 use crate::bindings::host::live::Host;
-use crate::session::{Session, SessionError};
+use crate::session::{Cost, Session, SessionError};
 use numax_crdt::Kind;
 use numax_policy::Capability;
 
@@ -25,7 +25,7 @@ impl Host for Session {
     }
 
     async fn listen(&mut self, topics: String, _send: bool) -> Answer<()> {
-        self.authorise(Capability::Subscribe, &topics)?;
+        self.authorise(Capability::Subscribe, &topics, Cost::Free)?;
         later()
     }
 

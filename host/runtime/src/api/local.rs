@@ -3,10 +3,10 @@
 use super::{Answer, page};
 use crate::bindings::host::common::Range;
 use crate::bindings::host::local::{Host, Page};
-use crate::session::{Session, SessionError};
+use crate::session::{Cost, Session};
 use bytes::Bytes;
 use numax_crdt::Key;
-use numax_policy::{Capability, KeyPattern, Values::Local};
+use numax_policy::{Capability, KeyPattern, Subject, Values::Local};
 use numax_replica::{Draft, DraftError};
 
 fn get(draft: &mut Draft, key: &Key) -> Result<Option<Vec<u8>>, DraftError> {
@@ -43,10 +43,11 @@ impl Host for Session {
 
     async fn clear(&mut self, within: Range) -> Answer<bool> {
         let keys = KeyPattern::below(&within.prefix);
-        self.grant().authorise_keys(Capability::Write(Local), &keys).map_err(SessionError::Denied)?;
+        self.grant().authorise(Capability::Write(Local), Subject::Keys(&keys), Cost::Free)?;
         let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| {
             d.kv_scan(range, limit).map(|page| page::names(page, |(key, _)| key))
         };
-        page::clear(self, within, read, |d, key| d.kv_delete(key.as_bytes())).await
+        page::clear(self, (Local, Subject::Keys(&keys)), within, read, |d, key| d.kv_delete(key.as_bytes()))
+            .await
     }
 }

@@ -57,7 +57,10 @@ impl Host for Session {
         let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| {
             d.map_entries(&key, range, limit).map(|page| page::names(page, |(field, _)| field))
         };
-        page::clear(self, within, read, |d, field| d.map_remove(&key, field.as_bytes())).await
+        page::clear(self, (Map.into(), key.as_bytes().into()), within, read, |d, field| {
+            d.map_remove(&key, field.as_bytes())
+        })
+        .await
     }
 
     async fn keys(&mut self, within: Range) -> Answer<KeyPage> {

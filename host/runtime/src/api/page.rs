@@ -2,11 +2,11 @@
 
 use super::Answer;
 use crate::bindings::host::common::Range;
-use crate::session::{Session, SessionError};
+use crate::session::{Cost, Session, SessionError};
 use bytes::Bytes;
 use numax_crdt::rows::{next, past};
 use numax_crdt::{Key, Kind, Range as Names};
-use numax_policy::{KeyPattern, KeyPatterns, Values};
+use numax_policy::{Capability, KeyPattern, KeyPatterns, Subject, Values};
 use numax_replica::{Draft, DraftError, Page};
 
 /// Entries of one page; whoever asks for more gets this many and the place to go on.
@@ -212,6 +212,7 @@ pub(super) async fn first<N, T: Size>(
 /// has asked for the right to.
 pub(super) async fn clear(
     session: &mut Session,
+    of: (Values, Subject<'_>),
     mut range: Range,
     mut read: impl FnMut(&mut Draft, &Names, usize) -> Result<Page<(Bytes, ())>, DraftError>,
     mut remove: impl FnMut(&mut Draft, &str) -> Result<(), DraftError>,
@@ -219,7 +220,7 @@ pub(super) async fn clear(
     let (limit, mut removed) = (range.limit, 0);
     loop {
         let (names, next) = within(session, &range, None, &mut read).await?;
-        if !remove_all(session, &names, &mut removed, |draft, (name, ())| remove(draft, name)).await? {
+        if !remove_all(session, of, &names, &mut removed, |draft, (name, ())| remove(draft, name)).await? {
             return Ok(false);
         }
         if next.is_none() || limit > 0 && removed >= limit {
@@ -240,12 +241,13 @@ pub(super) async fn clear(
 /// Only if nothing has been removed: else it is for the next call to say why this one had to stop.
 pub(super) async fn remove_all<N>(
     session: &mut Session,
+    (values, subject): (Values, Subject<'_>),
     names: &[N],
     removed: &mut u32,
     mut remove: impl FnMut(&mut Draft, &N) -> Result<(), DraftError>,
 ) -> Answer<bool> {
     for name in names {
-        let done = match session.grant().charge(0) {
+        let done = match session.grant().authorise(Capability::Write(values), subject, Cost::Write(0)) {
             Ok(()) => session.step(|draft| remove(draft, name)).await,
             Err(e) => Err(e),
         };

@@ -42,7 +42,10 @@ impl Host for Session {
         let read = |d: &mut Draft, range: &numax_crdt::Range, limit: usize| {
             d.set_elements(&key, range, limit).map(|page| page::names(page, |element| element))
         };
-        page::clear(self, within, read, |d, element| d.set_remove(&key, element.as_bytes())).await
+        page::clear(self, (Set.into(), key.as_bytes().into()), within, read, |d, element| {
+            d.set_remove(&key, element.as_bytes())
+        })
+        .await
     }
 
     async fn keys(&mut self, within: Range) -> Answer<KeyPage> {

@@ -1,6 +1,7 @@
 //! wasi:config and Spin's variables: the module's settings, which it also sees as its environment.
 
 use crate::instance::Data;
+use crate::session::Cost;
 use numax_policy::Capability;
 use wasmtime::Result;
 use wasmtime::component::{ComponentType, Linker, Lower};
@@ -33,7 +34,7 @@ enum VariableError {
 
 /// A setting that is not granted looks unset, as it does in the environment; the denial goes to the log.
 fn get(data: &mut Data, name: &str) -> Result<Option<String>> {
-    if data.session.authorise(Capability::Env, name).is_err() {
+    if data.session.authorise(Capability::Env, name, Cost::Free).is_err() {
         return Ok(None);
     }
     Ok(data.cli().get_environment()?.into_iter().rfind(|(known, _)| known == name).map(|(_, value)| value))

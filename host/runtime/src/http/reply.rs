@@ -1,7 +1,7 @@
 //! Answers that the server gives by itself. They say what happened in a word; the details are in the log.
 
 use crate::error::RunError;
-use crate::session::ModuleGrant;
+use crate::session::{Cost, ModuleGrant};
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
 use http_body_util::{BodyExt, Full};
@@ -21,7 +21,7 @@ pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
 /// The answer of a module that may not give any.
 pub(super) fn forbidden(grant: &ModuleGrant) -> Option<Response<WasiBody>> {
     let text = "the module may not answer HTTP; the node's log names the policy line";
-    grant.authorise(Capability::Serve, "").is_err().then(|| plain(StatusCode::FORBIDDEN, text))
+    grant.authorise(Capability::Serve, "", Cost::Free).is_err().then(|| plain(StatusCode::FORBIDDEN, text))
 }
 
 /// The answer to a request whose body did not come as it should.

@@ -5,6 +5,7 @@ use super::site::Site;
 use crate::error::StartError;
 use crate::module::Module;
 use crate::runtime::Runtime;
+use crate::session::Cost;
 use arc_swap::ArcSwap;
 use numax_policy::Capability;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -40,7 +41,7 @@ impl Routes {
     /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on.
     pub(super) fn add(&self, module: &Module) -> Result<(), StartError> {
         // So that the log names a missing line at the start; each request is refused by itself.
-        let _ = module.grant().authorise(Capability::Serve, "");
+        let _ = module.grant().authorise(Capability::Serve, "", Cost::Free);
         let sites = (0..self.workers).map(|_| Site::new(self.runtime.clone(), module.clone())).collect();
         self.change(|served| {
             served.retain(|served| served.module.name() != module.name());

@@ -1,35 +1,24 @@
 //! `db_*`: the values of `numax:runtime/local`, under keys of any bytes.
 
 use super::call::{Answer, Call, Failure, Listing, Span, invalid, with_room};
-use crate::session::Session;
+use crate::session::Cost;
 use bytes::Bytes;
 use numax_crdt::Range;
-use numax_policy::Capability::{self, Read, Write};
+use numax_policy::Capability::{Read, Write};
 use numax_policy::Values::Local;
 
 /// Most rows that one scan may ask for.
 const MAX_LIMIT: u32 = 1024;
 
-/// Authorises a key that need not be text.
-fn authorise(session: &Session, capability: Capability, key: &[u8]) -> Answer<()> {
-    let (access, name) = (session.grant().policy().access(Local), String::from_utf8_lossy(key));
-    // By its name alone, a key would also match patterns that contain the replacement character.
-    match if capability == Write(Local) { access.can_write(key) } else { access.can_read(key) } {
-        true => Ok(session.authorise(capability, &name)?),
-        false => Err(session.denied(capability, &name).into()),
-    }
-}
-
 async fn read(c: &mut Call<'_>, key: Span) -> Answer<Option<Bytes>> {
     let key = c.memory.raw_key(key)?;
-    authorise(&c.data.session, Read(Local), key)?;
+    c.data.session.authorise(Read(Local), key, Cost::Free)?;
     Ok(c.data.session.step(|d| d.kv_get(key)).await?)
 }
 
 async fn write(c: Call<'_>, key: Span, value: Option<Bytes>) -> Answer {
     let (key, session) = (c.memory.raw_key(key)?, &mut c.data.session);
-    authorise(session, Write(Local), key)?;
-    session.grant().charge(key.len() + value.as_ref().map_or(0, Bytes::len))?;
+    session.authorise(Write(Local), key, Cost::Write(key.len() + value.as_ref().map_or(0, Bytes::len)))?;
     let written = with_room(session).await?.step(|d| match &value {
         Some(value) => d.kv_set(key, value.clone()),
         None => d.kv_delete(key),

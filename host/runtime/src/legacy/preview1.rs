@@ -3,7 +3,6 @@
 //! A core module has no folders and no sockets, so only three functions need wrapping.
 
 use super::call::Call;
-use crate::error::RunError;
 use crate::instance::Data;
 use numax_policy::Capability;
 use numax_policy::legacy::PREVIEW1;
@@ -31,11 +30,6 @@ pub(super) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     Ok(())
 }
 
-/// Traps without the grant: standard libraries do not expect these functions to fail.
-fn require(data: &Data, capability: Capability) -> Result<(), RunError> {
-    data.session.grant().authorise(capability, "").map_err(RunError::Denied)
-}
-
 /// What wasmtime's own functions are called with.
 fn context<'a>(caller: &'a mut Caller<'_, Data>) -> Result<(&'a mut WasiP1Ctx, GuestMemory<'a>)> {
     let fuel = caller.as_context_mut().hostcall_fuel();
@@ -46,7 +40,7 @@ fn context<'a>(caller: &'a mut Caller<'_, Data>) -> Result<(&'a mut WasiP1Ctx, G
 }
 
 fn random_get(mut caller: Caller<'_, Data>, ptr: i32, len: i32) -> Result<i32> {
-    require(caller.data(), Capability::Random)?;
+    caller.data().session.require(Capability::Random)?;
     let (wasi, mut memory) = context(&mut caller)?;
     original::random_get(wasi, &mut memory, ptr, len)
 }
@@ -55,7 +49,7 @@ async fn poll_oneoff(
     mut caller: Caller<'_, Data>,
     (wanted, events, count, out): (i32, i32, i32, i32),
 ) -> Result<i32> {
-    require(caller.data(), Capability::Time)?;
+    caller.data().session.require(Capability::Time)?;
     if caller.data().deterministic.is_some() {
         bail!("a core module cannot sleep in a deterministic run; build it as a component");
     }

@@ -6,6 +6,7 @@ use super::call::{Answer, Call, Failure, INTERNAL, Listing, MAX_BUFFER, Span, in
 use crate::backend::PeerState;
 use crate::bindings::host::{info, messaging};
 use crate::instance::Data;
+use crate::session::Cost;
 use numax_policy::{Capability, legacy};
 use sha2::{Digest, Sha256};
 use wasmtime::{Caller, Result, bail};
@@ -31,7 +32,7 @@ pub(super) fn unix_millis(data: &mut Data) -> Result<u64> {
 }
 
 fn clock(data: &mut Data, read: fn(&mut Data) -> Result<u64>) -> Result<i64> {
-    match data.session.authorise(Capability::Time, "") {
+    match data.session.authorise(Capability::Time, "", Cost::Free) {
         Ok(()) => read(data).map(u64::cast_signed),
         Err(_) => Ok(INTERNAL.into()),
     }
@@ -51,7 +52,7 @@ pub(super) fn time_monotonic(mut caller: Caller<'_, Data>) -> Result<i64> {
 
 pub(super) async fn random_bytes(mut c: Call<'_>, out: Span) -> Answer {
     out.check_capacity()?;
-    c.data.session.authorise(Capability::Random, "")?;
+    c.data.session.authorise(Capability::Random, "", Cost::Free)?;
     let bytes = c.data.legacy().wasi.ctx().ctx.random().get_random_bytes(out.len.into());
     c.memory.write(out, &bytes.map_err(Failure::Fatal)?)
 }
@@ -102,7 +103,7 @@ pub(super) async fn env_get(mut c: Call<'_>, name: Span, out: Span) -> Answer {
     if !legacy::is_variable(name) {
         return Err(Failure::NotFound);
     }
-    c.data.session.authorise(Capability::Env, name)?;
+    c.data.session.authorise(Capability::Env, name, Cost::Free)?;
     let variables = c.data.legacy().wasi.cli().get_environment().map_err(Failure::Fatal)?;
     let (_, value) = variables.into_iter().rfind(|(known, _)| known == name).ok_or(Failure::NotFound)?;
     c.memory.write(out, value.as_bytes())
@@ -140,7 +141,7 @@ pub(super) async fn net_node_id(mut c: Call<'_>, out: Span) -> Answer {
 
 pub(super) async fn net_peers(mut c: Call<'_>, out: Span) -> Answer {
     let mut listing = Listing::new(out)?;
-    c.data.session.authorise(Capability::Cluster, "")?;
+    c.data.session.authorise(Capability::Cluster, "", Cost::Free)?;
     let mut peers = c.data.session.backend().peers();
     peers.retain(|peer| matches!(peer.state, PeerState::Alive | PeerState::Suspect));
     peers.sort_by(|a, b| a.addresses.cmp(&b.addresses));

@@ -1,6 +1,7 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
 use super::Network;
+use crate::session::Cost;
 use crate::turn::Gate;
 use crate::wasi::heads::HEADERS;
 use bytes::Bytes;
@@ -80,7 +81,9 @@ fn origin(network: &Network, uri: &Uri) -> Result<Outbound, Error> {
     let origin = Outbound::parse(&format!("{scheme}://{authority}")).ok();
     let origin = origin.filter(|origin| matches!(origin.host, Host::Name(_) | Host::Address(_)));
     let origin = origin.ok_or(Error::HttpRequestUriInvalid)?;
-    match network.grant.authorise(Capability::Outbound, &origin.to_string()).is_ok() && network.exists() {
+    match network.grant.authorise(Capability::Outbound, &origin.to_string(), Cost::Free).is_ok()
+        && network.exists()
+    {
         true => Ok(origin),
         false => Err(Error::HttpRequestDenied),
     }
@@ -99,7 +102,8 @@ async fn addresses(network: &Network, origin: &Outbound) -> Result<Vec<SocketAdd
     let mut open: Vec<_> =
         found.into_iter().filter(granted).map(|ip| SocketAddr::new(ip, origin.port)).collect();
     if open.is_empty() {
-        network.grant.deny(Capability::Outbound, &subject(first));
+        // So that the log names the line that is missing.
+        let _denied = network.grant.authorise(Capability::Outbound, &subject(first), Cost::Free);
     }
     open.retain(|address| !network.is_own(Protocol::Tcp, *address));
     if open.is_empty() { Err(Error::DestinationIpProhibited) } else { Ok(open) }

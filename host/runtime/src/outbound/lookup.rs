@@ -1,6 +1,7 @@
 //! `wasi:sockets/ip-name-lookup`. wasmtime's own knows no policy, no time limit, and does not say what it has found.
 
 use crate::instance::Data;
+use crate::session::Cost;
 use crate::turn::{WASI, must_exist};
 use numax_policy::Capability;
 use numax_policy::network::Host;
@@ -52,7 +53,7 @@ pub(crate) fn begin(data: &mut Data, name: &str) -> SocketResult<Resource<Lookup
         _ => return Err(ErrorCode::InvalidArgument.into()),
     };
     let (network, filter) = (data.hooks.network.clone(), data.sockets.filter.clone());
-    if network.grant.authorise(Capability::Resolve, &name).is_err() || !network.exists() {
+    if network.grant.authorise(Capability::Resolve, &name, Cost::Free).is_err() || !network.exists() {
         return Err(ErrorCode::AccessDenied.into());
     }
     let room = network.room().ok_or(ErrorCode::TemporaryResolverFailure)?;

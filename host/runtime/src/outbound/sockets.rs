@@ -3,6 +3,7 @@
 
 use super::Network;
 use crate::instance::Data;
+use crate::session::Cost;
 use crate::shares::Open;
 use crate::turn::{closes, wrap};
 use numax_os::ports::Protocol;
@@ -86,7 +87,7 @@ impl Filter {
         let grant = &self.network.grant;
         let reaches = |protocol, capability| {
             !self.network.is_own(protocol, address)
-                && grant.authorise(capability, &self.subject(capability, address)).is_ok()
+                && grant.authorise(capability, &self.subject(capability, address), Cost::Free).is_ok()
         };
         match how {
             SocketAddrUse::TcpConnect => reaches(Protocol::Tcp, Capability::Tcp),

@@ -8,7 +8,7 @@ use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::{instance::Processors, shares::Held};
 use numax_crdt::limits::MAX_KEY;
-use numax_policy::{Capability, KeyPattern, Policy, denial};
+use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,6 +30,14 @@ const LOG_LINE: usize = 256;
 /// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes, and rows are
 /// read on the same threads.
 const LOOKUPS: usize = 4;
+
+/// What a call takes of its module's quotas.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Cost {
+    Free,
+    /// One operation, and so many bytes.
+    Write(usize),
+}
 
 /// One module's policy with everything that its instances share.
 #[derive(Debug)]
@@ -189,46 +197,31 @@ impl ModuleGrant {
         &self.module.locks
     }
 
-    /// Whether the policy grants this: the one place where that is asked for a call.
+    /// Whether the module may make a call: the one place where that is decided, audited and charged.
     ///
     /// # Errors
-    /// The policy line that would; the denial is noted.
-    pub(crate) fn authorise(&self, capability: Capability, subject: &str) -> Result<(), String> {
-        if !self.policy.allows(capability, subject) {
-            return Err(self.deny(capability, subject));
-        }
-        self.audit(capability, subject, true);
-        Ok(())
-    }
-
-    /// The same for many keys: reading needs some of them, because the others are left out, and writing needs all.
-    pub(crate) fn authorise_keys(&self, capability: Capability, keys: &KeyPattern) -> Result<(), String> {
-        let allowed = match capability {
-            Capability::Read(values) => self.policy.access(values).can_read_some(keys),
-            Capability::Write(values) => self.policy.access(values).can_write_all(keys),
-            _ => false,
-        };
-        if !allowed {
-            return Err(self.note_denial(capability, &keys.to_string(), denial::for_keys(capability, keys)));
-        }
-        self.audit(capability, &keys.to_string(), true);
-        Ok(())
-    }
-
-    fn audit(&self, capability: Capability, subject: &str, allowed: bool) {
+    /// Denied, with the policy line that would allow it; or over a quota.
+    pub(crate) fn authorise<'a>(
+        &self,
+        capability: Capability,
+        subject: impl Into<Subject<'a>>,
+        cost: Cost,
+    ) -> Result<(), SessionError> {
+        let subject = subject.into();
+        let allowed = self.policy.allows(capability, subject);
         if let Some(log) = &self.audit {
-            log.record(&self.name, capability, subject, allowed);
+            log.record(&self.name, capability, &subject.text(), allowed);
+        }
+        match cost {
+            _ if !allowed => Err(SessionError::Denied(self.deny(capability, subject))),
+            Cost::Free => Ok(()),
+            Cost::Write(bytes) => self.charge(bytes),
         }
     }
 
-    /// Notes a denial, logs it if it is new, and returns the policy line that would lift it.
-    pub(crate) fn deny(&self, capability: Capability, subject: &str) -> String {
-        self.note_denial(capability, subject, denial::for_name(capability, subject))
-    }
-
-    fn note_denial(&self, capability: Capability, subject: &str, line: Option<String>) -> String {
-        self.audit(capability, subject, false);
-        let Some(line) = line else {
+    /// Counts a denial, logs it if it is new, and returns the policy line that would lift it.
+    fn deny(&self, capability: Capability, subject: Subject<'_>) -> String {
+        let Some(line) = denial::exact_line(capability, subject) else {
             self.refuse(
                 "uses a name that a policy cannot list exactly, such as a key with a * or a store with a /",
             );
@@ -237,7 +230,7 @@ impl ModuleGrant {
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
         let mut seen = self.denied.lock().unwrap_or_else(PoisonError::into_inner);
         // Nothing that can be granted has a longer name, and this one would fill memory and log.
-        let grantable = subject.len() <= MAX_KEY;
+        let grantable = subject.text().len() <= MAX_KEY;
         if grantable && seen.len() < MAX_LOGGED_DENIALS && seen.insert(line.clone()) {
             // `numax dev` hears of this target, and takes what stands behind the colon.
             tracing::warn!(target: "numax::denied", module = %self.name, "denied; to allow it, add under [capabilities], to the line of this name if there is one: {line}");
@@ -260,7 +253,7 @@ impl ModuleGrant {
     }
 
     /// Charges the quotas with one write of that many bytes.
-    pub(crate) fn charge(&self, bytes: usize) -> Result<(), SessionError> {
+    fn charge(&self, bytes: usize) -> Result<(), SessionError> {
         if self.ops.is_none() && self.bytes.is_none() {
             self.module.counters.writes.fetch_add(1, Ordering::Relaxed);
             return Ok(());

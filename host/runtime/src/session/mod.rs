@@ -15,6 +15,7 @@ mod registrations;
 
 pub use error::SessionError;
 pub(crate) use error::fits;
+pub(crate) use grant::Cost;
 pub use grant::{ModuleCounters, ModuleGrant};
 pub use quota::{Quota, QuotaUse};
 pub use registrations::{Registrations, Timer, Watch, When};
@@ -29,7 +30,7 @@ use bytes::Bytes;
 use locks::Lock;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Key, Kind};
-use numax_policy::{Capability, KeyPattern, Values};
+use numax_policy::{Capability, KeyPattern, Subject, Values};
 use numax_replica::{Draft, DraftError, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -287,9 +288,7 @@ impl Session {
 
     /// Authorises a listing: the module may read some of the keys with this prefix. The caller leaves out the others.
     pub(crate) fn listable(&self, values: Values, prefix: &str) -> Result<(), SessionError> {
-        self.grant
-            .authorise_keys(Capability::Read(values), &KeyPattern::below(prefix))
-            .map_err(SessionError::Denied)
+        self.grant.authorise(Capability::Read(values), Subject::Keys(&KeyPattern::below(prefix)), Cost::Free)
     }
 
     /// The key of a value that the module may read.
@@ -298,7 +297,7 @@ impl Session {
     /// As [`Session::key`]; denied.
     pub fn readable(&self, values: impl Into<Values>, name: &str) -> Result<Key, SessionError> {
         let key = Self::key(name)?;
-        self.authorise(Capability::Read(values.into()), name)?;
+        self.authorise(Capability::Read(values.into()), name, Cost::Free)?;
         Ok(key)
     }
 
@@ -308,8 +307,7 @@ impl Session {
     /// As [`Session::key`]; denied; over quota.
     pub fn writable(&self, values: impl Into<Values>, name: &str, bytes: usize) -> Result<Key, SessionError> {
         let key = Self::key(name)?;
-        self.authorise(Capability::Write(values.into()), name)?;
-        self.grant.charge(name.len() + bytes)?;
+        self.authorise(Capability::Write(values.into()), name, Cost::Write(name.len() + bytes))?;
         Ok(key)
     }
 
@@ -420,17 +418,22 @@ impl Session {
         }
     }
 
-    /// Whether the policy grants this.
-    ///
-    /// # Errors
-    /// If it does not.
-    pub fn authorise(&self, capability: Capability, subject: &str) -> Result<(), SessionError> {
+    /// [`ModuleGrant::authorise`] for a call of this session's guest.
+    pub(crate) fn authorise<'a>(
+        &self,
+        capability: Capability,
+        subject: impl Into<Subject<'a>>,
+        cost: Cost,
+    ) -> Result<(), SessionError> {
         tracing::trace!(needs = ?capability, "guest call");
-        self.grant.authorise(capability, subject).map_err(SessionError::Denied)
+        self.grant.authorise(capability, subject, cost)
     }
 
-    /// The error of a call that the policy does not allow.
-    pub(crate) fn denied(&self, capability: Capability, subject: &str) -> SessionError {
-        SessionError::Denied(self.grant.deny(capability, subject))
+    /// The same for a function that has no error to answer with: a denial ends the guest.
+    pub(crate) fn require(&self, capability: Capability) -> Result<(), RunError> {
+        self.grant.authorise(capability, "", Cost::Free).map_err(|error| match error {
+            SessionError::Denied(line) => RunError::Denied(line),
+            other => RunError::Unavailable(other.to_string()),
+        })
     }
 }

@@ -1,6 +1,6 @@
 //! Messages belong to their turn: they leave when it is committed and durable, and not at all when it is taken back.
 
-use super::{Session, SessionError, fits};
+use super::{Cost, Session, SessionError, fits};
 use crate::bus::Message;
 use bytes::Bytes;
 use numax_policy::{Capability, TopicPattern};
@@ -32,8 +32,17 @@ impl Session {
     /// # Errors
     /// Denied; no topic; beyond a limit or a quota.
     pub async fn publish(&mut self, topic: String, payload: Bytes) -> Result<(), SessionError> {
-        self.authorise(Capability::Publish, &topic)?;
-        topics(&topic)?;
+        // A denial is said first, and what cannot be sent costs nothing.
+        let valid = self.check_message(&topic, &payload).and_then(|()| self.count_memory());
+        let cost = if valid.is_ok() { Cost::Write(topic.len() + payload.len()) } else { Cost::Free };
+        self.authorise(Capability::Publish, &topic, cost).and(valid)?;
+        let node = self.backend.node_id().await.map_err(SessionError::Unavailable)?;
+        self.outbox.push(Message { node, topic, payload });
+        Ok(())
+    }
+
+    fn check_message(&self, topic: &str, payload: &[u8]) -> Result<(), SessionError> {
+        topics(topic)?;
         if topic.contains(['*', '>']) {
             return Err(SessionError::Invalid(format!("{topic:?} is a pattern; publish on one topic")));
         }
@@ -44,10 +53,6 @@ impl Session {
             );
             return Err(SessionError::Invalid(what));
         }
-        self.count_memory()?;
-        self.grant.charge(topic.len() + payload.len())?;
-        let node = self.backend.node_id().await.map_err(SessionError::Unavailable)?;
-        self.outbox.push(Message { node, topic, payload });
         Ok(())
     }
 

@@ -1,10 +1,10 @@
 //! What a module asks to hear of.
 
-use super::{Session, SessionError, fits, outbox};
+use super::{Cost, Session, SessionError, fits, outbox};
 use crate::cron::Cron;
 use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
-use numax_policy::{Capability, KeyPattern, TopicPattern};
+use numax_policy::{Capability, KeyPattern, Subject, TopicPattern};
 use std::time::Duration;
 
 /// Timers, watches and subscriptions that one module may register; more are a mistake or an attack.
@@ -106,7 +106,7 @@ impl Session {
     /// For what is no pattern, unless the policy grants all of it, and outside of `init`.
     pub fn subscribe(&mut self, topics: &str) -> Result<(), SessionError> {
         let pattern = outbox::topics(topics)?;
-        self.authorise(Capability::Subscribe, topics)?;
+        self.authorise(Capability::Subscribe, topics, Cost::Free)?;
         self.registering()?.topics.push(pattern);
         Ok(())
     }
@@ -126,6 +126,6 @@ impl Session {
     /// # Errors
     /// If it may not.
     pub fn listens(&self, kind: Kind, keys: &KeyPattern) -> Result<(), SessionError> {
-        self.grant.authorise_keys(Capability::Read(kind.into()), keys).map_err(SessionError::Denied)
+        self.grant.authorise(Capability::Read(kind.into()), Subject::Keys(keys), Cost::Free)
     }
 }

@@ -1,6 +1,6 @@
 //! The clocks of a module that may not know the time.
 
-use crate::session::ModuleGrant;
+use crate::session::{Cost, ModuleGrant};
 use numax_policy::Capability;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ impl HostWallClock for Stopped {
     }
 
     fn now(&self) -> Duration {
-        self.0.deny(Capability::Time, "");
+        let _denied = self.0.authorise(Capability::Time, "", Cost::Free);
         Duration::ZERO
     }
 }
@@ -26,7 +26,7 @@ impl HostMonotonicClock for Stopped {
     }
 
     fn now(&self) -> u64 {
-        self.0.deny(Capability::Time, "");
+        let _denied = self.0.authorise(Capability::Time, "", Cost::Free);
         0
     }
 }

@@ -2,7 +2,6 @@
 //! has no refusal there at all.
 
 use crate::deterministic::Deadline;
-use crate::error::RunError;
 use crate::instance::Data;
 use crate::turn::{WASI, must_exist};
 use numax_policy::Capability;
@@ -13,11 +12,6 @@ use wasmtime_wasi::clocks::WasiClocksView;
 use wasmtime_wasi::p2::bindings::clocks::monotonic_clock;
 use wasmtime_wasi::p2::bindings::random::random;
 use wasmtime_wasi::p2::{DynPollable, subscribe};
-
-/// Traps unless the capability is granted.
-fn authorise(data: &Data, capability: Capability) -> Result<()> {
-    Ok(data.session.grant().authorise(capability, "").map_err(RunError::Denied)?)
-}
 
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     l.allow_shadowing(true);
@@ -35,12 +29,12 @@ fn randomness(l: &mut Linker<Data>) -> Result<()> {
     let mut l = l.instance(&interface)?;
     l.func_wrap("get-random-bytes", |mut cx: StoreContextMut<'_, Data>, (len,): (u64,)| {
         let d = cx.data_mut();
-        authorise(d, Capability::Random)?;
+        d.session.require(Capability::Random)?;
         Ok((random::Host::get_random_bytes(d.ctx().ctx.random(), len)?,))
     })?;
     l.func_wrap("get-random-u64", |mut cx: StoreContextMut<'_, Data>, (): ()| {
         let d = cx.data_mut();
-        authorise(d, Capability::Random)?;
+        d.session.require(Capability::Random)?;
         Ok((random::Host::get_random_u64(d.ctx().ctx.random())?,))
     })?;
     Ok(())
@@ -57,7 +51,7 @@ fn waiting(l: &mut Linker<Data>) -> Result<()> {
         "subscribe-instant",
         |mut cx: StoreContextMut<'_, Data>, (when,): (u64,)| -> Result<(Pollable,)> {
             let d = cx.data_mut();
-            authorise(d, Capability::Time)?;
+            d.session.require(Capability::Time)?;
             if let Some(world) = &d.deterministic {
                 let deadline = Deadline::at(world.clone(), when);
                 return wait_for(d, deadline);
@@ -69,7 +63,7 @@ fn waiting(l: &mut Linker<Data>) -> Result<()> {
         "subscribe-duration",
         |mut cx: StoreContextMut<'_, Data>, (time,): (u64,)| -> Result<(Pollable,)> {
             let d = cx.data_mut();
-            authorise(d, Capability::Time)?;
+            d.session.require(Capability::Time)?;
             if let Some(world) = &d.deterministic {
                 let deadline = Deadline::after(world.clone(), time);
                 return wait_for(d, deadline);

@@ -6,7 +6,7 @@
 use super::Answer;
 use super::bucket::{Bucket, Entry, Id, number};
 use crate::instance::{Data, Lent};
-use crate::session::{Session, SessionError};
+use crate::session::{Cost, Session, SessionError};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
@@ -43,7 +43,7 @@ where
     let start = added.checked_neg().ok_or_else(overflow)?;
     let default = entry.is_none().then(|| Bytes::from([&id, start.to_string().as_bytes()].concat()));
 
-    session.grant().charge(key.len() + size_of::<i64>())?;
+    bucket.access(session, key, Cost::Write(key.len() + size_of::<i64>()))?;
     let counter = bucket.counter(key, id)?;
     // The step may be repeated; writing the default twice does no harm.
     let written = session.step(|d| {

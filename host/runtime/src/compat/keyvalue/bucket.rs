@@ -2,7 +2,7 @@
 
 use super::{Answer, Failure, PREFIX};
 use crate::instance::Data;
-use crate::session::{Session, SessionError, fits};
+use crate::session::{Cost, Session, SessionError, fits};
 use bytes::Bytes;
 use numax_crdt::limits::MAX_VALUE;
 use numax_crdt::{Key, Range};
@@ -51,14 +51,14 @@ impl Bucket {
     pub(super) fn open(session: &Session, name: &str) -> Result<Bucket, SessionError> {
         // Components of wasmtime and wasmCloud name their only store so.
         let name = if name.is_empty() { "default" } else { name };
-        session.authorise(Capability::KeyValue, name)?;
+        session.authorise(Capability::KeyValue, name, Cost::Free)?;
         Ok(Bucket { name: name.to_owned(), map: reserved(format!("{PREFIX}{name}/"))? })
     }
 
-    /// Begins a call. Having the handle is enough; asking again puts the call into the audit log.
-    fn access(&self, session: &Session, key: &str) -> Result<(), SessionError> {
-        session.authorise(Capability::KeyValue, &self.name)?;
-        fits("key", key.len(), MAX_KEY)
+    /// Begins a call. Having the handle is enough; asking again charges the call and puts it into the audit log.
+    pub(super) fn access(&self, session: &Session, key: &str, cost: Cost) -> Result<(), SessionError> {
+        fits("key", key.len(), MAX_KEY)?;
+        session.authorise(Capability::KeyValue, &self.name, cost)
     }
 
     pub(super) fn counter(&self, key: &str, id: Id) -> Result<Key, SessionError> {
@@ -76,7 +76,7 @@ impl Bucket {
         session: &mut Session,
         key: &str,
     ) -> Result<Option<Entry>, SessionError> {
-        self.access(session, key)?;
+        self.access(session, key, Cost::Free)?;
         let field = session.step(|d| d.as_system(|d| d.map_get(&self.map, key.as_bytes()))).await?;
         let Some(field) = field else { return Ok(None) };
         let damaged = || SessionError::Unavailable(format!("the value of {key:?} is damaged; set it again"));
@@ -113,9 +113,8 @@ impl Bucket {
 
     /// The field of a new write, which is charged to the module's quotas.
     pub(super) fn new_field(&self, data: &mut Data, key: &str, value: &[u8]) -> Answer<Bytes> {
-        self.access(&data.session, key)?;
         fits("value", value.len(), MAX_VALUE - size_of::<Id>())?;
-        data.session.grant().charge(key.len() + value.len())?;
+        self.access(&data.session, key, Cost::Write(key.len() + value.len()))?;
         let id = data.ctx().ctx.random().get_insecure_random_u64().map_err(Failure::Fatal)?;
         Ok([&id.max(1).to_be_bytes(), value].concat().into())
     }
@@ -129,8 +128,7 @@ impl Bucket {
     }
 
     pub(super) async fn delete(&self, session: &mut Session, key: &str) -> Answer<()> {
-        self.access(session, key)?;
-        session.grant().charge(key.len())?;
+        self.access(session, key, Cost::Write(key.len()))?;
         Ok(session.step(|d| d.as_system(|d| d.map_remove(&self.map, key.as_bytes()))).await?)
     }
 
@@ -140,7 +138,7 @@ impl Bucket {
         session: &mut Session,
         after: Option<String>,
     ) -> Answer<(Vec<String>, Option<String>)> {
-        self.access(session, after.as_deref().unwrap_or_default())?;
+        self.access(session, after.as_deref().unwrap_or_default(), Cost::Free)?;
         let rest = after.map_or_else(Range::default, |after| Range::default().behind(&Bytes::from(after)));
         let page = session.step(|d| d.as_system(|d| d.map_entries(&self.map, &rest, PAGE))).await?;
         let text = |key: Bytes| String::from_utf8(key.into()).ok();
