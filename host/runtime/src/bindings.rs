@@ -31,7 +31,7 @@ pub(crate) mod host {
         world: "numax:host/host-world",
         // Any of them may wait for a row that is not in memory; one that does not costs the same as a synchronous one.
         imports: { default: async | trappable },
-        trappable_error_type: { "numax:runtime/common.error" => crate::session::SessionError },
+        trappable_error_type: { "numax:runtime/common.error" => crate::grant::SessionError },
         require_store_data_send: true,
     });
     pub use numax::runtime::*;

@@ -3,7 +3,8 @@
 //! - [`Artifact`] is a component with its policy, looked at before anything is compiled; [`Engine`] compiles it to a
 //!   [`Module`], and places instances.
 //! - [`Runtime`] runs commands, [`HttpServer`] answers requests, [`Reactive`] keeps a module with handlers running.
-//! - [`session`] is the one place where it is decided what a guest may do; `api` has a file for each interface of `wit/`,
+//! - `grant` is the one place where it is decided what a module may do, and [`session`] is an instance's way to it and to the data.
+//! - `api` has a file for each interface of `wit/`,
 //!   `wasi` the standard ones, `compat` those of other hosts, `legacy` the functions of core modules, `outbound` the way to other machines.
 //! - [`Deterministic`] is what a run takes instead of the machine when it must repeat.
 //! - [`turn`] makes a guest's writes one batch, and delays its output until that is durable.
@@ -14,10 +15,12 @@ mod backend;
 mod bindings;
 mod bus;
 mod compat;
+mod cpu;
 mod cron;
 mod deterministic;
 mod engine;
 mod error;
+mod grant;
 mod http;
 mod instance;
 mod legacy;
@@ -30,6 +33,7 @@ pub mod session;
 mod shares;
 pub mod turn;
 mod wasi;
+mod wrap;
 
 pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};

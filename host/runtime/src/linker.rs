@@ -28,8 +28,8 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::turn::must_exist;
     use crate::turn::table::{self, Interface, Needs, Turn};
+    use crate::wrap::must_exist;
     use numax_policy::{Capability, Handler};
     use std::collections::{BTreeMap, BTreeSet};
     use wit_parser::{Resolve, Stability};

@@ -1,12 +1,15 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
-use crate::session::{ModuleGrant, Quota};
+use crate::grant::{ModuleGrant, Quota};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 /// How many times as much as it leaves free a module may have. So one alone gets four fifths, and the next four fifths of
 /// the rest.
 const SHARE: u64 = 4;
+
+/// Tables that come with a place: a component that wit-component built has two or more.
+pub(crate) const TABLES: u32 = 4;
 
 /// What a module gets of so much when it is alone.
 pub(crate) fn largest_share(total: u64) -> u64 {
@@ -15,19 +18,6 @@ pub(crate) fn largest_share(total: u64) -> u64 {
 
 /// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
 const BUFFERS: u64 = 256 << 10;
-
-/// What one module has taken, all its instances together.
-#[derive(Debug, Default)]
-pub(crate) struct Held {
-    pub(crate) places: AtomicU64,
-    pub(crate) memory: AtomicU64,
-    /// The most memory that one of its instances has had.
-    pub(crate) largest: AtomicU64,
-    /// Connections that are busy with its requests.
-    pub(crate) connections: AtomicU64,
-    /// Its own sockets and files.
-    pub(crate) open: AtomicU64,
-}
 
 /// One thing that there is a limited number of.
 #[derive(Debug)]
@@ -166,6 +156,36 @@ pub(crate) struct Place {
 impl Drop for Place {
     fn drop(&mut self) {
         self.shares.places.give_back(&self.grant.held().places, 1);
+    }
+}
+
+/// Memory that the host holds on a module's behalf; free again when this is dropped.
+pub(crate) struct Lent {
+    shares: Arc<Shares>,
+    grant: Arc<ModuleGrant>,
+    bytes: u64,
+}
+
+impl Lent {
+    pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> Lent {
+        Lent { shares, grant, bytes: 0 }
+    }
+
+    /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
+    pub(crate) fn resize(&mut self, bytes: u64) -> bool {
+        if bytes < self.bytes {
+            self.shares.give_back_memory(&self.grant, self.bytes - bytes);
+        } else if bytes > self.bytes && !self.shares.take_memory(&self.grant, bytes - self.bytes) {
+            return false;
+        }
+        self.bytes = bytes;
+        true
+    }
+}
+
+impl Drop for Lent {
+    fn drop(&mut self) {
+        self.resize(0);
     }
 }
 

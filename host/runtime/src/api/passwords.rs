@@ -3,8 +3,8 @@
 
 use super::Answer;
 use crate::bindings::host::common::{Error, Host as _};
+use crate::grant::{SessionError, fits};
 use crate::instance::Data;
-use crate::session::{SessionError, fits};
 use argon2::password_hash::Error::PasswordInvalid;
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
 use wasmtime::StoreContextMut;

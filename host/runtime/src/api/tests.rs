@@ -3,7 +3,8 @@
 use super::page::within;
 use crate::bindings::host::{common::Range, pn_counters::Host as _};
 use crate::session::{ModuleGrant, Session};
-use crate::{Allocation, Backend, Bus, Engine, EngineConfig, Runtime};
+use crate::shares::Shares;
+use crate::{Backend, Bus};
 use numax_crdt::{Key, Kind, NodeId};
 use numax_policy::Policy;
 use numax_replica::{Draft, Replica, ReplicaConfig};
@@ -50,12 +51,11 @@ async fn session() -> Session {
 
 /// Sessions of one module.
 fn sessions<const N: usize>(replica: Replica, grants: &str) -> [Session; N] {
-    let engine = Engine::new(EngineConfig { allocation: Allocation::OnDemand, ..EngineConfig::default() });
     let policy = Policy::parse(&format!("[capabilities]\n{grants}"), "test").unwrap();
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), policy, None));
-    let cpu = Arc::new(crate::instance::CpuMeter::new(None, Arc::default(), Arc::default()));
-    let runtime = Runtime::new(engine.unwrap(), Arc::new(Alone(replica, Bus::default())));
-    [(); N].map(|()| Session::new(grant.clone(), &runtime, cpu.clone()))
+    let cpu = Arc::new(crate::cpu::CpuMeter::new(None, Arc::default(), Arc::default()));
+    let (backend, shares) = (Arc::new(Alone(replica, Bus::default())), Arc::new(Shares::new(1, 1 << 30, 0)));
+    [(); N].map(|()| Session::new(grant.clone(), backend.clone(), shares.clone(), cpu.clone()))
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! wasi:config and Spin's variables: the module's settings, which it also sees as its environment.
 
+use crate::grant::Cost;
 use crate::instance::Data;
-use crate::session::Cost;
 use numax_policy::Capability;
 use wasmtime::Result;
 use wasmtime::component::{ComponentType, Linker, Lower};

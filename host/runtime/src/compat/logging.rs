@@ -1,7 +1,7 @@
 //! wasi:logging: into the node's log, within the module's rate of lines.
 
+use crate::grant::ModuleGrant;
 use crate::instance::Data;
-use crate::session::ModuleGrant;
 use wasmtime::component::{ComponentType, Lift, Linker};
 
 /// Bytes of a message that are logged.

@@ -14,7 +14,6 @@ mod split;
 mod ticker;
 
 pub use config::{Allocation, EngineConfig};
-pub(crate) use pool::TABLES;
 pub use preinit::{Preinit, Preinitialised};
 
 use crate::audit::AuditLog;

@@ -4,11 +4,9 @@
 //! these, because a slot that goes back to the pool has only its dirty pages reset, by one system call, instead of
 //! being unmapped.
 
+use crate::shares::TABLES;
 use numax_os::memory::can_scan_pagemap;
 use wasmtime::{Config, Enabled, InstanceAllocationStrategy, PoolingAllocationConfig, WasmFeatures};
-
-/// Tables per component: a component that wit-component built has two or more.
-pub(crate) const TABLES: u32 = 4;
 
 /// Core instances per component. Python's engine is linked of 14 modules, and JavaScript's has some 25 beside it for what a
 /// module does not use. The pool only counts them.

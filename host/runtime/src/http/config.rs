@@ -4,6 +4,9 @@ use super::tls::TlsFiles;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+/// Threads of each worker that read files and rows: so many files are open for it at a time, however many clients ask.
+pub(super) const READERS: usize = 32;
+
 /// Settings of an [`HttpServer`](crate::HttpServer).
 #[derive(Clone, Debug)]
 pub struct HttpConfig {

@@ -1,7 +1,7 @@
 //! The open connections: no more than there is room for, none that is idle keeps another one out, and one module's requests
 //! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
-use crate::session::ModuleGrant;
+use crate::grant::ModuleGrant;
 use crate::shares::Supply;
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};

@@ -23,7 +23,7 @@ impl HeavyThreads {
             let mut threads = Builder::new_multi_thread();
             let started = threads
                 .thread_name("numax-heavy")
-                .max_blocking_threads(super::server::READERS)
+                .max_blocking_threads(super::config::READERS)
                 .enable_all()
                 .build();
             started.inspect_err(|error| tracing::warn!(%error, "long calls get no threads of their own")).ok()

@@ -2,7 +2,6 @@
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
 use super::connections::{Connection, Side};
-use super::protocol::Stream;
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
@@ -18,6 +17,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, SystemTime};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -36,7 +36,7 @@ const FAREWELL: Duration = Duration::from_secs(1);
 
 pub(super) async fn serve(
     worker: &Arc<Worker>,
-    stream: Stream,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
     connection: &Arc<Connection>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {

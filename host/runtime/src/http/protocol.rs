@@ -22,7 +22,7 @@ const UNSENT: u32 = 128 << 10;
 
 type Transport = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
-pub(super) type Stream = TimedStream<Transport>;
+type Stream = TimedStream<Transport>;
 
 /// Serves a connection until it ends, or another one needs its room.
 pub(super) async fn serve(

@@ -1,7 +1,7 @@
 //! Answers that the server gives by itself. They say what happened in a word; the details are in the log.
 
 use crate::error::RunError;
-use crate::session::{Cost, ModuleGrant};
+use crate::grant::{Cost, ModuleGrant};
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
 use http_body_util::{BodyExt, Full};

@@ -3,9 +3,9 @@
 use super::router::Router;
 use super::site::Site;
 use crate::error::StartError;
+use crate::grant::Cost;
 use crate::module::Module;
 use crate::runtime::Runtime;
-use crate::session::Cost;
 use arc_swap::ArcSwap;
 use numax_policy::Capability;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,6 +1,6 @@
 //! The listener and its workers.
 
-use super::config::HttpConfig;
+use super::config::{HttpConfig, READERS};
 use super::connections::{Connection, Connections};
 use super::protocol;
 use super::request::Worker;
@@ -28,9 +28,6 @@ const BACKLOG: i32 = 1024;
 
 /// Bytes that hyper reads at once, whatever it is told.
 const LEAST_HEAD: usize = 8 << 10;
-
-/// Threads of each worker that read files and rows: so many files are open for it at a time, however many clients ask.
-pub(super) const READERS: usize = 32;
 
 /// A running HTTP server. Dropping it stops it without waiting for open requests.
 #[derive(Debug)]

@@ -1,13 +1,14 @@
 //! A module as one worker thread serves it: it makes instances, and keeps those that may serve again.
 
 use super::connections::Connections;
+use crate::cpu::metered;
 use crate::error::RunError;
-use crate::instance::{Stdio, begin_call, classify, metered};
+use crate::grant::ModuleGrant;
 use crate::module::Module;
-use crate::runtime::{Runtime, Slot};
-use crate::session::ModuleGrant;
+use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::shares::IdlePool;
 use crate::turn::{Gate, Tag};
+use crate::wasi::Stdio;
 use http::Request;
 use numax_crdt::Dot;
 use std::collections::VecDeque;

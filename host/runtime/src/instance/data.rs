@@ -1,11 +1,11 @@
 //! What a store holds beside the component.
 
-use super::memory::{Lent, MemoryLimit};
+use super::memory::MemoryLimit;
 use crate::api::HasSession;
 use crate::deterministic::Deterministic;
 use crate::outbound::sockets::Sockets;
 use crate::session::Session;
-use crate::shares::Open;
+use crate::shares::{Lent, Open};
 use crate::turn::Tags;
 use crate::wasi::Hooks;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -13,6 +13,9 @@ use std::sync::Arc;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtx, WasiHttpCtxView, WasiHttpView};
+
+/// Host objects (streams, bodies, handles) of one instance. A guest that leaks them hits this, not the node's memory.
+pub(crate) const MAX_HANDLES: usize = 20_000;
 
 /// The data of a store.
 pub(crate) struct Data {
@@ -26,7 +29,7 @@ pub(crate) struct Data {
     pub(crate) session: Session,
     pub(crate) outputs: Outputs,
     pub(crate) memory: MemoryLimit,
-    pub(crate) cpu: Arc<super::cpu::CpuMeter>,
+    pub(crate) cpu: Arc<crate::cpu::CpuMeter>,
     /// What it takes instead of the machine, in a run that repeats.
     pub(crate) deterministic: Option<Arc<Deterministic>>,
 }

@@ -1,10 +1,9 @@
 //! The memory of an instance: its limit, over all its memories and tables together, which wasmtime's own limiter does not do,
 //! and its part of what all instances of the node may have.
 
-use crate::engine::TABLES;
 use crate::error::RunError;
-use crate::session::{ModuleGrant, Quota};
-use crate::shares::{Place, Shares};
+use crate::grant::{ModuleGrant, Quota};
+use crate::shares::{Lent, Place, Shares, TABLES};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use wasmtime::ResourceLimiter;
@@ -23,7 +22,7 @@ pub(crate) struct MemoryLimit {
     tables: u32,
     /// Beside its first one.
     places: Vec<Place>,
-    shares: Arc<Shares>,
+    pub(crate) shares: Arc<Shares>,
     grant: Arc<ModuleGrant>,
 }
 
@@ -65,36 +64,6 @@ impl MemoryLimit {
     pub(crate) fn lend(&self, bytes: u64) -> Result<Lent, RunError> {
         let mut lent = Lent::nothing(self.shares.clone(), self.grant.clone());
         if lent.resize(bytes) { Ok(lent) } else { Err(used_up(&self.shares)) }
-    }
-}
-
-/// See [`MemoryLimit::lend`]; free again when this is dropped.
-pub(crate) struct Lent {
-    shares: Arc<Shares>,
-    grant: Arc<ModuleGrant>,
-    bytes: u64,
-}
-
-impl Lent {
-    pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> Lent {
-        Lent { shares, grant, bytes: 0 }
-    }
-
-    /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
-    pub(crate) fn resize(&mut self, bytes: u64) -> bool {
-        if bytes < self.bytes {
-            self.shares.give_back_memory(&self.grant, self.bytes - bytes);
-        } else if bytes > self.bytes && !self.shares.take_memory(&self.grant, bytes - self.bytes) {
-            return false;
-        }
-        self.bytes = bytes;
-        true
-    }
-}
-
-impl Drop for Lent {
-    fn drop(&mut self) {
-        self.resize(0);
     }
 }
 

@@ -1,7 +1,7 @@
 //! `db_*`: the values of `numax:runtime/local`, under keys of any bytes.
 
 use super::call::{Answer, Call, Failure, Listing, Span, invalid, with_room};
-use crate::session::Cost;
+use crate::grant::Cost;
 use bytes::Bytes;
 use numax_crdt::Range;
 use numax_policy::Capability::{Read, Write};

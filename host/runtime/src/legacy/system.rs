@@ -5,8 +5,8 @@
 use super::call::{Answer, Call, Failure, INTERNAL, Listing, MAX_BUFFER, Span, invalid};
 use crate::backend::PeerState;
 use crate::bindings::host::{info, messaging};
+use crate::grant::Cost;
 use crate::instance::Data;
-use crate::session::Cost;
 use numax_policy::{Capability, legacy};
 use sha2::{Digest, Sha256};
 use wasmtime::{Caller, Result, bail};

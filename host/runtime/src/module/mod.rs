@@ -3,10 +3,11 @@
 mod artifact;
 mod exports;
 mod inspect;
+mod quotas;
 
 use crate::engine::Engine;
 use crate::error::LoadError;
-use crate::session::ModuleGrant;
+use crate::grant::ModuleGrant;
 use numax_policy::Policy;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
 use super::Network;
-use crate::session::Cost;
+use crate::grant::Cost;
 use crate::turn::Gate;
 use crate::wasi::heads::HEADERS;
 use bytes::Bytes;
@@ -55,7 +55,7 @@ pub(crate) fn send(
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
         let stream = connect(&addresses, end).await?;
         let stream = if origin.tls {
-            let secure = network.runtime.tls().secure(network.runtime.backend(), &origin.host, stream);
+            let secure = network.uplink.tls.secure(&network.uplink.backend, &origin.host, stream);
             Either::Left(timeout_at(end, secure).await.map_err(|_| Error::ConnectionTimeout)??)
         } else {
             Either::Right(stream)

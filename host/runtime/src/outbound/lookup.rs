@@ -1,8 +1,8 @@
 //! `wasi:sockets/ip-name-lookup`. wasmtime's own knows no policy, no time limit, and does not say what it has found.
 
+use crate::grant::Cost;
 use crate::instance::Data;
-use crate::session::Cost;
-use crate::turn::{WASI, must_exist};
+use crate::wrap::{WASI, must_exist};
 use numax_policy::Capability;
 use numax_policy::network::Host;
 use std::net::IpAddr;

@@ -12,9 +12,9 @@ mod tls;
 pub(crate) use http::{Exchange, send};
 pub(crate) use tls::Tls;
 
-use crate::runtime::Runtime;
-use crate::session::ModuleGrant;
-use crate::shares::Open;
+use crate::backend::Backend;
+use crate::grant::ModuleGrant;
+use crate::shares::{Open, Shares};
 use numax_os::ports::{self, Protocol};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -24,17 +24,27 @@ use std::time::Duration;
 /// Addresses that are taken of one name.
 const MAX_ADDRESSES: usize = 16;
 
+/// What the modules of a node share on their way out.
+pub(crate) struct Uplink {
+    pub(crate) backend: Arc<dyn Backend>,
+    pub(crate) shares: Arc<Shares>,
+    pub(crate) tls: Tls,
+    /// For a look-up, and for connecting.
+    pub(crate) timeout: Duration,
+    pub(crate) deterministic: bool,
+}
+
 /// The network as one module reaches it.
 #[derive(Clone)]
 pub(crate) struct Network {
-    pub(crate) runtime: Runtime,
+    pub(crate) uplink: Arc<Uplink>,
     pub(crate) grant: Arc<ModuleGrant>,
 }
 
 impl Network {
     /// Whether there is a network at all; if not, the denial is noted.
     fn exists(&self) -> bool {
-        let repeats = self.runtime.engine().deterministic().is_some();
+        let repeats = self.uplink.deterministic;
         if repeats {
             self.grant.refuse("uses the network, which a deterministic run does not have");
         }
@@ -51,17 +61,17 @@ impl Network {
     }
 
     fn room(&self) -> Option<Open> {
-        self.runtime.shares().open(&self.grant, 0)
+        self.uplink.shares.open(&self.grant, 0)
     }
 
     fn timeout(&self) -> Duration {
-        self.runtime.engine().connect_timeout()
+        self.uplink.timeout
     }
 
     /// The addresses of a name that was authorised.
     async fn resolve(&self, name: String) -> io::Result<Vec<IpAddr>> {
         let turn = self.grant.lookups().clone().acquire_owned().await;
-        let backend = self.runtime.backend().clone();
+        let backend = self.uplink.backend.clone();
         let found = tokio::task::spawn_blocking(move || {
             // The thread stays taken when the guest gives up, and so does the turn.
             let _turn = turn;

@@ -2,10 +2,10 @@
 //! Guests are clients: they neither listen nor choose their port.
 
 use super::Network;
+use crate::grant::Cost;
 use crate::instance::Data;
-use crate::session::Cost;
 use crate::shares::Open;
-use crate::turn::{closes, wrap};
+use crate::wrap::{closes, wrap};
 use numax_os::ports::Protocol;
 use numax_policy::Capability;
 use numax_policy::network::{Endpoint, Host, is_public};

@@ -5,29 +5,21 @@
 //! for in here (a row that is not in memory, a quota) is never one, so how much memory the node has does not change
 //! what ends up in one batch.
 
-mod bucket;
-mod error;
-mod grant;
-mod locks;
 mod outbox;
-mod quota;
 mod registrations;
 
-pub use error::SessionError;
-pub(crate) use error::fits;
-pub(crate) use grant::Cost;
-pub use grant::{ModuleCounters, ModuleGrant};
-pub use quota::{Quota, QuotaUse};
+pub(crate) use crate::grant::{Cost, fits};
+pub use crate::grant::{ModuleCounters, ModuleGrant, Quota, QuotaUse, SessionError};
 pub use registrations::{Registrations, Timer, Watch, When};
 
 use crate::backend::Backend;
 use crate::bus::Message;
+use crate::cpu::CpuMeter;
 use crate::error::RunError;
-use crate::instance::{CpuMeter, Lent};
-use crate::runtime::Runtime;
+use crate::grant::Lock;
+use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
 use bytes::Bytes;
-use locks::Lock;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Key, Kind};
 use numax_policy::{Capability, KeyPattern, Subject, Values};
@@ -86,12 +78,17 @@ struct Open {
 
 impl Session {
     /// A session that has not done anything yet.
-    pub(crate) fn new(grant: Arc<ModuleGrant>, runtime: &Runtime, cpu: Arc<CpuMeter>) -> Session {
+    pub(crate) fn new(
+        grant: Arc<ModuleGrant>,
+        backend: Arc<dyn Backend>,
+        shares: Arc<Shares>,
+        cpu: Arc<CpuMeter>,
+    ) -> Session {
         let (gate, writer) = (Gate::new(), next_writer());
         Session {
-            memory: Lent::nothing(runtime.shares().clone(), grant.clone()),
+            memory: Lent::nothing(shares, grant.clone()),
             grant,
-            backend: runtime.backend().clone(),
+            backend,
             cpu,
             gate,
             writer,

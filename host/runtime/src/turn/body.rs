@@ -9,7 +9,7 @@
 //! back until the end itself may leave.
 
 use super::gate::{Gate, Tag};
-use crate::instance::Lent;
+use crate::shares::Lent;
 use bytes::Bytes;
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;

@@ -6,16 +6,15 @@
 mod body;
 mod gate;
 mod outputs;
+mod point;
 mod points;
 mod points_fs;
 mod points_sockets;
 pub mod table;
-mod wrap;
 
 pub use gate::{Gate, Tag};
 
 pub(crate) use body::Tags;
-pub(crate) use wrap::{WASI, closes, must_exist, wrap};
 
 /// Wraps everything that has to do with turns, and says which functions became commit points. The linker must have WASI
 /// and wasi:http already.
@@ -23,12 +22,12 @@ pub(crate) fn add_to_linker(
     linker: &mut wasmtime::component::Linker<crate::instance::Data>,
 ) -> wasmtime::Result<Vec<(&'static str, &'static str)>> {
     linker.allow_shadowing(true);
-    let mut wraps = wrap::Wraps { linker, points: Vec::new() };
+    let mut wraps = point::Wraps { linker, points: Vec::new() };
     points::add_to_linker(&mut wraps)?;
     points_fs::add_to_linker(&mut wraps)?;
     points_sockets::add_to_linker(&mut wraps)?;
     outputs::add_to_linker(&mut wraps)?;
-    let wrap::Wraps { linker, points } = wraps;
+    let point::Wraps { linker, points } = wraps;
     linker.allow_shadowing(false);
     Ok(points)
 }

@@ -2,10 +2,11 @@
 //! standard streams apart. And `finish`, which is a point and ends a body.
 
 use super::body::{GateBody, TagStream, Tags};
+use super::point::{Wraps, point};
 use super::points::http;
-use super::wrap::{WASI, Wraps, must_exist, point};
 use crate::instance::Data;
 use crate::wasi::WAITING;
+use crate::wrap::{WASI, must_exist};
 use http::HeaderMap;
 use http::header::CONTENT_LENGTH;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Commit points of wasi:io, wasi:http and wasi:cli.
 
-use super::wrap::{Wraps, point};
+use super::point::{Wraps, point};
 use crate::error::RunError;
 use crate::instance::Data;
 use crate::outbound::sockets;

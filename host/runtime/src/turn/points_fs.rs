@@ -1,7 +1,7 @@
 //! Commit points of wasi:filesystem: whatever changes a file or a folder. Reading is none, and streams are covered by
 //! wasi:io.
 
-use super::wrap::{Wraps, point};
+use super::point::{Wraps, point};
 use crate::wasi::folders::{answer, room};
 use wasmtime::Result;
 use wasmtime::component::Resource;

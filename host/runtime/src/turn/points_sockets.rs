@@ -1,7 +1,7 @@
 //! Commit points of wasi:sockets: whatever another machine can see. A name lookup is a packet too. TCP streams are
 //! covered by wasi:io.
 
-use super::wrap::{Wraps, point};
+use super::point::{Wraps, point};
 use crate::outbound::lookup;
 use crate::outbound::sockets::{answer, connects};
 use wasmtime::Result;

@@ -1,6 +1,6 @@
 //! The clocks of a module that may not know the time.
 
-use crate::session::{Cost, ModuleGrant};
+use crate::grant::{Cost, ModuleGrant};
 use numax_policy::Capability;
 use std::sync::Arc;
 use std::time::Duration;

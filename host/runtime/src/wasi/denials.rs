@@ -3,7 +3,7 @@
 
 use crate::deterministic::Deadline;
 use crate::instance::Data;
-use crate::turn::{WASI, must_exist};
+use crate::wrap::{WASI, must_exist};
 use numax_policy::Capability;
 use wasmtime::component::{Linker, Resource};
 use wasmtime::{Result, StoreContextMut};

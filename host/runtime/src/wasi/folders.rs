@@ -4,7 +4,7 @@
 use crate::error::LoadError;
 use crate::instance::Data;
 use crate::shares::Open;
-use crate::turn::{WASI, closes, must_exist, wrap};
+use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_policy::Policy;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource, ResourceType};
@@ -49,7 +49,7 @@ pub(crate) fn answer<T>(
 /// Room for one more handle, for which the host holds so many bytes. Streams need their own: they keep a file open after
 /// its descriptor is dropped.
 pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
-    Ok(data.hooks.network.runtime.shares().open(data.session.grant(), bytes).ok_or(ErrorCode::Quota)?)
+    Ok(data.memory.shares.open(data.session.grant(), bytes).ok_or(ErrorCode::Quota)?)
 }
 
 /// A stream that writes from an offset on, or appends.

@@ -4,7 +4,7 @@
 //! place is paid for once, by the first set that has it, and nothing has to be noted when one goes.
 
 use crate::instance::Data;
-use crate::turn::{WASI, must_exist};
+use crate::wrap::{WASI, must_exist};
 use std::collections::hash_map::Entry;
 use wasmtime::component::{Linker, Resource};
 use wasmtime::{Result, StoreContextMut};

@@ -24,26 +24,37 @@ pub(crate) use hooks::{Hooks, WAITING};
 pub(crate) use stdio::LineLog;
 
 use crate::deterministic::Deterministic;
-use crate::instance::Stdio;
-use crate::module::Module;
+use crate::grant::ModuleGrant;
+use bytes::Bytes;
 use clocks::Stopped;
 use pipe::Pipe;
 use std::sync::Arc;
 use throttle::Throttled;
+use tokio::sync::mpsc::Sender;
 use wasmtime_wasi::WasiCtxBuilder;
 
 /// Random bytes that one call may ask for: enough for a key or a buffer, too few to hold a thread.
 const MAX_RANDOM: u64 = 1 << 20;
 
+/// Where standard output and error of an instance go.
+#[derive(Debug)]
+pub(crate) enum Stdio {
+    /// To the log, line by line, under the module's name.
+    Log,
+    /// To this process's own: a command's output is its result.
+    Inherit,
+    /// To somebody elsewhere: standard output, and error.
+    To([Sender<Bytes>; 2]),
+}
+
 /// A context for one instance of a module; in a run that repeats, with that run's time and randomness.
 pub(crate) fn context(
-    module: &Module,
+    grant: &Arc<ModuleGrant>,
     stdio: Stdio,
     deterministic: Option<&Arc<Deterministic>>,
 ) -> WasiCtxBuilder {
-    let grant = module.grant();
     let mut b = WasiCtxBuilder::new();
-    b.max_random_size(MAX_RANDOM).envs(module.env()).args(module.args());
+    b.max_random_size(MAX_RANDOM);
     if let Some(world) = deterministic {
         world.rule(&mut b, grant.policy().time());
     }

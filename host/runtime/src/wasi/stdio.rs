@@ -1,6 +1,6 @@
 //! Standard output and error of a guest, line by line into the log.
 
-use crate::session::ModuleGrant;
+use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use std::io;
 use std::pin::Pin;

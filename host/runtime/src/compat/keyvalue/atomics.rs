@@ -5,8 +5,9 @@
 
 use super::Answer;
 use super::bucket::{Bucket, Entry, Id, number};
-use crate::instance::{Data, Lent};
+use crate::instance::Data;
 use crate::session::{Cost, Session, SessionError};
+use crate::shares::Lent;
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;

@@ -3,8 +3,8 @@
 use super::atomics::{Cas, increment};
 use super::bucket::Bucket;
 use super::{Answer, Failure};
+use crate::grant::SessionError;
 use crate::instance::Data;
-use crate::session::SessionError;
 use wasmtime::Result;
 use wasmtime::component::{ComponentType, Linker, LinkerInstance, Lower, Resource, ResourceType};
 

@@ -18,7 +18,7 @@ pub(super) use linker::add_to_linker;
 pub(crate) use watcher::{Watcher, WatcherIndices, by_key, is_granted, page, watches};
 
 use crate::error::RunError;
-use crate::session::SessionError;
+use crate::grant::SessionError;
 use wasmtime::component::ResourceTableError;
 
 /// What the keys of all stores begin with.

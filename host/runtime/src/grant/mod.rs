@@ -1,15 +1,24 @@
 //! What a module is granted, and what its instances share: policy, quotas, counters.
 
-use super::bucket::Bucket;
-use super::error::SessionError;
-use super::locks::Locks;
-use super::quota::Quota;
+mod bucket;
+mod error;
+mod locks;
+mod quota;
+
+pub use error::SessionError;
+pub(crate) use error::fits;
+pub(crate) use locks::Lock;
+pub use quota::{Quota, QuotaUse};
+
 use crate::audit::AuditLog;
+use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
-use crate::{instance::Processors, shares::Held};
+use bucket::Bucket;
+use locks::Locks;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
+use quota::Held;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -193,7 +202,7 @@ impl ModuleGrant {
         }
     }
 
-    pub(super) fn locks(&self) -> &Arc<Locks> {
+    pub(crate) fn locks(&self) -> &Arc<Locks> {
         &self.module.locks
     }
 
@@ -304,12 +313,12 @@ impl ModuleGrant {
         }
     }
 
-    pub(super) fn times_exceeded(&self, quota: Quota) -> u64 {
+    pub(crate) fn times_exceeded(&self, quota: Quota) -> u64 {
         self.module.counters.exceeded[quota as usize].0.load(Ordering::Relaxed)
     }
 
     /// What it has used of a rate in the last whole second, and the limit, if it has one.
-    pub(super) fn rate(&self, quota: Quota) -> Option<(u64, u64)> {
+    pub(crate) fn rate(&self, quota: Quota) -> Option<(u64, u64)> {
         let bucket = match quota {
             Quota::Ops => self.ops.as_ref()?,
             Quota::Bytes => self.bytes.as_ref()?,

@@ -8,12 +8,6 @@ use wasmtime::{Result, bail};
 /// first, which nobody calls.
 pub(crate) const WASI: &str = "0.2.12";
 
-/// A linker while functions in it are wrapped, with the names of the commit points made so far.
-pub(crate) struct Wraps<'a> {
-    pub(crate) linker: &'a mut Linker<Data>,
-    pub(crate) points: Vec<(&'static str, &'static str)>,
-}
-
 /// Refuses to shadow a name that is not there: a linker that allows shadowing takes a misspelt or renamed one for a new
 /// function, and the real one stays unwrapped.
 pub(crate) fn must_exist(linker: &mut Linker<Data>, interface: &str, function: &str) -> Result<()> {
@@ -47,8 +41,8 @@ pub(crate) fn closes<T: Send + 'static>(
 /// Puts an asynchronous function in the place of one of WASI.
 macro_rules! wrap {
     ($linker:expr, $interface:expr, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
-        let interface = format!("{}@{}", $interface, $crate::turn::WASI);
-        $crate::turn::must_exist($linker, &interface, $function)?;
+        let interface = format!("{}@{}", $interface, $crate::wrap::WASI);
+        $crate::wrap::must_exist($linker, &interface, $function)?;
         $linker.instance(&interface)?.func_wrap_async(
             $function,
             |mut cx: wasmtime::StoreContextMut<'_, $crate::instance::Data>, ($($arg,)*): ($($ty,)*)| {
@@ -61,26 +55,3 @@ macro_rules! wrap {
     }};
 }
 pub(crate) use wrap;
-
-/// Wraps a function of WASI as a commit point: the turn's batch is committed, then the function runs.
-///
-/// ```text
-/// point!(linker, "wasi:io/poll", "[method]pollable.block", |data, p: Resource<DynPollable>| HostPollable::block(&mut data.table, p).await.map(|()| ((),)))
-/// ```
-/// A function that is synchronous in WASI may be linked like this too; for the guest nothing changes. An optional
-/// `unless` condition says when the call is no commit point.
-macro_rules! point {
-    ($linker:ident, $interface:literal, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {
-        point!($linker, $interface, $function, unless false, |$data $(, $arg: $ty)*| $body)
-    };
-    ($linker:ident, $interface:literal, $function:literal, unless $exempt:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
-        $linker.points.push(($interface, $function));
-        $crate::turn::wrap!($linker.linker, $interface, $function, |$data $(, $arg: $ty)*| {
-            if !$exempt {
-                $data.session.commit().await?;
-            }
-            $body
-        });
-    }};
-}
-pub(crate) use point;

@@ -1,10 +1,6 @@
 //! Everything that a module can have too much of, and how much of it it has.
 
-use crate::instance::{DEFAULT_MEMORY, MAX_HANDLES};
-use crate::module::Module;
-use crate::shares::largest_share;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::atomic::AtomicU64;
 
 /// A limit of a module: one of its policy, its share of the node, or a fixed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,30 +74,15 @@ pub struct QuotaUse {
     pub exceeded: u64,
 }
 
-impl Module {
-    /// How it stands with each quota.
-    pub fn quotas(&self) -> [QuotaUse; Quota::ALL.len()] {
-        let (grant, engine) = (self.grant(), self.engine());
-        let (held, policy) = (grant.held(), grant.policy().quotas());
-        let count = |held: &AtomicU64| Some(held.load(Ordering::Relaxed));
-        let mib = |bytes: &AtomicU64| count(bytes).map(|bytes| bytes.div_ceil(1 << 20));
-        let ms = |time: Duration| u64::try_from(time.as_micros().div_ceil(1000)).ok();
-        let is_called = self.kind().http || self.kind().reactive();
-        Quota::ALL.map(|quota| {
-            let (used, limit) = match quota {
-                Quota::Cpu => {
-                    let usual = ms(engine.call_cpu()).filter(|_| is_called);
-                    (ms(grant.processors().longest()), policy.cpu_ms_per_run.or(usual))
-                }
-                Quota::Memory => (mib(&held.largest), policy.memory_max_mb.or(Some(DEFAULT_MEMORY >> 20))),
-                Quota::Ops | Quota::Bytes | Quota::Log => grant.rate(quota).unzip(),
-                Quota::Handles => (None, u64::try_from(MAX_HANDLES).ok()),
-                Quota::Instances => (count(&held.places), Some(largest_share(engine.max_instances().into()))),
-                Quota::NodeMemory => (mib(&held.memory), Some(largest_share(engine.max_memory()) >> 20)),
-                Quota::Open => (count(&held.open), Some(largest_share(engine.max_open()))),
-                Quota::Connections => (count(&held.connections), None),
-            };
-            QuotaUse { quota, used, limit, exceeded: grant.times_exceeded(quota) }
-        })
-    }
+/// What one module has taken, all its instances together.
+#[derive(Debug, Default)]
+pub(crate) struct Held {
+    pub(crate) places: AtomicU64,
+    pub(crate) memory: AtomicU64,
+    /// The most memory that one of its instances has had.
+    pub(crate) largest: AtomicU64,
+    /// Connections that are busy with its requests.
+    pub(crate) connections: AtomicU64,
+    /// Its own sockets and files.
+    pub(crate) open: AtomicU64,
 }

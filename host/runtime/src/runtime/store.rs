@@ -1,26 +1,19 @@
 //! Making stores, and making sense of how a call in one ended.
 
-use super::cpu::CpuMeter;
-use super::data::{Data, Outputs};
-use super::memory::MemoryLimit;
-use super::preempt::Preempt;
 use super::stack::describe;
+use super::{Runtime, too_many_instances};
+use crate::cpu::CpuMeter;
 use crate::deterministic::FUEL_PER_MS;
 use crate::error::RunError;
+use crate::instance::{Data, MAX_HANDLES, MemoryLimit, Outputs, Preempt};
 use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
-use crate::runtime::{Runtime, too_many_instances};
 use crate::session::{Quota, Session};
-use crate::wasi::{self, Hooks};
-use bytes::Bytes;
+use crate::wasi::{self, Hooks, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc::Sender;
 use wasmtime::component::{ResourceTable, ResourceTableError};
 use wasmtime::{Store, Trap, UpdateDeadline};
-
-/// Host objects (streams, bodies, handles) of one instance. A guest that leaks them hits this, not the node's memory.
-pub(crate) const MAX_HANDLES: usize = 20_000;
 
 /// Bytes that one call of a host function may make the host copy out of the guest. The largest argument of ours is a
 /// value of 1 MiB; body chunks are smaller.
@@ -29,22 +22,11 @@ const HOSTCALL_BYTES: usize = 16 << 20;
 /// Fuel after which a guest of a deterministic run lets others go on: some milliseconds.
 const FUEL_SLICE: u64 = 10_000_000;
 
-/// Where standard output and error of an instance go.
-#[derive(Debug)]
-pub(crate) enum Stdio {
-    /// To the log, line by line, under the module's name.
-    Log,
-    /// To this process's own: a command's output is its result.
-    Inherit,
-    /// To somebody elsewhere: standard output, and error.
-    To([Sender<Bytes>; 2]),
-}
-
 /// A store for an instance of a module.
 ///
 /// # Errors
 /// [`RunError::Unavailable`] if the engine does not count fuel and should: a fault of ours.
-pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Result<Store<Data>, RunError> {
+pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Result<Store<Data>, RunError> {
     let engine = runtime.engine();
     let deterministic = engine.deterministic().cloned();
     let grant = module.grant();
@@ -52,11 +34,13 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     // A command is started by the operator, who sees how long it takes. All else is asked for by others.
     let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.call_cpu()));
     let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.ticks()));
-    let session = Session::new(grant.clone(), runtime, cpu.clone());
+    let session =
+        Session::new(grant.clone(), runtime.backend().clone(), runtime.shares().clone(), cpu.clone());
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
-    let network = Network { runtime: runtime.clone(), grant: grant.clone() };
-    let mut context = wasi::context(module, stdio, deterministic.as_ref());
+    let network = Network { uplink: runtime.inner.uplink.clone(), grant: grant.clone() };
+    let mut context = wasi::context(grant, stdio, deterministic.as_ref());
+    context.envs(module.env()).args(module.args());
     let sockets = Sockets::new(&network, &mut context);
     let mut context = context.build();
     context.filesystem().clone_from(module.folders());
@@ -80,10 +64,10 @@ pub(crate) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     store.set_hostcall_fuel(HOSTCALL_BYTES);
     if store.data().deterministic.is_none() {
         store.call_hook_async(Preempt);
+        let engine = engine.clone();
         store.epoch_deadline_callback(move |store| {
-            let Network { runtime, grant } = &store.data().hooks.network;
-            if let Some(profiles) = runtime.engine().profiles() {
-                profiles.sample(grant.name(), &store);
+            if let Some(profiles) = engine.profiles() {
+                profiles.sample(store.data().session.grant().name(), &store);
             }
             let slice = cpu.tick().map_err(|quota| store.data().session.out_of_cpu(quota))?;
             Ok(UpdateDeadline::YieldCustom(1, Box::pin(slice)))

@@ -1,14 +1,23 @@
 //! The runtime: what all modules of a node share, and commands.
 
+mod stack;
+mod store;
+
+pub(crate) use stack::FRAME;
+pub(crate) use store::{begin_call, classify};
+
 use crate::backend::Backend;
+use crate::cpu::metered;
 use crate::engine::Engine;
 use crate::error::RunError;
-use crate::instance::{Data, Stdio, classify, metered, new_store};
+use crate::instance::Data;
 use crate::module::Module;
-use crate::outbound::Tls;
+use crate::outbound::{Tls, Uplink};
 use crate::shares::{Place, Shares};
+use crate::wasi::Stdio;
 use bytes::Bytes;
 use std::sync::Arc;
+use store::new_store;
 use tokio::sync::mpsc::Sender;
 
 /// Runs modules. Cheap to clone.
@@ -21,20 +30,21 @@ struct Inner {
     engine: Engine,
     backend: Arc<dyn Backend>,
     shares: Arc<Shares>,
-    tls: Tls,
+    uplink: Arc<Uplink>,
 }
 
 impl Runtime {
     /// A runtime on an engine and a node.
     pub fn new(engine: Engine, backend: Arc<dyn Backend>) -> Runtime {
-        Runtime {
-            inner: Arc::new(Inner {
-                shares: Arc::new(Shares::new(engine.max_instances(), engine.max_memory(), engine.max_open())),
-                tls: Tls::default(),
-                engine,
-                backend,
-            }),
-        }
+        let shares = Arc::new(Shares::new(engine.max_instances(), engine.max_memory(), engine.max_open()));
+        let uplink = Arc::new(Uplink {
+            backend: backend.clone(),
+            shares: shares.clone(),
+            tls: Tls::default(),
+            timeout: engine.connect_timeout(),
+            deterministic: engine.deterministic().is_some(),
+        });
+        Runtime { inner: Arc::new(Inner { engine, backend, shares, uplink }) }
     }
 
     /// The engine.
@@ -55,11 +65,6 @@ impl Runtime {
     /// What all instances share.
     pub(crate) fn shares(&self) -> &Arc<Shares> {
         &self.inner.shares
-    }
-
-    /// For guests' requests over HTTPS.
-    pub(crate) fn tls(&self) -> &Tls {
-        &self.inner.tls
     }
 
     /// A store for an instance of a module.
@@ -133,6 +138,6 @@ pub(crate) struct Slot {
 }
 
 /// There is no place for another instance.
-pub(crate) fn too_many_instances(engine: &Engine) -> RunError {
+fn too_many_instances(engine: &Engine) -> RunError {
     RunError::Busy(format!("{} instances", engine.max_instances()))
 }

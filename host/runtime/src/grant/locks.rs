@@ -3,7 +3,7 @@
 //! Whoever waits is let in by order of arrival. Who would wait for itself, over others, is refused at once; over a document
 //! that somebody holds, this shows only when the time is up.
 
-use super::SessionError;
+use super::error::SessionError;
 use numax_replica::WriterId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -47,7 +47,7 @@ impl Locks {
     }
 
     /// Takes a lock that `who` does not hold.
-    pub(super) async fn take(
+    pub(crate) async fn take(
         self: &Arc<Locks>,
         who: WriterId,
         name: String,
