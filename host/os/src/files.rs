@@ -233,3 +233,24 @@ impl Space {
         }
     }
 }
+
+/// How many more files the file system of a path can have; none if it has no such limit, or does not say.
+#[must_use]
+pub fn files_left(path: &Path) -> Option<u64> {
+    #[cfg(unix)]
+    return rustix::fs::statvfs(path).ok().filter(|stat| stat.f_files > 0).map(|stat| stat.f_favail);
+    #[cfg(not(unix))]
+    {
+        let _ = path;
+        None
+    }
+}
+
+/// The error of a full disk, with the system's number for it.
+#[must_use]
+pub fn disk_full() -> io::Error {
+    #[cfg(unix)]
+    return rustix::io::Errno::NOSPC.into();
+    #[cfg(not(unix))]
+    ErrorKind::StorageFull.into()
+}

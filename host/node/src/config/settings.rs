@@ -184,6 +184,8 @@ settings! {
     call_cpu: Timeout = "5s", ["guests", "call_cpu", "NX_CALL_CPU", "--call-cpu", "DURATION"];
     /// Sockets and files that all modules have open; without it 4096, or a quarter of the files that may be open
     max_open: Option<usize>, ["guests", "max_open", "NX_MAX_OPEN", "--max-open", "N"];
+    /// What the files of modules leave free of a disk; without it an eighth, and at most 4GiB
+    disk_reserve: Option<ByteSize>, ["guests", "disk_reserve", "NX_DISK_RESERVE", "--disk-reserve", "SIZE"];
     /// Time for a module's name look-up, and for making its connection
     connect_timeout: Timeout = "10s",
         ["guests", "connect_timeout", "NX_CONNECT_TIMEOUT", "--connect-timeout", "DURATION"];

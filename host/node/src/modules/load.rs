@@ -26,6 +26,7 @@ pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> R
         max_memory: config.max_memory.value.map_or(default.max_memory, |size| size.0),
         call_cpu: config.call_cpu.value.0,
         max_open: config.max_open.value.unwrap_or(default.max_open),
+        disk_reserve: config.disk_reserve.value.map(|size| size.0),
         connect_timeout: config.connect_timeout.value.0,
         ..default
     };

@@ -54,6 +54,7 @@ max_instances = 100
 max_memory = "1GiB"
 call_cpu = "1s"
 max_open = 100
+disk_reserve = "1GiB"
 profile = "profiles"
 connect_timeout = "1s"
 [run]

@@ -38,6 +38,8 @@ pub struct EngineConfig {
     /// Sockets and files that all instances may have open together. A quarter of the files that the process may open is the
     /// limit in any case: half of them are for clients, and the rest is for storage.
     pub max_open: usize,
+    /// Bytes of a disk that guests' files leave free. None: an eighth of it, and at most 4 GiB.
+    pub disk_reserve: Option<u64>,
     /// Time for a guest's name look-up, and for making its connection.
     pub connect_timeout: Duration,
     /// Samples the stacks of components, for [`Engine::write_profiles`](crate::Engine::write_profiles) into this folder.
@@ -57,6 +59,7 @@ impl Default for EngineConfig {
             max_memory: numax_os::memory::available() / 2,
             call_cpu: Duration::from_secs(5),
             max_open: 4096,
+            disk_reserve: None,
             connect_timeout: Duration::from_secs(10),
             profile_dir: None,
             deterministic: None,

@@ -42,6 +42,7 @@ struct Inner {
     max_memory: u64,
     call_cpu: Duration,
     max_open: u64,
+    disk_reserve: Option<u64>,
     connect_timeout: Duration,
     profiles: Option<Profiles>,
     cache: Option<CodeCache>,
@@ -104,6 +105,7 @@ impl Engine {
                 max_memory,
                 call_cpu: config.call_cpu,
                 max_open: u64::try_from(config.max_open).unwrap_or(u64::MAX).min(raise_open_files() / 4),
+                disk_reserve: config.disk_reserve,
                 connect_timeout: config.connect_timeout,
                 profiles: config.profile_dir.map(Profiles::new),
                 cache,
@@ -164,6 +166,10 @@ impl Engine {
     /// Sockets and files that instances may have open together.
     pub(crate) fn max_open(&self) -> u64 {
         self.inner.max_open
+    }
+
+    pub(crate) fn disk_reserve(&self) -> Option<u64> {
+        self.inner.disk_reserve
     }
 
     /// Time for a guest's name look-up, and for making its connection.

@@ -25,13 +25,15 @@ pub enum Quota {
     Open,
     /// Its share of the connections of clients.
     Connections,
+    /// The disks of its folders, down to their reserve.
+    Disk,
 }
 
 impl Quota {
     /// All of them.
-    pub const ALL: [Quota; 10] = {
+    pub const ALL: [Quota; 11] = {
         use Quota::*;
-        [Cpu, Memory, Ops, Bytes, Log, Handles, Instances, NodeMemory, Open, Connections]
+        [Cpu, Memory, Ops, Bytes, Log, Handles, Instances, NodeMemory, Open, Connections, Disk]
     };
 
     /// Its name, with its unit: the key under `[quotas]`, if it has one.
@@ -47,6 +49,7 @@ impl Quota {
             Quota::NodeMemory => "memory_total_mb",
             Quota::Open => "open_files",
             Quota::Connections => "connections",
+            Quota::Disk => "disk",
         }
     }
 
@@ -56,6 +59,7 @@ impl Quota {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
+            Quota::Disk => Some("the disk of a folder is nearly full; make room, or see guests.disk_reserve"),
             _ => None,
         }
     }

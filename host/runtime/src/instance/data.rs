@@ -8,7 +8,7 @@ use crate::session::Session;
 use crate::shares::{Lent, Open};
 use crate::turn::Tags;
 use crate::wasi::Hooks;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
@@ -29,6 +29,8 @@ pub(crate) struct Data {
     pub(crate) session: Session,
     pub(crate) outputs: Outputs,
     pub(crate) memory: MemoryLimit,
+    /// See [`EngineConfig::disk_reserve`](crate::EngineConfig::disk_reserve).
+    pub(crate) disk_reserve: Option<u64>,
     pub(crate) cpu: Arc<crate::cpu::CpuMeter>,
     /// What it takes instead of the machine, in a run that repeats.
     pub(crate) deterministic: Option<Arc<Deterministic>>,
@@ -44,9 +46,16 @@ pub(crate) struct Outputs {
     /// Memory for heads that it builds, by their place.
     pub(crate) heads: HashMap<u32, Lent>,
     /// Streams to sockets and files, which have no gate of their own.
-    pub(crate) direct: BTreeSet<u32>,
+    pub(crate) direct: BTreeMap<u32, Direct>,
     /// The room of its sockets and files.
     open: BTreeMap<u32, Open>,
+}
+
+/// Where a stream without a gate leads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Direct {
+    Socket,
+    File,
 }
 
 impl Outputs {

@@ -4,6 +4,6 @@ mod data;
 mod memory;
 mod preempt;
 
-pub(crate) use data::{Data, MAX_HANDLES, Outputs};
+pub(crate) use data::{Data, Direct, MAX_HANDLES, Outputs};
 pub(crate) use memory::{DEFAULT_MEMORY, MemoryLimit};
 pub(crate) use preempt::Preempt;

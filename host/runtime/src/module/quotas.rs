@@ -29,6 +29,7 @@ impl Module {
                 Quota::NodeMemory => (mib(&held.memory), Some(largest_share(engine.max_memory()) >> 20)),
                 Quota::Open => (count(&held.open), Some(largest_share(engine.max_open()))),
                 Quota::Connections => (count(&held.connections), None),
+                Quota::Disk => (None, None),
             };
             QuotaUse { quota, used, limit, exceeded: grant.times_exceeded(quota) }
         })

@@ -3,7 +3,7 @@
 
 use super::Network;
 use crate::grant::Cost;
-use crate::instance::Data;
+use crate::instance::{Data, Direct};
 use crate::shares::Open;
 use crate::wrap::{closes, wrap};
 use numax_os::ports::Protocol;
@@ -189,7 +189,7 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         let streams = d.sockets().finish_connect(socket);
         if let Ok((_, output)) = &streams {
             d.sockets.connecting.remove(&handle);
-            d.outputs.direct.insert(output.rep());
+            d.outputs.direct.insert(output.rep(), Direct::Socket);
         }
         answer(d, streams)
     });

@@ -54,6 +54,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         legacy: None,
         outputs: Outputs::default(),
         memory: MemoryLimit::new(runtime.shares().clone(), grant.clone()),
+        disk_reserve: engine.disk_reserve(),
         cpu: cpu.clone(),
         deterministic,
     };

@@ -2,14 +2,15 @@
 
 use super::point::{Wraps, point};
 use crate::error::RunError;
-use crate::instance::Data;
+use crate::instance::{Data, Direct};
 use crate::outbound::sockets;
+use crate::wasi::folders::may_grow;
 use wasmtime::Result;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi::p2::bindings::io::poll::{Host as PollHost, HostPollable};
 use wasmtime_wasi::p2::bindings::io::streams::{self, HostInputStream as In, HostOutputStream as Out};
-use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, DynPollable, StreamResult};
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, DynPollable, StreamError, StreamResult};
 use wasmtime_wasi_http::WasiHttpView;
 use wasmtime_wasi_http::p2::HttpResult;
 use wasmtime_wasi_http::p2::bindings::http::{outgoing_handler, types};
@@ -41,9 +42,11 @@ fn stdio(data: &Data, stream: &Output) -> bool {
 }
 
 /// What is written to a socket or a file leaves at once, so there the guest itself waits at the gate.
-async fn settle(data: &mut Data, stream: &Output) -> Result<()> {
-    if data.outputs.direct.contains(&stream.rep()) {
-        data.session.settle().await?;
+async fn settle(data: &mut Data, stream: &Output) -> StreamResult<()> {
+    let Some(&direct) = data.outputs.direct.get(&stream.rep()) else { return Ok(()) };
+    data.session.settle().await.map_err(|error| StreamError::Trap(error.into()))?;
+    if direct == Direct::File && !may_grow(data).await {
+        return Err(StreamError::LastOperationFailed(numax_os::files::disk_full().into()));
     }
     Ok(())
 }
@@ -88,22 +91,30 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
 
 fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/streams", "[method]output-stream.write", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        settle(d, &o).await?;
+        if let Err(e) = settle(d, &o).await {
+            return stream(&mut d.table, Err(e));
+        }
         let r = Out::write(&mut d.table, o, b);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.write-zeroes", unless stdio(d, &o), |d, o: Output, n: u64| {
-        settle(d, &o).await?;
+        if let Err(e) = settle(d, &o).await {
+            return stream(&mut d.table, Err(e));
+        }
         let r = Out::write_zeroes(&mut d.table, o, n);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        settle(d, &o).await?;
+        if let Err(e) = settle(d, &o).await {
+            return stream(&mut d.table, Err(e));
+        }
         let r = Out::blocking_write_and_flush(&mut d.table, o, b).await;
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
-        settle(d, &o).await?;
+        if let Err(e) = settle(d, &o).await {
+            return stream(&mut d.table, Err(e));
+        }
         let r = Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await;
         stream(&mut d.table, r)
     });
@@ -117,7 +128,9 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     });
     // A splice into a standard stream waits for the other side like any read: it stays a point.
     point!(l, "wasi:io/streams", "[method]output-stream.splice", |d, o: Output, i: Input, n: u64| {
-        settle(d, &o).await?;
+        if let Err(e) = settle(d, &o).await {
+            return stream(&mut d.table, Err(e));
+        }
         let r = Out::splice(&mut d.table, o, i, n);
         stream(&mut d.table, r)
     });
@@ -126,7 +139,9 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:io/streams",
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
-            settle(d, &o).await?;
+            if let Err(e) = settle(d, &o).await {
+                return stream(&mut d.table, Err(e));
+            }
             let r = Out::blocking_splice(&mut d.table, o, i, n).await;
             stream(&mut d.table, r)
         }

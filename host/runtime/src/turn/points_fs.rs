@@ -2,7 +2,7 @@
 //! wasi:io.
 
 use super::point::{Wraps, point};
-use crate::wasi::folders::{answer, room};
+use crate::wasi::folders::{answer, may_grow, room};
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView};
@@ -12,10 +12,16 @@ use wasmtime_wasi::p2::bindings::filesystem::types::{
 
 type Fd = Resource<Descriptor>;
 
+/// Whether a change can take more of the disk. A greater size alone takes none.
+const GROWS: bool = true;
+
 macro_rules! change {
-    ($l:ident, $name:literal, $method:ident, |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
+    ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.settle().await?;
+            $(if $grows && !may_grow(d).await {
+                return Ok((Err(ErrorCode::InsufficientSpace),));
+            })?
             let r = HostDescriptor::$method(&mut d.filesystem(), $fd $(, $arg)*).await;
             answer(d, r)
         })
@@ -28,19 +34,19 @@ fn only_opens(flags: OpenFlags) -> bool {
 }
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
-    change!(l, "[method]descriptor.write", write, |fd, bytes: Vec<u8>, offset: u64|);
+    change!(l, "[method]descriptor.write", write, GROWS, |fd, bytes: Vec<u8>, offset: u64|);
     change!(l, "[method]descriptor.set-size", set_size, |fd, size: u64|);
     change!(l, "[method]descriptor.set-times", set_times, |fd, accessed: NewTimestamp, modified: NewTimestamp|);
     change!(l, "[method]descriptor.sync", sync, |fd|);
     change!(l, "[method]descriptor.sync-data", sync_data, |fd|);
-    change!(l, "[method]descriptor.create-directory-at", create_directory_at, |fd, path: String|);
+    change!(l, "[method]descriptor.create-directory-at", create_directory_at, GROWS, |fd, path: String|);
     change!(
         l,
         "[method]descriptor.set-times-at",
         set_times_at,
         |fd, flags: PathFlags, path: String, accessed: NewTimestamp, modified: NewTimestamp|
     );
-    change!(l, "[method]descriptor.link-at", link_at, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
+    change!(l, "[method]descriptor.link-at", link_at, GROWS, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
     change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|);
     // No guest gets out through a link, but other programs that read the folder would.
@@ -62,6 +68,9 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         |d, fd: Fd, flags: PathFlags, path: String, open: OpenFlags, mode: DescriptorFlags| {
             if !only_opens(open) {
                 d.session.settle().await?;
+            }
+            if open.contains(OpenFlags::CREATE) && !may_grow(d).await {
+                return Ok((Err(ErrorCode::InsufficientSpace),));
             }
             let room = match room(d, 0) {
                 Ok(room) => room,

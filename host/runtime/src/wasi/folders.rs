@@ -2,7 +2,7 @@
 //! them, wherever `..` and links lead. What a guest opens in them counts against its share of the node's open files.
 
 use crate::error::LoadError;
-use crate::instance::Data;
+use crate::instance::{Data, Direct};
 use crate::shares::Open;
 use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_policy::Policy;
@@ -52,6 +52,11 @@ pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
     Ok(data.memory.shares.open(data.session.grant(), bytes).ok_or(ErrorCode::Quota)?)
 }
 
+/// Whether the guest may make files and write to them now.
+pub(crate) async fn may_grow(data: &mut Data) -> bool {
+    super::disk::has_room(data.session.grant().clone(), data.disk_reserve).await
+}
+
 /// A stream that writes from an offset on, or appends.
 fn writer(data: &mut Data, fd: Fd, offset: Option<u64>) -> FsResult<Resource<DynOutputStream>> {
     let room = room(data, 0)?;
@@ -59,7 +64,7 @@ fn writer(data: &mut Data, fd: Fd, offset: Option<u64>) -> FsResult<Resource<Dyn
         Some(offset) => data.filesystem().write_via_stream(fd, offset)?,
         None => data.filesystem().append_via_stream(fd)?,
     };
-    data.outputs.direct.insert(stream.rep());
+    data.outputs.direct.insert(stream.rep(), Direct::File);
     Ok(data.outputs.opened(stream, room))
 }
 

@@ -13,6 +13,7 @@
 
 mod clocks;
 pub(crate) mod denials;
+mod disk;
 pub(crate) mod folders;
 pub(crate) mod heads;
 mod hooks;

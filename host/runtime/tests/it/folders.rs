@@ -88,3 +88,19 @@ async fn folders_count_from_the_policy_or_from_its_project() {
     let error = load("rw/policy.toml", "").unwrap_err().to_string();
     assert!(error.contains("cannot be given the folder"), "{error}");
 }
+
+#[tokio::test]
+async fn within_the_reserve_of_a_disk_files_are_read_and_removed_and_do_not_grow() {
+    let (node, (_root, grants)) = (Node::new(), folders());
+    let engine = engine_with(|config| config.disk_reserve = Some(u64::MAX));
+    let policy = format!("{OPEN}{grants}");
+    let module = load_with(&engine, Guest::Outside, "folders-full", &policy, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    for step in ["write /rw/new", "folder /rw/new", "link /rw/file /rw/new"] {
+        assert_eq!(does(&server, step).await, "StorageFull", "{step}");
+    }
+    assert_ne!(does(&server, "append /rw/file").await, "ok");
+    assert_eq!(does(&server, "read /rw/file").await, "content");
+    assert_eq!(does(&server, "remove /rw/file\nlist /rw").await, "0");
+    assert!(crate::logs::of("folders-full").iter().any(|line| line.contains("guests.disk_reserve")));
+}

@@ -59,7 +59,8 @@ pub fn new_engine(max_instances: u32) -> Engine {
 /// An engine with settings changed.
 pub fn engine_with(change: impl FnOnce(&mut EngineConfig)) -> Engine {
     let cache_dir = Some(built::cache().join("code"));
-    let mut config = EngineConfig { cache_dir, ..EngineConfig::default() };
+    // However full the disk of this machine is.
+    let mut config = EngineConfig { cache_dir, disk_reserve: Some(0), ..EngineConfig::default() };
     change(&mut config);
     Engine::new(config).unwrap()
 }

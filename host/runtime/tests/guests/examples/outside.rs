@@ -62,6 +62,8 @@ fn step(words: &[&str]) -> io::Result<String> {
             incr("created");
             file.write_all(b"written")?;
         }
+        ["append", path] => File::options().append(true).open(path)?.write_all(b"more")?,
+        ["folder", path] => fs::create_dir(path)?,
         ["list", path] => return Ok(fs::read_dir(path)?.count().to_string()),
         ["remove", path] => fs::remove_file(path)?,
         ["rename", from, to] => fs::rename(from, to)?,
