@@ -19,8 +19,9 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::task::JoinError;
 
-/// Processor time of one call from which on its module is heavy.
-const HEAVY: Duration = Duration::from_millis(10);
+/// Processor time of one call from which on its module is heavy. Less than a tick: it is also how long a module can make
+/// its neighbours wait with every call.
+const HEAVY: Duration = Duration::from_millis(2);
 
 /// Calls for which it stays so. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
@@ -78,7 +79,7 @@ impl Processors {
         let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         self.spent.fetch_add(nanos(time), Ordering::Relaxed);
         self.longest.fetch_max(nanos(used), Ordering::Relaxed);
-        if used >= HEAVY {
+        if used.max(time) >= HEAVY {
             self.make_heavy();
         }
     }
@@ -330,6 +331,15 @@ mod tests {
         // Longer ago than any thread has run.
         meter.call().used = quota * 2;
         assert_eq!(meter.tick().err(), Some(quota));
+    }
+
+    #[test]
+    fn a_call_can_be_heavy_without_having_met_a_tick() {
+        let processors = Processors::default();
+        processors.count(Duration::from_micros(500), Duration::from_micros(500));
+        assert!(!processors.is_heavy());
+        processors.count(Duration::from_millis(4), Duration::ZERO);
+        assert!(processors.is_heavy());
     }
 
     #[test]

@@ -303,7 +303,8 @@ impl ModuleGrant {
     pub(crate) fn exceeded(&self, quota: Quota) {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
         count.fetch_add(1, Ordering::Relaxed);
-        if matches!(quota, Quota::Cpu | Quota::Memory | Quota::Handles | Quota::Log) {
+        // Shares run out through the number of its clients, which says nothing of its calls.
+        if !matches!(quota, Quota::Instances | Quota::NodeMemory | Quota::Open | Quota::Connections) {
             self.module.processors.make_heavy();
         }
         if let Some(warning) = quota.warning()

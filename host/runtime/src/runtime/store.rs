@@ -110,6 +110,10 @@ pub(crate) fn classify(error: wasmtime::Error, module: &Module) -> RunError {
     }
     match error.downcast::<RunError>() {
         Ok(ours) => ours,
-        Err(error) => RunError::Trap(describe(&error)),
+        Err(error) => {
+            // A trap costs many times a call: its stack is walked, named and logged.
+            module.grant().processors().make_heavy();
+            RunError::Trap(describe(&error))
+        }
     }
 }

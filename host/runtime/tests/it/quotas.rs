@@ -17,7 +17,7 @@ fn standing(module: &Module, quota: Quota) -> QuotaUse {
 /// Asks the nine neighbours in turn until it is enough, and gives the p99 of their answers.
 async fn neighbours(server: &Server, enough: impl Fn() -> bool) -> Duration {
     let (mut client, mut took) = (Client::connect(server.addr()).await, Vec::new());
-    while took.len() < 100 || !enough() {
+    while took.len() < 300 || !enough() {
         let start = Instant::now();
         client.request("GET", &format!("/{}", took.len() % 9)).await;
         assert_eq!(client.answer().await.unwrap().text(), "the guest has no such path");
@@ -33,6 +33,8 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
     let good = |n| load(Guest::Web, &format!("quotas-good-{n}"), &format!("{OPEN}[http]\nroutes = ['/{n}']"));
     let good: Vec<_> = (0..9).map(good).collect();
     let attacks = [
+        // For comparison: what any busy client costs the others on one worker.
+        ("/instance", "", None, ""),
         ("/spin", "cpu_ms_per_run = 20", Some((Quota::Cpu, 20)), "cpu_ms_per_run"),
         ("/grow?1000", "memory_max_mb = 8", Some((Quota::Memory, 8)), "memory_max_mb"),
         ("/leak", "", Some((Quota::Handles, 20_000)), "20000 handles"),
@@ -54,8 +56,14 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
             serve_with(&node, good.iter().chain([&bad]).cloned().collect(), |c| c.heavy_threads = true).await;
         let (before, stopped) = (neighbours(&server, || true).await, Cell::new(false));
         let attack = async {
+            let mut client = Client::connect(server.addr()).await;
             loop {
-                assert_eq!(get(server.addr(), path).await.status(), 500, "{path}");
+                client.request("GET", path).await;
+                assert_eq!(
+                    client.answer().await.unwrap().status(),
+                    if logged.is_empty() { 200 } else { 500 },
+                    "{path}"
+                );
                 stopped.set(true);
             }
         };
@@ -66,7 +74,11 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
             }
         }
         let lines = logs::of(bad.name());
-        assert!(lines.iter().any(|line| line.contains(logged)), "{path}: {:?}", lines.last());
+        assert!(
+            logged.is_empty() || lines.iter().any(|line| line.contains(logged)),
+            "{path}: {:?}",
+            lines.last()
+        );
         assert!(lines.iter().all(|line| line.len() < 20_000), "{path}");
         if let Some((quota, limit)) = exceeds {
             let standing = standing(&bad, quota);
