@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::time::Duration;
 
 use crate::{MemberFacts, ModuleFacts, NodeFacts, NodeState, QuotaFacts, RuntimeIntrospection};
 
@@ -12,7 +13,7 @@ struct Facts {
     modules: Vec<ModuleFacts>,
 }
 
-/// Labels, each with its value; and the number.
+/// Labels, each with its value; and the number. A total of seconds is in nanoseconds here.
 type Sample = (Vec<(&'static str, String)>, u64);
 
 /// A metric: its name without `numax_`, its type, what it says, and how it is read.
@@ -50,6 +51,9 @@ const METRICS: &[Metric] = &[
     ("module_memory_bytes", "gauge", "Memory of all instances.", |facts| each(facts, |module| module.memory)),
     ("module_cpu_ms", "counter", "Processor time of all calls, with the host's part in them.", |facts| {
         each(facts, |module| module.cpu_ns / 1_000_000)
+    }),
+    ("module_cpu_seconds_total", "counter", "Processor time of all calls, in seconds.", |facts| {
+        each(facts, |module| module.cpu_ns)
     }),
     ("module_quota_limit", "gauge", "What a module may use.", |facts| quotas(facts, |quota| quota.limit)),
     ("module_quota_used", "gauge", "What it uses; of a call or an instance, the most so far.", |facts| {
@@ -115,7 +119,10 @@ pub fn prometheus(node: &dyn RuntimeIntrospection) -> String {
         let _ = writeln!(out, "# HELP numax_{name} {help}\n# TYPE numax_{name} {kind}");
         for (labels, value) in series {
             let labels = if labels.is_empty() { labels } else { format!("{{{labels}}}") };
-            let _ = writeln!(out, "numax_{name}{labels} {value}");
+            let _ = match name.ends_with("_seconds_total") {
+                true => writeln!(out, "numax_{name}{labels} {}", Duration::from_nanos(value).as_secs_f64()),
+                false => writeln!(out, "numax_{name}{labels} {value}"),
+            };
         }
     }
     out

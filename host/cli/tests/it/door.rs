@@ -208,6 +208,11 @@ fn health_and_metrics_are_for_everybody() {
     ] {
         assert!(metrics.lines().any(|found| found == line), "{line:?} is not in:\n{metrics}");
     }
+    let [ms, seconds] = ["ms", "seconds_total"].map(|unit| {
+        let name = format!("numax_module_cpu_{unit}{{module=\"web\"}} ");
+        metrics.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse::<f64>().unwrap()
+    });
+    assert!(seconds > 0.0 && (seconds * 1000.0 - ms).abs() <= 1.0, "{seconds} s, {ms} ms");
     // Silent connections give way, long before their time is over.
     let mut silent: Vec<_> = (0..100).map(|_| TcpStream::connect(address).unwrap()).collect();
     silent[0].set_read_timeout(Some(Duration::from_secs(20))).unwrap();
