@@ -128,6 +128,17 @@ docs/guides/legacy.md says what core modules \
         /// wasmtime's description of it.
         detail: String,
     },
+    /// The type that it defines would not converge.
+    #[cfg(feature = "experimental-crdts")]
+    #[error(
+        "the type that {module} defines fails its check: {detail}; see docs/design/user-defined-crdts.md"
+    )]
+    Laws {
+        /// The module's name.
+        module: String,
+        /// The law with a counterexample, or why none could be tried.
+        detail: String,
+    },
     /// The component exports nothing that numax calls.
     #[error(
         "{module} exports nothing that numax can run: it wants wasi:cli/run, wasi:http/incoming-handler or a handler of numax:runtime. It has: {}",

@@ -16,6 +16,8 @@ mod bindings;
 mod bus;
 mod compat;
 mod cpu;
+#[cfg(feature = "experimental-crdts")]
+mod crdts;
 mod cron;
 mod deterministic;
 mod engine;

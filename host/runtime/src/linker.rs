@@ -22,6 +22,8 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     api::add_to_linker(&mut l)?;
     crate::compat::add_to_linker(&mut l)?;
     api::passwords::add_to_linker(&mut l)?;
+    #[cfg(feature = "experimental-crdts")]
+    crate::crdts::add_to_linker(&mut l)?;
     Ok(l)
 }
 
@@ -44,6 +46,7 @@ mod tests {
                 resolve.push_file(file).unwrap();
             }
         }
+        resolve.push_file(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wit/experimental/crdts.wit")).unwrap();
         let mut all = BTreeMap::new();
         for (_, package) in resolve.packages.iter() {
             let version = package.name.version.as_ref().map(ToString::to_string).unwrap_or_default();
@@ -53,6 +56,7 @@ mod tests {
                 let unstable = matches!(interface.stability, Stability::Unstable { .. });
                 // What guests export is not linked.
                 if Handler::ALL.iter().chain([&Handler::Watcher]).any(|handler| handler.interface() == full)
+                    || name == "crdt-type"
                     || unstable
                 {
                     continue;
@@ -119,7 +123,7 @@ mod tests {
     #[test]
     fn the_table_in_words_says_the_same() {
         let rows = rows_in_words();
-        for interface in table().into_iter().filter(|i| i.name.starts_with("numax:")) {
+        for interface in table().into_iter().filter(|i| i.name.starts_with("numax:runtime/")) {
             let name = interface.name.strip_prefix("numax:runtime/").unwrap();
             for function in interface.functions {
                 let row = rows.iter().find(|row| row.0 == name && row.1 == function.name);

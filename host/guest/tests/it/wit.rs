@@ -29,8 +29,8 @@ fn files_below(dir: &Path, prefix: &str, into: &mut BTreeMap<String, String>) {
 fn every_file_of_the_wit_folder_is_embedded() {
     let mut there = BTreeMap::new();
     files_below(&repository().join("wit"), "", &mut there);
-    // Guests get these from the SDKs of other hosts.
-    there.retain(|name, _| !name.starts_with("compat/"));
+    // Guests get these from the SDKs of other hosts, or make their own bindings.
+    there.retain(|name, _| !name.starts_with("compat/") && !name.starts_with("experimental/"));
     let embedded: BTreeMap<String, String> = Wit.files().map(|(n, t)| (n.into(), t.into())).collect();
     assert_eq!(there.keys().collect::<Vec<_>>(), embedded.keys().collect::<Vec<_>>());
     assert!(there == embedded, "a file differs");

@@ -266,6 +266,15 @@ impl Compiled {
         own.instantiate_pre(&self.component)
     }
 
+    /// The component with imports that trap.
+    #[cfg(feature = "experimental-crdts")]
+    pub(crate) fn isolate<T>(&self) -> wasmtime::Result<InstancePre<T>> {
+        let mut linker = Linker::new(self.component.engine());
+        self.offer(&mut linker)?;
+        linker.define_unknown_imports_as_traps(&self.component)?;
+        linker.instantiate_pre(&self.component)
+    }
+
     /// Gives a linker the engines that this component imports.
     fn offer<T>(&self, linker: &mut Linker<T>) -> wasmtime::Result<()> {
         let mut root = linker.root();

@@ -23,6 +23,9 @@ pub(crate) struct Data {
     pub(crate) wasi: WasiCtx,
     /// Only a core module has it.
     pub(crate) legacy: Option<Box<crate::legacy::State>>,
+    /// Only a component that defines a type has it.
+    #[cfg(feature = "experimental-crdts")]
+    pub(crate) merger: Option<crate::crdts::Merger>,
     pub(crate) http: WasiHttpCtx,
     pub(crate) hooks: Hooks,
     pub(crate) sockets: Sockets,

@@ -153,7 +153,14 @@ impl Artifact {
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
         let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
         let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;
-        Ok((Exports::find(&self.surface.exports, &pre).map_err(mismatch)?, compiled.cached))
+        let exports = Exports::find(&self.surface.exports, &pre).map_err(mismatch)?;
+        #[cfg(feature = "experimental-crdts")]
+        if exports.crdt.is_some() {
+            let checked = compiled.isolate().and_then(|alone| crate::crdts::check(&alone, engine.call_cpu()));
+            checked
+                .map_err(|e| LoadError::Laws { module: name.clone(), detail: e.root_cause().to_string() })?;
+        }
+        Ok((exports, compiled.cached))
     }
 
     /// Compiles it, unless the cache has it. Blocking, and seconds long for a large component that is new.

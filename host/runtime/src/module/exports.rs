@@ -22,6 +22,8 @@ pub(crate) struct Exports {
     pub(crate) change: Option<change::WithChangeIndices>,
     pub(crate) message: Option<message::WithMessageIndices>,
     pub(crate) peer: Option<peer::WithPeerIndices>,
+    #[cfg(feature = "experimental-crdts")]
+    pub(crate) crdt: Option<InstancePre<Data>>,
 }
 
 /// What is run to its end.
@@ -81,6 +83,8 @@ impl Exports {
             change: optional(has(Handler::Change), || change::WithChangeIndices::new(pre))?,
             message: optional(has(Handler::Message), || message::WithMessageIndices::new(pre))?,
             peer: optional(has(Handler::Peer), || peer::WithPeerIndices::new(pre))?,
+            #[cfg(feature = "experimental-crdts")]
+            crdt: names.iter().any(|name| name == crate::crdts::EXPORT).then(|| pre.clone()),
             pre: Some(pre.clone()),
         })
     }

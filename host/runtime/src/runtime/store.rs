@@ -52,6 +52,8 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         sockets,
         session,
         legacy: None,
+        #[cfg(feature = "experimental-crdts")]
+        merger: module.exports().crdt.clone().map(crate::crdts::Merger::Linked),
         outputs: Outputs::default(),
         memory: MemoryLimit::new(runtime.shares().clone(), grant.clone()),
         disk_reserve: engine.disk_reserve(),

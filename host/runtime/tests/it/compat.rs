@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use wit_bindgen_core::{Files, WorldGenerator, wit_parser::Resolve};
+use wit_bindgen_core::wit_parser::{PackageId, Resolve};
+use wit_bindgen_core::{Files, WorldGenerator};
 
 const POLICY: &str = "[capabilities]\nkeyvalue = ['default', 'other']\nenv = ['shop']\n";
 
@@ -25,17 +26,24 @@ static GUEST: LazyLock<PathBuf> = LazyLock::new(|| {
     let world =
         format!("package test:compat; world all {{ {imports} export wasi:keyvalue/watcher@0.2.0-draft2; }}");
     let package = resolve.push_source("all.wit", &world).unwrap();
+    guest("compat", resolve, package)
+});
+
+/// Builds the guest in a folder of `tests/` with bindings for the world of a package.
+pub fn guest(name: &str, mut resolve: Resolve, package: PackageId) -> PathBuf {
     let (world, mut files) = (resolve.select_world(&[package], None).unwrap(), Files::default());
     let options = wit_bindgen_rust::Opts { generate_all: true, ..Default::default() };
     options.build().generate(&mut resolve, world, &mut files).unwrap();
 
-    let (bindings, code) = (built::cache().join("compat-bindings.rs"), files.iter().next().unwrap().1);
+    let (bindings, code) =
+        (built::cache().join(format!("{name}-bindings.rs")), files.iter().next().unwrap().1);
     if fs::read(&bindings).ok().as_deref() != Some(code) {
         fs::create_dir_all(built::cache()).unwrap();
         fs::write(&bindings, code).unwrap();
     }
-    built::build(&here.join("tests/compat"), &[("BINDINGS", &bindings)]).join("compat.wasm")
-});
+    built::build(&built::sources().with_file_name(name), &[("BINDINGS", &bindings)])
+        .join(format!("{name}.wasm"))
+}
 
 fn load(name: &str, policy_text: &str, steps: &str) -> Module {
     let env = [("shop", "north"), ("secret", "1234")].map(|(name, value)| (name.into(), value.into())).into();
@@ -53,7 +61,7 @@ async fn run(node: &Node, steps: &str) {
 }
 
 /// Brings what one node has written to another.
-async fn send(from: &mut Node, to: &Node) {
+pub async fn send(from: &mut Node, to: &Node) {
     from.write(|draft| draft.counter_increment(&key("sent"), 1).unwrap()).await;
     loop {
         let applied = from.applied().await;

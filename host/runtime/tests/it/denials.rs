@@ -205,9 +205,11 @@ fn every_function_that_needs_a_grant_is_tried_without_it() {
         values().into_iter().map(|(call, ..)| format!("numax:runtime/{}", call.replace('.', "#")));
     let tried: BTreeSet<_> =
         cases().into_iter().map(|(function, ..)| function.to_owned()).chain(of_values).collect();
-    // The interfaces of other hosts have a guest of their own, in `compat`.
+    // The interfaces of other hosts have a guest of their own, in `compat`, and so has the experimental one, in `crdts`.
     let needing: BTreeSet<_> = table::interfaces()
-        .filter(|i| table::COMPAT.iter().all(|other| other.name != i.name))
+        .filter(|i| {
+            table::COMPAT.iter().all(|other| other.name != i.name) && i.name != "numax:experimental/crdts"
+        })
         .flat_map(|i| {
             i.functions
                 .iter()

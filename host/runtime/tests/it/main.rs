@@ -5,6 +5,7 @@ mod built;
 mod client;
 mod commands;
 mod compat;
+mod crdts;
 mod denials;
 mod deterministic;
 mod docs;

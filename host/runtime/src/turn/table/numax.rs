@@ -50,6 +50,15 @@ pub(super) const NUMAX: &[Interface] = &[
         "numax:runtime/docs", Of(Kind::Doc),
         "get" "json" "state-vector" "diff" "keys"; "set" "insert" "remove" "clear" "apply-update"
     ),
+    #[cfg(feature = "experimental-crdts")]
+    Interface {
+        name: "numax:experimental/crdts",
+        version: "0.1.0",
+        functions: &[
+            f("get", Harmless, Grant(Read(Of(Kind::Map)))),
+            f("update", Harmless, Grant(Write(Of(Kind::Map)))),
+        ],
+    },
     values!("numax:runtime/local", Local, "get" "get-many" "contains" "entries"; "set" "remove" "clear"),
     Interface {
         name: "numax:runtime/turn",
