@@ -1,17 +1,22 @@
-//! What can be written on the command line.
+//! The commands. What each takes stands beside its code.
 
 use std::path::PathBuf;
 
-use clap::{ArgAction, Args, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 
+use crate::commands::build::BuildArgs;
+use crate::commands::ca::CaArgs;
 use crate::commands::config::ConfigArgs;
 use crate::commands::dev::DevArgs;
+use crate::commands::migrate::MigrateArgs;
 use crate::commands::new::NewArgs;
 use crate::commands::node::{NodeArgs, ReloadArgs};
+use crate::commands::policy::PolicyArgs;
+use crate::commands::repair::RepairArgs;
+use crate::commands::run::RunArgs;
 use crate::commands::snapshot::SnapshotArgs;
 use crate::commands::tools::args::{DiffArgs, GetArgs, InspectArgs, KeysArgs, LogArgs, ReplayArgs};
-use crate::commands::trust::{InviteArgs, JoinArgs, RenewArgs, RevokeArgs};
-use crate::settings::{DataArgs, SettingsArgs};
+use crate::commands::trust::JoinArgs;
 
 /// Runs WebAssembly components that share state.
 #[derive(Debug, Parser)]
@@ -178,256 +183,6 @@ pub(crate) enum Command {
         /// Folder that gets all pages
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
-    },
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct MigrateArgs {
-    /// Engine to move to: redb, fjall, sled
-    #[arg(long, value_name = "ENGINE")]
-    pub to: Option<String>,
-    #[command(flatten)]
-    pub data: DataArgs,
-    /// Prints what was done as JSON
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RepairArgs {
-    /// Goes on without what cannot be read, which no peer may have
-    #[arg(long)]
-    pub accept_loss: bool,
-    #[command(flatten)]
-    pub data: DataArgs,
-    /// Prints what was found and done as JSON
-    #[arg(long)]
-    pub json: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RunArgs {
-    /// Components to run; without any, the modules of numax.toml
-    #[arg(value_name = "APP.wasm")]
-    pub modules: Vec<PathBuf>,
-    /// Policy of the one module on the command line, instead of the file beside it
-    #[arg(long, value_name = "FILE")]
-    pub policy: Option<PathBuf>,
-    /// Variable for the modules, seen by those whose policy grants it (repeat)
-    #[arg(long, value_name = "NAME=VALUE")]
-    pub env: Vec<String>,
-    #[command(flatten)]
-    pub settings: SettingsArgs,
-    #[command(flatten)]
-    pub print: PrintArgs,
-    /// Reloads a module when its component or its policy changes
-    #[arg(long, conflicts_with = "deterministic")]
-    pub watch: bool,
-    /// Runs commands so that another run with the same seed writes the same bytes to the log
-    ///
-    /// Identity, ids, clocks and randomness come from the seed; there is no listener and no peer.
-    #[arg(long, requires = "seed")]
-    pub deterministic: bool,
-    /// What a deterministic run is made of
-    #[arg(long, value_name = "N", requires = "deterministic")]
-    pub seed: Option<u64>,
-    /// Requests of a deterministic run with their times, one JSON object a line: at_ms, method, path, headers, body
-    #[arg(long, value_name = "FILE", requires = "deterministic")]
-    pub input: Option<PathBuf>,
-    /// Says more: -v debug, -vv trace
-    #[arg(short, long, action = ArgAction::Count)]
-    pub verbose: u8,
-}
-
-/// Values printed on stdout at the end of a run.
-#[derive(Debug, Args)]
-pub(crate) struct PrintArgs {
-    /// Prints a grow-only counter at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_gcounter: Vec<String>,
-    /// Prints a two-way counter at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_pncounter: Vec<String>,
-    /// Prints a register at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_lww_register: Vec<String>,
-    /// Prints a map at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_lww_map: Vec<String>,
-    /// Prints a set at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_orset: Vec<String>,
-    /// Prints a list at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_rga: Vec<String>,
-    /// Prints a text at the end (repeat)
-    #[arg(long, value_name = "KEY")]
-    pub print_text: Vec<String>,
-}
-
-#[derive(Debug, Default, Args)]
-pub(crate) struct BuildArgs {
-    /// Folder of the guest project
-    #[arg(value_name = "DIR", default_value = ".")]
-    pub dir: PathBuf,
-    /// Where the component goes [default: target/NAME.wasm or dist/NAME.wasm in the project]
-    #[arg(long, value_name = "FILE")]
-    pub out: Option<PathBuf>,
-    /// Prints what was built as JSON
-    #[arg(long)]
-    pub json: bool,
-    /// Compiles it for this machine, too, so that its first start here takes no time
-    #[arg(long)]
-    pub precompile: bool,
-    /// Hides what the tools print, unless they fail
-    #[arg(short, long)]
-    pub quiet: bool,
-    /// Shows how long each step takes
-    #[arg(short, long, conflicts_with = "quiet")]
-    pub verbose: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct PolicyArgs {
-    #[command(subcommand)]
-    pub command: PolicyCommand,
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum PolicyCommand {
-    /// Writes the least policy of a component from what it imports
-    #[command(after_help = "Example:\n  numax policy init app.wasm      writes app.policy.toml")]
-    Init {
-        /// The component
-        #[arg(value_name = "APP.wasm")]
-        module: PathBuf,
-        /// Grants everything the component could ask for
-        #[arg(long)]
-        grant_all: bool,
-        /// Replaces a policy that is there
-        #[arg(long)]
-        force: bool,
-        /// Prints the policy instead of writing it
-        #[arg(long)]
-        stdout: bool,
-    },
-    /// Checks policies, and prints what they grant
-    #[command(after_help = "Example:\n  numax policy validate app.policy.toml")]
-    Validate {
-        /// Policies
-        #[arg(value_name = "FILE", required = true)]
-        files: Vec<PathBuf>,
-        /// Prints the grants as JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Shows the grants that are won (+) and lost (-) from one policy to another, and changed quotas (~)
-    #[command(after_help = "Example:\n  numax policy diff old.toml app.policy.toml")]
-    Diff {
-        /// The policy before
-        old: PathBuf,
-        /// The policy after
-        new: PathBuf,
-        /// Prints it as JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Signs a policy together with its module
-    #[command(after_help = "Example:\n  numax policy sign app.wasm      writes app.policy.toml.sig")]
-    Sign(crate::commands::policy::SignArgs),
-    /// Says whether a node would accept a module's signature
-    #[command(after_help = "Example:\n  numax policy verify app.wasm")]
-    Verify(crate::commands::policy::SubjectArgs),
-    /// Prints the JSON Schema of policies, for editors
-    #[command(after_help = "Example:\n  numax policy schema > policy.schema.json")]
-    Schema,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct CaArgs {
-    #[command(subcommand)]
-    pub command: CaCommand,
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum CaCommand {
-    /// Makes an authority: once for a cluster
-    #[command(after_help = "Example:\n  numax ca init ./ca --name production")]
-    Init {
-        /// Folder that gets the authority; keep it safe, and off the nodes
-        #[arg(value_name = "DIR", default_value = "ca")]
-        dir: PathBuf,
-        /// What the authority is called
-        #[arg(long, value_name = "NAME", default_value = "numax")]
-        name: String,
-        /// How long it is valid
-        #[arg(long, value_name = "DURATION", default_value = "3650d")]
-        valid_for: String,
-        /// Prints what was made as JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Issues the certificate of a node, for the key of its datastore: once a node
-    #[command(after_help = "Examples:\n  \
-        numax ca issue --ca ./ca --datastore ./data\n  \
-        numax ca issue --ca ./ca --datastore ./data --host node1.example.com --host 10.0.0.1\n  \
-        numax ca issue --ca ./ca --request node1.csr --out ./node1")]
-    Issue {
-        /// Folder of the authority
-        #[arg(long, value_name = "DIR", default_value = "ca")]
-        ca: PathBuf,
-        /// Folder of the node's datastore; its key never leaves it
-        #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
-        datastore: PathBuf,
-        /// Signing request of a node on another machine, made there with `numax ca request`
-        #[arg(long, value_name = "FILE", conflicts_with = "datastore", requires = "out")]
-        request: Option<PathBuf>,
-        /// Name or address written into the certificate (repeat)
-        #[arg(long, value_name = "HOST")]
-        host: Vec<String>,
-        /// How long it is valid
-        #[arg(long, value_name = "DURATION", default_value = "397d")]
-        valid_for: String,
-        /// Folder for the certificates, instead of the datastore
-        #[arg(long, value_name = "DIR")]
-        out: Option<PathBuf>,
-        /// Also if the datastore belongs to another cluster
-        #[arg(long)]
-        other_cluster: bool,
-        /// Prints what was issued as JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Prints a signing request for the key of a datastore, which is made if it has none
-    ///
-    /// It holds the public key only and may be sent anywhere. The answer of `numax ca issue --request`, cert.pem and
-    /// ca.pem, goes into the folder `identity` of the datastore.
-    #[command(after_help = "Example:\n  numax ca request --datastore ./data > node1.csr")]
-    Request {
-        /// Folder of the node's datastore; its key never leaves it
-        #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
-        datastore: PathBuf,
-    },
-    /// Prints a `numax join` line for each new machine, and waits for them for ten minutes
-    #[command(after_help = "Example:\n  numax ca invite --nodes 2 --peer 10.0.0.1:9000")]
-    Invite(InviteArgs),
-    /// Replaces a node's certificate with a new one: same key, same node, no restart
-    #[command(
-        after_help = "Examples:\n  numax ca renew --data ./data\n  numax ca renew --cert node1/cert.pem"
-    )]
-    Renew(RenewArgs),
-    /// Shuts a node out for good: its links end, and no certificate brings it back
-    #[command(after_help = "Example:\n  numax ca revoke NODE --data ./data")]
-    Revoke(RevokeArgs),
-    /// Shows a certificate: an authority's folder, a datastore or a file
-    #[command(after_help = "Example:\n  numax ca show ./data")]
-    Show {
-        /// Folder of an authority, folder of a datastore, or a PEM file
-        #[arg(value_name = "PATH", default_value = ".numax/data")]
-        path: PathBuf,
-        /// Prints it as JSON
-        #[arg(long)]
-        json: bool,
     },
 }
 

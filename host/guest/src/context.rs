@@ -1,11 +1,37 @@
 //! What a toolchain has at hand during one build: folders, locks, progress, and a way to run programs.
 
-use crate::build::{BuildOptions, OnProgress, Progress};
 use crate::exec::{self, Finished};
 use crate::{BuildError, Project};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// What a build tells while it runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress<'a> {
+    /// A step begins: "cargo build", "install ComponentizeJS", …
+    Step(&'a str),
+    /// A line that a tool printed. Not sent when [`BuildOptions::quiet`] is set.
+    Output(&'a str),
+}
+
+/// Who hears of [`Progress`].
+pub type OnProgress = Box<dyn FnMut(Progress<'_>) + Send>;
+
+/// How to build.
+#[derive(Default)]
+pub struct BuildOptions {
+    /// Where the component goes; [`Project::default_out`] if not said.
+    pub out: Option<PathBuf>,
+    /// Hide what the tools print. It still stands in an error.
+    pub quiet: bool,
+    /// Have tools colour what they print.
+    pub colour: bool,
+    /// Compile the component into this user's cache, too, so that it starts at once.
+    pub precompile: bool,
+    /// Hears of each step and of the tools' output.
+    pub on_progress: Option<OnProgress>,
+}
 
 /// One build under way.
 pub struct BuildCtx<'p> {

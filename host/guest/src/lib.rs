@@ -37,8 +37,8 @@ mod uses;
 pub mod watch;
 pub mod wit;
 
-pub use build::{BuildOptions, BuildOutput, Progress, build};
-pub use context::BuildCtx;
+pub use build::{BuildOutput, build};
+pub use context::{BuildCtx, BuildOptions, Progress};
 pub use error::BuildError;
 pub use exec::stop;
 pub use lang::{Language, detect};

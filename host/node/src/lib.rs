@@ -18,7 +18,8 @@ mod node;
 pub mod signing;
 mod snapshots;
 
+pub use cluster::ClusterAddress;
 pub use error::NodeError;
 pub use modules::{ModuleError, Modules, State, Status, audit_log, load};
-pub use node::{ClusterAddress, Node};
+pub use node::Node;
 pub use snapshots::cluster_of;

@@ -1,6 +1,5 @@
 //! A node: what its modules see, and how it ends.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use numax_runtime::{Backend, Bus, Deterministic};
 use numax_snapshots::Manifest;
 
 use crate::NodeError;
-use crate::cluster::ClusterHandle;
+use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
 use crate::snapshots::Snapshots;
@@ -24,15 +23,6 @@ pub struct Node {
     snapshots: Arc<Snapshots>,
     bus: Bus,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
-}
-
-/// Where other nodes reach this one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ClusterAddress {
-    /// None for a node that only dials.
-    pub listen: Option<SocketAddr>,
-    /// This node.
-    pub node: NodeId,
 }
 
 impl Node {

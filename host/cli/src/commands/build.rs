@@ -1,12 +1,36 @@
 //! `numax build`.
 
+use std::path::PathBuf;
+
+use clap::Args;
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, build};
 use serde_json::json;
 
 use super::{print, print_json};
-use crate::args::BuildArgs;
 use crate::exit::{Failure, coloured};
 use crate::progress::Steps;
+
+#[derive(Debug, Default, Args)]
+pub(crate) struct BuildArgs {
+    /// Folder of the guest project
+    #[arg(value_name = "DIR", default_value = ".")]
+    pub dir: PathBuf,
+    /// Where the component goes [default: target/NAME.wasm or dist/NAME.wasm in the project]
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+    /// Prints what was built as JSON
+    #[arg(long)]
+    pub json: bool,
+    /// Compiles it for this machine, too, so that its first start here takes no time
+    #[arg(long)]
+    pub precompile: bool,
+    /// Hides what the tools print, unless they fail
+    #[arg(short, long)]
+    pub quiet: bool,
+    /// Shows how long each step takes
+    #[arg(short, long, conflicts_with = "quiet")]
+    pub verbose: bool,
+}
 
 pub(crate) fn run(args: &BuildArgs) -> Result<(), Failure> {
     let output = build_with_progress(args)?;

@@ -2,18 +2,106 @@
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
+use clap::{Args, Subcommand};
 use numax_crdt::NodeId;
 use numax_net::ca::{self, CA_CERTIFICATE, CaOptions, IssueOptions, Issued};
 use numax_net::identity::FOLDER;
 use numax_net::{AUTHORITY_FILE, CERTIFICATE_FILE, IdentityError, NodeKey};
-use numax_policy::text::parse_duration;
 use serde_json::json;
 
-use super::{print, print_json, trust};
-use crate::args::{CaArgs, CaCommand};
+use super::trust::{self, InviteArgs, RenewArgs, RevokeArgs, validity};
+use super::{print, print_json};
 use crate::exit::Failure;
+
+#[derive(Debug, Args)]
+pub(crate) struct CaArgs {
+    #[command(subcommand)]
+    command: CaCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum CaCommand {
+    /// Makes an authority: once for a cluster
+    #[command(after_help = "Example:\n  numax ca init ./ca --name production")]
+    Init {
+        /// Folder that gets the authority; keep it safe, and off the nodes
+        #[arg(value_name = "DIR", default_value = "ca")]
+        dir: PathBuf,
+        /// What the authority is called
+        #[arg(long, value_name = "NAME", default_value = "numax")]
+        name: String,
+        /// How long it is valid
+        #[arg(long, value_name = "DURATION", default_value = "3650d")]
+        valid_for: String,
+        /// Prints what was made as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Issues the certificate of a node, for the key of its datastore: once a node
+    #[command(after_help = "Examples:\n  \
+        numax ca issue --ca ./ca --datastore ./data\n  \
+        numax ca issue --ca ./ca --datastore ./data --host node1.example.com --host 10.0.0.1\n  \
+        numax ca issue --ca ./ca --request node1.csr --out ./node1")]
+    Issue {
+        /// Folder of the authority
+        #[arg(long, value_name = "DIR", default_value = "ca")]
+        ca: PathBuf,
+        /// Folder of the node's datastore; its key never leaves it
+        #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
+        datastore: PathBuf,
+        /// Signing request of a node on another machine, made there with `numax ca request`
+        #[arg(long, value_name = "FILE", conflicts_with = "datastore", requires = "out")]
+        request: Option<PathBuf>,
+        /// Name or address written into the certificate (repeat)
+        #[arg(long, value_name = "HOST")]
+        host: Vec<String>,
+        /// How long it is valid
+        #[arg(long, value_name = "DURATION", default_value = "397d")]
+        valid_for: String,
+        /// Folder for the certificates, instead of the datastore
+        #[arg(long, value_name = "DIR")]
+        out: Option<PathBuf>,
+        /// Also if the datastore belongs to another cluster
+        #[arg(long)]
+        other_cluster: bool,
+        /// Prints what was issued as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Prints a signing request for the key of a datastore, which is made if it has none
+    ///
+    /// It holds the public key only and may be sent anywhere. The answer of `numax ca issue --request`, cert.pem and
+    /// ca.pem, goes into the folder `identity` of the datastore.
+    #[command(after_help = "Example:\n  numax ca request --datastore ./data > node1.csr")]
+    Request {
+        /// Folder of the node's datastore; its key never leaves it
+        #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
+        datastore: PathBuf,
+    },
+    /// Prints a `numax join` line for each new machine, and waits for them for ten minutes
+    #[command(after_help = "Example:\n  numax ca invite --nodes 2 --peer 10.0.0.1:9000")]
+    Invite(InviteArgs),
+    /// Replaces a node's certificate with a new one: same key, same node, no restart
+    #[command(
+        after_help = "Examples:\n  numax ca renew --data ./data\n  numax ca renew --cert node1/cert.pem"
+    )]
+    Renew(RenewArgs),
+    /// Shuts a node out for good: its links end, and no certificate brings it back
+    #[command(after_help = "Example:\n  numax ca revoke NODE --data ./data")]
+    Revoke(RevokeArgs),
+    /// Shows a certificate: an authority's folder, a datastore or a file
+    #[command(after_help = "Example:\n  numax ca show ./data")]
+    Show {
+        /// Folder of an authority, folder of a datastore, or a PEM file
+        #[arg(value_name = "PATH", default_value = ".numax/data")]
+        path: PathBuf,
+        /// Prints it as JSON
+        #[arg(long)]
+        json: bool,
+    },
+}
 
 pub(crate) fn run(args: &CaArgs) -> Result<(), Failure> {
     match &args.command {
@@ -39,14 +127,6 @@ pub(crate) fn run(args: &CaArgs) -> Result<(), Failure> {
         CaCommand::Renew(args) => trust::renew(args),
         CaCommand::Revoke(args) => trust::revoke(args),
         CaCommand::Show { path, json } => show(path, *json),
-    }
-}
-
-pub(super) fn validity(text: &str) -> Result<Duration, Failure> {
-    match parse_duration(text) {
-        Ok(Duration::ZERO) => Err(Failure::usage("--valid-for: a certificate must be valid for some time")),
-        Ok(validity) => Ok(validity),
-        Err(wrong) => Err(Failure::usage(format!("--valid-for: {wrong}"))),
     }
 }
 

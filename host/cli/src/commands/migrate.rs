@@ -1,17 +1,30 @@
 //! `numax migrate`: another storage engine for a datastore's rows.
 
+use clap::Args;
 use numax_replica::{Engine, OpenError, SCHEMA};
 use numax_rest::RestError;
 use numax_rest::migrate::{Migrated, migrate};
 use serde_json::json;
 
 use super::{print, print_json};
-use crate::args::MigrateArgs;
 use crate::exit::Failure;
 use crate::progress::Steps;
+use crate::settings::DataArgs;
 
 /// Rows between two lines of progress.
 const EVERY: u64 = 1_000_000;
+
+#[derive(Debug, Args)]
+pub(crate) struct MigrateArgs {
+    /// Engine to move to: redb, fjall, sled
+    #[arg(long, value_name = "ENGINE")]
+    pub to: Option<String>,
+    #[command(flatten)]
+    pub data: DataArgs,
+    /// Prints what was done as JSON
+    #[arg(long)]
+    pub json: bool,
+}
 
 pub(crate) fn run(args: &MigrateArgs) -> Result<(), Failure> {
     let dir = &args.data.dir()?;

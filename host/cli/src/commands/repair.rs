@@ -1,13 +1,26 @@
 //! `numax repair`: a datastore whose files are damaged.
 
+use clap::Args;
 use numax_net::NodeKey;
 use numax_rest::repair::repair;
 use serde_json::json;
 
 use super::{print, print_json};
-use crate::args::RepairArgs;
 use crate::exit::Failure;
 use crate::progress::Steps;
+use crate::settings::DataArgs;
+
+#[derive(Debug, Args)]
+pub(crate) struct RepairArgs {
+    /// Goes on without what cannot be read, which no peer may have
+    #[arg(long)]
+    pub accept_loss: bool,
+    #[command(flatten)]
+    pub data: DataArgs,
+    /// Prints what was found and done as JSON
+    #[arg(long)]
+    pub json: bool,
+}
 
 pub(crate) fn run(args: &RepairArgs) -> Result<(), Failure> {
     let dir = &args.data.dir()?;

@@ -12,9 +12,9 @@ use numax_net::identity::FOLDER;
 use numax_net::join::{Invitation, InviteOptions, Token};
 use numax_net::{CERTIFICATE_FILE, ClusterName, PeerAddr};
 use numax_node::config::load;
+use numax_policy::text::parse_duration;
 use serde_json::json;
 
-use super::ca::validity;
 use super::{print, print_json};
 use crate::exit::Failure;
 use crate::settings::{self, DataArgs};
@@ -197,4 +197,12 @@ fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Fail
         .build()
         .map_err(Failure::failed)?
         .block_on(work)
+}
+
+pub(super) fn validity(text: &str) -> Result<Duration, Failure> {
+    match parse_duration(text) {
+        Ok(Duration::ZERO) => Err(Failure::usage("--valid-for: a certificate must be valid for some time")),
+        Ok(validity) => Ok(validity),
+        Err(wrong) => Err(Failure::usage(format!("--valid-for: {wrong}"))),
+    }
 }

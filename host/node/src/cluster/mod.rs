@@ -9,10 +9,12 @@ mod driver;
 mod members;
 mod net;
 
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use numax_cluster::{Cluster, Config, Identity};
+use numax_crdt::NodeId;
 use numax_net::NetHandle;
 use numax_runtime::Bus;
 use tokio::sync::{oneshot, watch};
@@ -22,8 +24,16 @@ use crate::NodeError;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
 use crate::identity::Others;
-use crate::node::ClusterAddress;
 use driver::Driver;
+
+/// Where other nodes reach this one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClusterAddress {
+    /// None for a node that only dials.
+    pub listen: Option<SocketAddr>,
+    /// This node.
+    pub node: NodeId,
+}
 
 /// A running cluster.
 pub(crate) struct ClusterHandle {

@@ -2,19 +2,73 @@
 
 mod signing;
 
-pub(crate) use signing::{SignArgs, SubjectArgs};
-
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::{Args, Subcommand};
 use numax_guest::component;
 use numax_policy::init::{Options, least_policy};
 use numax_policy::{Diff, Policy, path_for};
 use serde_json::json;
 
 use super::{print, print_json};
-use crate::args::{PolicyArgs, PolicyCommand};
 use crate::exit::{FAILED, Failure};
+
+#[derive(Debug, Args)]
+pub(crate) struct PolicyArgs {
+    #[command(subcommand)]
+    command: PolicyCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum PolicyCommand {
+    /// Writes the least policy of a component from what it imports
+    #[command(after_help = "Example:\n  numax policy init app.wasm      writes app.policy.toml")]
+    Init {
+        /// The component
+        #[arg(value_name = "APP.wasm")]
+        module: PathBuf,
+        /// Grants everything the component could ask for
+        #[arg(long)]
+        grant_all: bool,
+        /// Replaces a policy that is there
+        #[arg(long)]
+        force: bool,
+        /// Prints the policy instead of writing it
+        #[arg(long)]
+        stdout: bool,
+    },
+    /// Checks policies, and prints what they grant
+    #[command(after_help = "Example:\n  numax policy validate app.policy.toml")]
+    Validate {
+        /// Policies
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+        /// Prints the grants as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Shows the grants that are won (+) and lost (-) from one policy to another, and changed quotas (~)
+    #[command(after_help = "Example:\n  numax policy diff old.toml app.policy.toml")]
+    Diff {
+        /// The policy before
+        old: PathBuf,
+        /// The policy after
+        new: PathBuf,
+        /// Prints it as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Signs a policy together with its module
+    #[command(after_help = "Example:\n  numax policy sign app.wasm      writes app.policy.toml.sig")]
+    Sign(signing::SignArgs),
+    /// Says whether a node would accept a module's signature
+    #[command(after_help = "Example:\n  numax policy verify app.wasm")]
+    Verify(signing::SubjectArgs),
+    /// Prints the JSON Schema of policies, for editors
+    #[command(after_help = "Example:\n  numax policy schema > policy.schema.json")]
+    Schema,
+}
 
 pub(crate) fn run(args: &PolicyArgs) -> Result<(), Failure> {
     match &args.command {
@@ -70,7 +124,7 @@ fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(),
     Ok(())
 }
 
-fn validate(files: &[std::path::PathBuf], as_json: bool) -> Result<(), Failure> {
+fn validate(files: &[PathBuf], as_json: bool) -> Result<(), Failure> {
     let mut wrong = false;
     let mut list = Vec::new();
     for file in files {

@@ -9,9 +9,9 @@ use numax_node::{ModuleError, Node, audit_log, load};
 use numax_runtime::{AuditLog, Deterministic, Engine, EngineConfig, HttpScript, Runtime};
 
 use super::input;
+use super::print::PrintArgs;
 use super::session::{blocking, ended, print_values};
 use super::signals::Signals;
-use crate::args::PrintArgs;
 use crate::exit::Failure;
 
 /// Starts the node, runs the commands, ends the node, whatever happened between.

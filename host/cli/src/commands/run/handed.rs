@@ -8,8 +8,7 @@ use numax_introspect::Command;
 use numax_node::config::{Inputs, KEYS, ModuleConfig, NodeConfig};
 use numax_policy::Handler;
 
-use super::print;
-use crate::args::PrintArgs;
+use super::print::{self, PrintArgs};
 use crate::commands::node::Running;
 use crate::exit::Failure;
 

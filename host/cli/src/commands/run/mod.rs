@@ -1,5 +1,6 @@
 //! `numax run`: a node with its modules, from the first listener to the last flush.
 
+mod args;
 mod deterministic;
 mod handed;
 mod input;
@@ -10,9 +11,10 @@ pub(crate) mod signals;
 
 use numax_node::config::{Inputs, LogLevel, ModuleConfig, NodeConfig, load, unknown_variables};
 
-use crate::args::RunArgs;
 use crate::exit::Failure;
 use crate::{logging, settings};
+
+pub(crate) use args::RunArgs;
 
 pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     let inputs = args.settings.inputs();

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use numax_node::config::{ModuleConfig, NodeConfig, own_variables};
 use numax_policy::legacy;
 
-use crate::args::{BuildArgs, RunArgs};
-use crate::commands::build::build_with_progress;
+use super::args::RunArgs;
+use crate::commands::build::{BuildArgs, build_with_progress};
 use crate::exit::Failure;
 
 /// Finds the modules, and builds those of `numax.toml` that can be built and are not there yet.

@@ -1,9 +1,34 @@
 //! `--print-…`: values at the end of a run, on stdout.
 
+use clap::Args;
 use numax_crdt::Kind;
 use numax_introspect::ValueQuery;
 
-use crate::args::PrintArgs;
+/// Values printed on stdout at the end of a run.
+#[derive(Debug, Args)]
+pub(crate) struct PrintArgs {
+    /// Prints a grow-only counter at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_gcounter: Vec<String>,
+    /// Prints a two-way counter at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_pncounter: Vec<String>,
+    /// Prints a register at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_lww_register: Vec<String>,
+    /// Prints a map at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_lww_map: Vec<String>,
+    /// Prints a set at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_orset: Vec<String>,
+    /// Prints a list at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_rga: Vec<String>,
+    /// Prints a text at the end (repeat)
+    #[arg(long, value_name = "KEY")]
+    pub print_text: Vec<String>,
+}
 
 impl PrintArgs {
     fn wanted(&self) -> impl Iterator<Item = (Kind, &String)> {

@@ -13,9 +13,8 @@ use numax_rest::{RestError, look};
 use numax_runtime::Module;
 use tokio::task::JoinSet;
 
-use super::print;
+use super::print::{self, PrintArgs};
 use super::signals::Signals;
-use crate::args::PrintArgs;
 use crate::exit::Failure;
 use crate::logging::announce;
 
