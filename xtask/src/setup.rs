@@ -122,7 +122,7 @@ pub fn small_numax() -> Result<PathBuf> {
 
 fn program(features: &[&str]) -> Result<PathBuf> {
     shell::run(shell::cargo().args(["build", "--package", "numax-cli"]).args(features))?;
-    let path = shell::target_dir().join("debug").join(if cfg!(windows) { "numax.exe" } else { "numax" });
+    let path = shell::target_dir().join("debug").join(format!("numax{}", std::env::consts::EXE_SUFFIX));
     if !path.is_file() {
         bail!("cargo built numax-cli, but {} is not there", path.display());
     }

@@ -108,7 +108,6 @@ mod tests {
     use super::*;
 
     #[test]
-    #[cfg(unix)]
     fn output_and_errors_are_kept_apart() {
         let mut command = Command::new("sh");
         command.args(["-c", "echo out; echo err >&2; exit 3"]);
@@ -120,7 +119,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(unix)]
     fn the_tail_is_bounded() {
         let mut command = Command::new("sh");
         command.args(["-c", "i=0; while [ $i -lt 500 ]; do echo line $i >&2; i=$((i+1)); done"]);

@@ -176,6 +176,22 @@ pub fn symlink(to: impl AsRef<Path>, name: impl AsRef<Path>) -> io::Result<()> {
     return std::os::windows::fs::symlink_dir(to, name);
 }
 
+/// Whether this process's standard output or error leads to a file. Only Unix tells.
+#[must_use]
+pub fn is_own_output(path: &Path) -> bool {
+    #[cfg(unix)]
+    {
+        use rustix::fs::{fstat, stat};
+        let mut outputs = [fstat(io::stdout()), fstat(io::stderr())].into_iter().flatten();
+        stat(path).is_ok_and(|file| outputs.any(|out| (out.st_dev, out.st_ino) == (file.st_dev, file.st_ino)))
+    }
+    #[cfg(not(unix))]
+    {
+        let _ = path;
+        false
+    }
+}
+
 /// What differs when a file was written or replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stamp {

@@ -2,6 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+/// A folder in memory, which ends with the machine. Where the system has none, nothing can be written there.
+pub const FOLDER: &str = "/dev/shm";
+
 /// Bytes of memory that this process can have: the machine's, or less if a control group around it says so.
 #[must_use]
 pub fn available() -> u64 {

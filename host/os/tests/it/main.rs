@@ -11,7 +11,11 @@ use std::{
 use numax_os::{files, owner};
 
 /// Words that stand for a system.
-const SYSTEMS: [&str; 6] = ["std::os", "os::unix", "os::fd", "os::linux", "os::windows", "rustix"];
+const SYSTEMS: &str = "std::os os::fd os::linux os::unix os::windows signal::unix signal::windows net::unix UnixListener \
+    UnixStream rustix libc:: (unix) (unix, (windows) (windows, target_os target_family";
+
+/// Its files. Tests and benchmarks may look at the machine that they run on; the program may not.
+const FILES: &str = r#""/proc "/sys/ "/dev/"#;
 
 #[test]
 fn no_other_crate_names_a_system() {
@@ -21,7 +25,10 @@ fn no_other_crate_names_a_system() {
     assert!(sources.len() > 100, "{} files", sources.len());
     let named = sources.iter().filter(|path| !path.starts_with(root.join("host/os"))).filter_map(|path| {
         let text = fs::read_to_string(path).unwrap();
-        let word = SYSTEMS.iter().find(|word| text.contains(**word))?;
+        let in_host = path.strip_prefix(root.join("host"));
+        let program = in_host.is_ok_and(|path| path.iter().nth(1).is_some_and(|folder| folder == "src"));
+        let mut words = SYSTEMS.split(' ').chain(FILES.split(' ').filter(|_| program));
+        let word = words.find(|word| text.contains(word))?;
         Some(format!("{}: {word}", path.strip_prefix(&root).unwrap().display()))
     });
     let named: Vec<_> = named.collect();

@@ -16,11 +16,8 @@ use numax_os::owner;
 
 use crate::random::Random;
 
-/// A folder in memory, which ends with the machine.
-const MEMORY: &str = "/dev/shm";
-
 fn file(node: NodeId) -> PathBuf {
-    PathBuf::from(format!("{MEMORY}/numax-{node}"))
+    PathBuf::from(numax_os::memory::FOLDER).join(format!("numax-{node}"))
 }
 
 /// Leaves the origin to the next process.
