@@ -132,7 +132,7 @@ impl RuntimeControl for Modules {
     async fn run(&self, command: Command, output: [Sender<Bytes>; 2]) -> Result<i32, Problem> {
         let Command { path, policy, name, env } = command;
         let config = ModuleConfig { policy, name, env, ..ModuleConfig::file(path) };
-        let module = self.load(&config, None).await.map_err(problem)?;
+        let module = self.load(&config).await.map_err(problem)?;
         let name = module.name();
         if !module.kind().command {
             return Err(Problem::usage(format!("{name} is no command; a node runs others from its start")));

@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock, Weak};
 
 use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
 use tokio::sync::Mutex;
@@ -10,9 +11,29 @@ use super::ModuleError;
 use crate::config::{ByteSize, NodeConfig};
 
 #[derive(Default)]
-pub(super) struct Http(Mutex<Option<HttpServer>>);
+pub(super) struct Http {
+    server: Mutex<Option<HttpServer>>,
+    address: OnceLock<SocketAddr>,
+    /// Versions that answer, or will when their `init` has run.
+    claims: Mutex<Vec<Weak<Module>>>,
+}
 
 impl Http {
+    /// Keeps other modules from a version's routes for as long as the answer is held.
+    pub(super) async fn claim(&self, module: &Module) -> Result<Arc<Module>, StartError> {
+        let claim = Arc::new(module.clone());
+        if module.kind().http {
+            let mut claims = self.claims.lock().await;
+            claims.retain(|other| other.strong_count() > 0);
+            for other in claims.iter().filter_map(Weak::upgrade).filter(|other| other.name() != module.name())
+            {
+                HttpServer::check_routes(&other, module)?;
+            }
+            claims.push(Arc::downgrade(&claim));
+        }
+        Ok(claim)
+    }
+
     /// Lets a module answer, in the place of the one with its name.
     pub(super) async fn add(
         &self,
@@ -20,31 +41,29 @@ impl Http {
         runtime: &Runtime,
         module: &Module,
     ) -> Result<(), ModuleError> {
-        let mut server = self.0.lock().await;
+        let mut server = self.server.lock().await;
         match &*server {
             Some(server) => server.add(module)?,
-            None => *server = Some(listen(config, runtime, module).await?),
+            None => {
+                let server = server.insert(listen(config, runtime, module).await?);
+                self.address.get_or_init(|| server.local_addr());
+            }
         }
         Ok(())
     }
 
     pub(super) async fn remove(&self, module: &Module) {
-        if let Some(server) = &*self.0.lock().await {
+        if let Some(server) = &*self.server.lock().await {
             server.remove(module);
         }
     }
 
-    pub(super) async fn address(&self) -> Option<SocketAddr> {
-        self.0.lock().await.as_ref().map(HttpServer::local_addr)
-    }
-
-    /// The same without waiting for a listener that is being opened.
-    pub(super) fn address_now(&self) -> Option<SocketAddr> {
-        self.0.try_lock().ok()?.as_ref().map(HttpServer::local_addr)
+    pub(super) fn address(&self) -> Option<SocketAddr> {
+        self.address.get().copied()
     }
 
     pub(super) async fn take(&self) -> Option<HttpServer> {
-        self.0.lock().await.take()
+        self.server.lock().await.take()
     }
 }
 

@@ -1,14 +1,17 @@
 //! The task that keeps one module running, one version after the other.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use numax_runtime::{Module, Reactive, RunError};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::ModuleError;
 use super::backoff::Backoff;
-use super::{Inner, ModuleError, Modules};
+use super::http::Http;
+use super::load::Loader;
 use crate::config::ModuleConfig;
 
 /// Hears what came of an attempt.
@@ -93,6 +96,8 @@ impl Status {
 /// A module's task, as others hold it.
 #[derive(Clone)]
 pub(super) struct Kept {
+    name: String,
+    loader: Arc<Loader>,
     stop: CancellationToken,
     next: mpsc::Sender<Next>,
     /// Closed when the task has ended.
@@ -119,14 +124,24 @@ impl Kept {
         let _ = self.status.wait_for(|status| !comes(status)).await;
     }
 
-    /// Puts another version in the place of what runs, which goes on if that fails or this future is dropped.
-    pub(super) async fn replace(&self, config: ModuleConfig, module: Module) -> Result<Module, ModuleError> {
+    /// Loads another version, by default from the same files, and puts it in the place of what runs. That goes on if this
+    /// fails or its future is dropped.
+    pub(super) async fn replace(&self, config: Option<ModuleConfig>) -> Result<Module, ModuleError> {
+        let stopped = || ModuleError::Stopped { name: self.name.clone() };
+        // Before the files are read, so that an older version never overtakes a newer one.
+        let place = self.next.reserve().await.map_err(|_| stopped())?;
+        let now = self.status();
+        let config = config.or(now.config).ok_or_else(stopped)?;
+        let module = self.loader.load(&config, now.module).await?;
         let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
         let _waits = stop.clone().drop_guard();
-        let name = module.name().to_owned();
-        // It may have ended: then nobody tells.
-        let _ = self.next.send(Next { config, module, stop, tell }).await;
-        told.await.unwrap_or(Err(ModuleError::Stopped { name }))
+        place.send(Next { config, module, stop, tell });
+        // What is sent to a task that has ended is neither taken nor dropped.
+        tokio::select! {
+            biased;
+            Ok(told) = told => told,
+            () = self.next.closed() => Err(stopped()),
+        }
     }
 
     /// Ends the module and waits for that.
@@ -136,87 +151,107 @@ impl Kept {
     }
 }
 
-pub(super) struct Keeper {
-    modules: Arc<Inner>,
+/// The task that keeps a module until `stop`, and the way to it.
+pub(super) fn keep(
+    loader: Arc<Loader>,
+    http: Arc<Http>,
+    stop: CancellationToken,
+    config: ModuleConfig,
+    first: First,
+) -> (Kept, impl Future<Output = ()>) {
+    let (status, seen) =
+        watch::channel(Status { config: Some(config.clone()), ..Status::new(State::Loading) });
+    let (next, versions) = mpsc::channel(1);
+    let kept = Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen };
+    let (first, reactive, running, backoff) = (Some(first), None, None, Backoff::new());
+    (kept, Keeper { loader, http, config, first, stop, status, reactive, running, backoff }.keep(versions))
+}
+
+struct Keeper {
+    loader: Arc<Loader>,
+    http: Arc<Http>,
     config: ModuleConfig,
     first: Option<First>,
     stop: CancellationToken,
-    next: mpsc::Receiver<Next>,
     status: watch::Sender<Status>,
     /// Made for the first version.
     reactive: Option<Reactive>,
-    /// What answers requests, and has an instance unless that has failed.
-    running: Option<Module>,
-    failed: bool,
+    /// What answers requests, and has an instance unless that has failed. It is the claim to its routes.
+    running: Option<Arc<Module>>,
     backoff: Backoff,
 }
 
 impl Keeper {
-    pub(super) fn new(modules: Arc<Inner>, config: ModuleConfig, first: First) -> (Self, Kept) {
-        let status = Status { config: Some(config.clone()), ..Status::new(State::Loading) };
-        let (stop, (status, seen)) = (modules.stop.child_token(), watch::channel(status));
-        let (send, next) = mpsc::channel(1);
-        let kept = Kept { stop: stop.clone(), next: send, status: seen };
-        let (first, backoff) = (Some(first), Backoff::new());
-        let (reactive, running, failed) = (None, None, false);
-        (Self { modules, config, first, stop, next, status, reactive, running, failed, backoff }, kept)
-    }
-
-    /// Until the module is stopped.
-    pub(super) async fn keep(mut self) {
-        while let Err(error) = self.run().await {
-            self.failed = true;
-            self.status.send_modify(|status| {
-                status.turn(if status.state.has_run() { State::Restarting } else { State::Failing });
-                status.restarts += 1;
-                status.trouble = Some(error.to_string());
-            });
-            let pause = self.backoff.failed(Instant::now());
-            match self.first.take() {
-                // Whoever hears it says it.
-                Some(first) => drop(first.send(Err(error))),
-                None => {
-                    let module = self.config.name();
-                    tracing::warn!(module, %error, ?pause, "the module failed; it starts again");
-                }
-            }
-            match tokio::time::timeout(pause, wish(&self.stop, &mut self.next)).await {
-                Ok(None) => break,
-                Ok(Some(next)) => self.replace(next).await,
-                Err(_) => {}
-            }
+    async fn keep(mut self, mut versions: mpsc::Receiver<Next>) {
+        let stop = self.stop.clone();
+        while let Some(next) = self.run(async { stop.run_until_cancelled(versions.recv()).await? }).await {
+            self.replace(next).await;
         }
         if let Some(reactive) = &mut self.reactive {
             reactive.turn_to(None).await;
         }
-        if let Some(module) = &self.running {
-            self.modules.http.remove(module).await;
+        if let Some(module) = self.running.take() {
+            self.http.remove(&module).await;
         }
     }
 
-    /// Until the module fails, or is stopped.
-    async fn run(&mut self) -> Result<(), ModuleError> {
-        if self.running.is_none() || self.failed {
-            let stop = self.stop.clone();
-            let Some(up) = stop.run_until_cancelled(self.up()).await else { return Ok(()) };
-            let module = up?;
-            let stays = stays(&module);
-            if let Some(first) = self.first.take() {
-                // Nobody may wait for it.
-                let _ = first.send(Ok(module));
-            }
-            if !stays {
-                return Ok(());
+    /// Runs the module, and again whenever it fails, until the next version comes or its end.
+    async fn run(&mut self, next: impl Future<Output = Option<Next>>) -> Option<Next> {
+        let mut next = pin!(next);
+        loop {
+            let pause = match self.attempt(&mut next).await {
+                Ok(next) => return next,
+                Err(error) => self.report(error),
+            };
+            if let Ok(next) = tokio::time::timeout(pause, &mut next).await {
+                return next;
             }
         }
-        while let Some(reactive) = &mut self.reactive {
-            let served = reactive.serve(wish(&self.stop, &mut self.next)).await;
-            match served.map_err(|error| failed(&self.config, error))? {
-                Some(next) => self.replace(next).await,
-                None => break,
+    }
+
+    /// The same until it fails.
+    async fn attempt(
+        &mut self,
+        mut next: impl Future<Output = Option<Next>> + Unpin,
+    ) -> Result<Option<Next>, ModuleError> {
+        if self.status.borrow().state != State::Running {
+            let module = tokio::select! {
+                biased;
+                // An `init` that never ends must not keep out the version that mends it.
+                next = &mut next => return Ok(next),
+                up = self.up() => up?,
+            };
+            self.started(&module);
+        }
+        // A command has none, and nothing of it is kept.
+        let Some(reactive) = &mut self.reactive else { return Ok(None) };
+        reactive.serve(next).await.map_err(|error| failed(&self.config, error))
+    }
+
+    fn started(&mut self, module: &Module) {
+        if let Some(first) = self.first.take() {
+            // Nobody may wait for it.
+            let _ = first.send(Ok(module.clone()));
+        }
+    }
+
+    /// Makes a failure known, and answers how long to wait before the next attempt.
+    fn report(&mut self, error: ModuleError) -> Duration {
+        self.status.send_modify(|status| {
+            status.turn(if status.state.has_run() { State::Restarting } else { State::Failing });
+            status.restarts += 1;
+            status.trouble = Some(error.to_string());
+        });
+        let pause = self.backoff.failed(Instant::now());
+        match self.first.take() {
+            // Whoever hears it says it.
+            Some(first) => drop(first.send(Err(error))),
+            None => {
+                let module = self.config.name();
+                tracing::warn!(module, %error, ?pause, "the module failed; it starts again");
             }
         }
-        Ok(())
+        pause
     }
 
     /// Does what is left to do until it runs.
@@ -225,7 +260,7 @@ impl Keeper {
         let module = match loaded {
             Some(module) => module,
             None => {
-                let module = Modules(self.modules.clone()).load(&self.config, None).await?;
+                let module = self.loader.load(&self.config, None).await?;
                 self.status.send_modify(|status| status.module = Some(module.clone()));
                 module
             }
@@ -254,22 +289,25 @@ impl Keeper {
                 let new = Status { module, config, ..Status::new(State::Running) };
                 *status = Status { restarts: status.restarts, reloads, ..new };
             });
+            self.started(&module);
         }
         // Whoever asked may have gone.
         let _ = tell.send(entered.map(|()| module));
     }
 
-    /// Puts a version in the place of what runs. Until its `init` has succeeded and its routes are free, that goes on.
+    /// Puts a version in the place of what runs. Until its `init` has succeeded, that goes on.
     async fn enter(&mut self, module: &Module, stop: &CancellationToken) -> Result<(), ModuleError> {
-        let (modules, kind) = (self.modules.clone(), module.kind());
-        let runtime = modules.runtime().await?;
+        // First, because what `init` writes stays.
+        let claim = self.http.claim(module).await?;
+        let (loader, kind) = (&self.loader, module.kind());
+        let runtime = loader.runtime().await?;
         if module.grant().policy().reaches_data() {
             // A command may end without it; this one would go on without what it is for.
-            modules.node.open().await?;
+            loader.node.open().await?;
         }
         let reactive = self
             .reactive
-            .get_or_insert_with(|| Reactive::new(runtime.clone(), modules.config.shutdown_timeout.value));
+            .get_or_insert_with(|| Reactive::new(runtime.clone(), loader.config.shutdown_timeout.value));
         let next = match kind.reactive() {
             true => {
                 let stopped = || ModuleError::Stopped { name: module.name().to_owned() };
@@ -281,12 +319,12 @@ impl Keeper {
         let same = self.running.as_ref().is_some_and(|old| Arc::ptr_eq(old.grant(), module.grant()));
         match &self.running {
             _ if same => {}
-            _ if kind.http => modules.http.add(&modules.config, runtime, module).await?,
-            Some(old) => modules.http.remove(old).await,
+            _ if kind.http => self.http.add(&loader.config, runtime, module).await?,
+            Some(old) => self.http.remove(old).await,
             None => {}
         }
         reactive.turn_to(next).await;
-        (self.running, self.failed) = (Some(module.clone()), false);
+        self.running = Some(claim);
         self.backoff.started(Instant::now());
         Ok(())
     }
@@ -295,11 +333,6 @@ impl Keeper {
 /// Whether a module runs on by itself: a command is run by whoever asks for it.
 fn stays(module: &Module) -> bool {
     module.kind().http || module.kind().reactive()
-}
-
-/// What comes first: a version to put in the place of what runs, or the end.
-async fn wish(stop: &CancellationToken, next: &mut mpsc::Receiver<Next>) -> Option<Next> {
-    stop.run_until_cancelled(next.recv()).await.flatten()
 }
 
 fn failed(module: &ModuleConfig, source: RunError) -> ModuleError {

@@ -5,18 +5,60 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_policy::Policy;
-use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions};
+use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
+use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
-use crate::NodeError;
 use crate::config::{LogFormat, ModuleConfig, NodeConfig};
 use crate::signing::{Subject, Verifier};
+use crate::{Node, NodeError};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
 
-/// The engine of a node.
-pub(super) async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engine, ModuleError> {
+/// Loads the modules of a node, into its one runtime.
+pub(super) struct Loader {
+    pub(super) node: Node,
+    pub(super) config: NodeConfig,
+    /// Where compiled code is kept.
+    cache: Option<PathBuf>,
+    /// Made for the first module.
+    runtime: OnceCell<Runtime>,
+    /// Held while a module is loaded: compiling takes all processors, and much memory.
+    loading: Mutex<()>,
+}
+
+impl Loader {
+    pub(super) fn new(node: Node, config: NodeConfig, cache: Option<PathBuf>) -> Self {
+        Self { node, config, cache, runtime: OnceCell::new(), loading: Mutex::default() }
+    }
+
+    /// As [`load`], one module at a time.
+    pub(super) async fn load(
+        &self,
+        config: &ModuleConfig,
+        before: Option<Module>,
+    ) -> Result<Module, ModuleError> {
+        let _loading = self.loading.lock().await;
+        load(self.runtime().await?.engine(), &self.config, config, before).await
+    }
+
+    pub(super) async fn runtime(&self) -> Result<&Runtime, ModuleError> {
+        let make = async {
+            let engine = engine(&self.config, self.cache.clone()).await?;
+            tracing::info!("{}", engine.allocation_report());
+            Ok(Runtime::new(engine, Arc::new(self.node.clone())))
+        };
+        self.runtime.get_or_try_init(|| make).await
+    }
+
+    /// The engine, if a module has needed it.
+    pub(super) fn engine(&self) -> Option<&Engine> {
+        self.runtime.get().map(Runtime::engine)
+    }
+}
+
+async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engine, ModuleError> {
     let default = EngineConfig::default();
     let settings = EngineConfig {
         cache_dir,

@@ -1,7 +1,7 @@
 //! Everything that runs on a node: modules that stay, and commands.
 //!
 //! Each module that stays has a task, its [`keeper`], which loads and starts it, and starts it again when it fails. So
-//! one that fails ends nobody else.
+//! one that fails ends nobody else. Calls lead one way: from here to a keeper, and from there to its files and routes.
 
 mod backoff;
 mod error;
@@ -17,16 +17,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use numax_runtime::{Module, Runtime};
+use numax_runtime::Module;
 use tokio::sync::mpsc::Sender;
-use tokio::sync::{OnceCell, oneshot};
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::Node;
 use crate::config::{ModuleConfig, NodeConfig};
 use http::Http;
-use keeper::{First, Keeper, Kept};
+use keeper::{First, Kept};
+use load::Loader;
 
 pub use error::ModuleError;
 pub use keeper::{State, Status};
@@ -37,15 +38,8 @@ pub use load::{audit_log, load};
 pub struct Modules(Arc<Inner>);
 
 struct Inner {
-    node: Node,
-    config: NodeConfig,
-    /// Where compiled code is kept.
-    cache: Option<PathBuf>,
-    /// Made for the first module.
-    runtime: OnceCell<Runtime>,
-    /// Held while a module is loaded: compiling takes all processors, and much memory.
-    loading: tokio::sync::Mutex<()>,
-    http: Http,
+    loader: Arc<Loader>,
+    http: Arc<Http>,
     kept: Mutex<BTreeMap<String, Kept>>,
     /// Commands that run.
     commands: Mutex<Vec<Arc<Status>>>,
@@ -59,12 +53,8 @@ impl Modules {
     #[must_use]
     pub fn new(node: &Node, config: &NodeConfig, cache: Option<PathBuf>) -> Self {
         Self(Arc::new(Inner {
-            node: node.clone(),
-            config: config.clone(),
-            cache,
-            runtime: OnceCell::new(),
-            loading: tokio::sync::Mutex::default(),
-            http: Http::default(),
+            loader: Arc::new(Loader::new(node.clone(), config.clone(), cache)),
+            http: Arc::default(),
             kept: Mutex::default(),
             commands: Mutex::default(),
             started: SystemTime::now(),
@@ -97,8 +87,7 @@ impl Modules {
     /// # Errors
     /// Why the new one cannot start.
     pub async fn reload(&self, name: &str) -> Result<Module, ModuleError> {
-        let config = self.kept(name)?.status().config;
-        self.replace(config.ok_or_else(|| ModuleError::Unknown { name: name.to_owned() })?).await
+        self.kept(name)?.replace(None).await
     }
 
     /// The same with other files, or another environment.
@@ -106,10 +95,7 @@ impl Modules {
     /// # Errors
     /// As [`Modules::reload`].
     pub async fn replace(&self, config: ModuleConfig) -> Result<Module, ModuleError> {
-        let kept = self.kept(&config.name())?;
-        // They take over in the order in which they are loaded.
-        let module = self.load(&config, kept.status().module).await?;
-        kept.replace(config, module).await
+        self.kept(&config.name())?.replace(Some(config)).await
     }
 
     fn kept(&self, name: &str) -> Result<Kept, ModuleError> {
@@ -117,20 +103,17 @@ impl Modules {
     }
 
     fn keep(&self, config: ModuleConfig, first: First) -> Kept {
-        let (keeper, kept) = Keeper::new(self.0.clone(), config, first);
+        let Inner { loader, http, stop, .. } = &*self.0;
+        let (kept, task) = keeper::keep(loader.clone(), http.clone(), stop.child_token(), config, first);
         let mut tasks = self.0.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         while tasks.try_join_next().is_some() {}
-        tasks.spawn(keeper.keep());
+        tasks.spawn(task);
         kept
     }
 
-    /// Loads a module, which is not started by that, in the place of another version or as the first one.
-    ///
-    /// # Errors
-    /// What is wrong with its files.
-    pub async fn load(&self, config: &ModuleConfig, before: Option<Module>) -> Result<Module, ModuleError> {
-        let _loading = self.0.loading.lock().await;
-        load(self.0.runtime().await?.engine(), &self.0.config, config, before).await
+    /// Loads a module, which is not started by that.
+    pub(crate) async fn load(&self, config: &ModuleConfig) -> Result<Module, ModuleError> {
+        self.0.loader.load(config, None).await
     }
 
     /// Ends a module: its running calls end, then it is told.
@@ -154,7 +137,7 @@ impl Modules {
         self.0.commands().push(status.clone());
         let _running = Command { modules: &self.0, status };
         let command = async {
-            let runtime = self.0.runtime().await?;
+            let runtime = self.0.loader.runtime().await?;
             let ended = match output {
                 Some(output) => runtime.run_command_for(module, output).await,
                 None => runtime.run_command(module).await,
@@ -182,11 +165,11 @@ impl Modules {
     }
 
     pub(crate) fn node(&self) -> &Node {
-        &self.0.node
+        &self.0.loader.node
     }
 
     pub(crate) fn config(&self) -> &NodeConfig {
-        &self.0.config
+        &self.0.loader.config
     }
 
     pub(crate) fn started(&self) -> SystemTime {
@@ -195,7 +178,7 @@ impl Modules {
 
     /// Where modules are reached over HTTP, if some are by now.
     pub(crate) fn http_address(&self) -> Option<SocketAddr> {
-        self.0.http.address_now()
+        self.0.http.address()
     }
 
     /// Where modules are reached over HTTP, once those that were started have been loaded; none if none of them answers.
@@ -204,7 +187,7 @@ impl Modules {
         for kept in kept {
             kept.settled().await;
         }
-        self.0.http.address().await
+        self.0.http.address()
     }
 
     /// Ends everything, all at once: a request that does not end keeps no module from its own shutdown. What is not done
@@ -226,13 +209,12 @@ impl Modules {
                 "modules did not end within {limit:?} and were cut off; their open turns are rolled back"
             );
         }
-        if let Some(audit) = self.0.runtime.get().and_then(|runtime| runtime.engine().audit().cloned()) {
+        let Some(engine) = self.0.loader.engine() else { return };
+        if let Some(audit) = engine.audit().cloned() {
             // It reports its own failures.
             let _ = tokio::time::timeout(limit, tokio::task::spawn_blocking(move || audit.flush())).await;
         }
-        if let Some(runtime) = self.0.runtime.get() {
-            runtime.engine().write_profiles();
-        }
+        engine.write_profiles();
     }
 }
 
@@ -246,15 +228,6 @@ impl Inner {
 
     fn commands(&self) -> MutexGuard<'_, Vec<Arc<Status>>> {
         self.commands.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    async fn runtime(&self) -> Result<&Runtime, ModuleError> {
-        let make = async {
-            let engine = load::engine(&self.config, self.cache.clone()).await?;
-            tracing::info!("{}", engine.allocation_report());
-            Ok(Runtime::new(engine, Arc::new(self.node.clone())))
-        };
-        self.runtime.get_or_try_init(|| make).await
     }
 }
 

@@ -293,3 +293,33 @@ async fn whoever_gives_up_waiting_for_an_init_leaves_the_old_instance_running() 
     }
     site.end().await;
 }
+
+#[tokio::test]
+async fn a_module_whose_route_is_taken_runs_no_init() {
+    let site = Site::new().await;
+    let [one, two] = ["one", "two"].map(|name| {
+        // With files it answers requests, too.
+        let module = site.own("reactor", name, "/*");
+        let policy = std::fs::read_to_string(module.policy_path()).unwrap();
+        std::fs::write(module.policy_path(), policy + "files = \"public\"\n").unwrap();
+        std::fs::create_dir(module.path.with_extension("public")).unwrap();
+        site.modules.start(module)
+    });
+    let (one, two) = tokio::join!(one, two);
+    let error = one.and(two).unwrap_err();
+    assert!(error.to_string().contains("both have the route"), "{error}");
+    assert_eq!(site.notes().await, ["1 init"]);
+    site.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_init_that_never_ends_gives_way_to_the_next_version() {
+    let site = Site::new().await;
+    let reactor = site.module("reactor", "reactor", "/none");
+    let first = site.modules.start(ModuleConfig { env: env("WAIT_IN_INIT", "yes"), ..reactor.clone() });
+    site.node.reaches("initing", 1).await;
+    let replaced = tokio::time::timeout(Duration::from_secs(120), site.modules.replace(reactor)).await;
+    replaced.expect("it waits for the first").unwrap();
+    first.await.unwrap();
+    site.end().await;
+}

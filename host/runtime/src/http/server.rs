@@ -4,6 +4,7 @@ use super::config::{HttpConfig, READERS};
 use super::connections::{Connection, Connections};
 use super::protocol;
 use super::request::Worker;
+use super::router::Router;
 use super::routes::Routes;
 use super::tls::Certificate;
 use crate::error::StartError;
@@ -150,6 +151,14 @@ impl HttpServer {
     /// If another module has one of its routes.
     pub fn add(&self, module: &Module) -> Result<(), StartError> {
         self.routes.add(module)
+    }
+
+    /// Whether two modules can be served side by side.
+    ///
+    /// # Errors
+    /// If they have a route in common.
+    pub fn check_routes(first: &Module, second: &Module) -> Result<(), StartError> {
+        Router::new([first, second].into_iter()).map(drop)
     }
 
     /// Gives a module no more requests; those that it has go on. Another in its place stays.
