@@ -2,6 +2,7 @@
 
 use crate::cache::Cache;
 use crate::{BuildCtx, BuildError, BuildOptions, Language, Project, files, policy, sdk, wit::Wit};
+use numax_runtime::Artifact;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -44,7 +45,7 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
         }
         None => {
             let made = toolchain.build(&project, &Wit, &mut ctx)?;
-            crate::component::check(&made)?;
+            Artifact::without_policy(&made)?.check()?;
             copy(&made, &wasm)?;
             // After an edit during the build nobody knows which of the two versions the tools have read.
             if inputs.key(project.language).is_ok_and(|now| now == key) {

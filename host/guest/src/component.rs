@@ -1,43 +1,11 @@
-//! Core module → component, and what a component imports and exports.
+//! Core module → component.
 
 use crate::BuildError;
 use crate::wit::{Wit, internal};
-use numax_policy::{Handler, NotWasm, Surface};
-use std::fs;
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
 use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
-
-/// What the component in `wasm` imports and exports.
-///
-/// # Errors
-/// When the file cannot be read or is no WebAssembly.
-pub fn surface(wasm: &Path) -> Result<Surface, BuildError> {
-    let bytes = fs::read(wasm).map_err(BuildError::io("read", wasm))?;
-    let unfit = |why: NotWasm| BuildError::Component { file: wasm.to_path_buf(), detail: why.to_string() };
-    Surface::of(&bytes).map_err(unfit)
-}
-
-/// That `wasm` is a component which exports something numax calls.
-///
-/// # Errors
-/// When it is not.
-pub fn check(wasm: &Path) -> Result<Surface, BuildError> {
-    let surface = surface(wasm)?;
-    if surface.core {
-        let detail = "it is a core module, not a component".to_owned();
-        return Err(BuildError::Component { file: wasm.to_path_buf(), detail });
-    }
-    if surface.handlers().is_empty() {
-        let detail = format!(
-            "it exports none of {}. Register a handler (for example on_http) or write a main function",
-            Handler::ALL.map(Handler::interface).join(", ")
-        );
-        return Err(BuildError::Component { file: wasm.to_path_buf(), detail });
-    }
-    Ok(surface)
-}
 
 /// Makes a component of the core module `core` (of preview 1, as a reactor), for the worlds of the handlers that it
 /// exports and everything numax offers to import; what it does not import is left out.

@@ -92,6 +92,9 @@ pub enum BuildError {
         "{0}\n\nCode outside of functions runs while the module is built; what it raises ends the build."
     )]
     TopLevel(String),
+    /// No node could run what the tools made.
+    #[error(transparent)]
+    Load(#[from] numax_runtime::LoadError),
     /// This machine cannot run WebAssembly.
     #[error(transparent)]
     Engine(#[from] numax_runtime::StartError),

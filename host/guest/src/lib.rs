@@ -9,7 +9,7 @@
 //! - [`wit`]: the WIT package in the binary, as files and as parsed worlds;
 //! - [`lang`]: one [`lang::Toolchain`] per language;
 //! - [`cache`]: components by the content of everything that went into them;
-//! - [`component`]: core module → component, and what a component imports and exports;
+//! - [`component`]: core module → component;
 //! - [`sdk`]: the SDKs themselves, for projects anywhere;
 //! - [`policy`]: the policy file beside the output, [`grant`]: what is added to it;
 //! - [`files`]: what the node serves beside the module;

@@ -1,9 +1,9 @@
 //! The policy file beside a built component.
 
 use crate::wit::write_changed;
-use crate::{BuildError, Project, component};
-use numax_policy::init::{Options, least_policy};
+use crate::{BuildError, Project};
 use numax_policy::{BUILT, Policy, in_project};
+use numax_runtime::Artifact;
 use sha2::{Digest as _, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
     let (path, own) = (path_for(wasm), own(project, wasm));
     let policy = match &own {
         Some(own) => fs::read_to_string(own).map_err(BuildError::io("read", own))?,
-        None => least(project, wasm)?,
+        None => Artifact::without_policy(wasm)?.least_policy(false),
     };
     if let Some(own) = &own {
         // An error in the copy would name a file that nobody should edit.
@@ -65,13 +65,6 @@ fn mark(policy: &str) -> String {
 
 fn is_as_built(text: &str) -> bool {
     text.split_once('\n').is_some_and(|(_, policy)| text.starts_with(&mark(policy)))
-}
-
-/// The least policy for a component's imports and exports.
-fn least(project: &Project, wasm: &Path) -> Result<String, BuildError> {
-    let module = wasm.file_stem().map_or_else(|| project.name.clone(), |n| n.to_string_lossy().into_owned());
-    let surface = component::surface(wasm)?;
-    Ok(least_policy(&surface.functions, &surface.exports, &Options::least(&module)))
 }
 
 #[cfg(test)]

@@ -42,6 +42,7 @@ fn what_a_component_lacks_is_said_without_running_it() {
     fs::write(folder.path().join("app.wasm"), component).unwrap();
     let checked = run(folder.path(), &["check", "app.wasm"]).expect(1, &["policy init", "1 of its imports"]);
     assert_eq!(checked.out, "imports acme:thing/x@1.0.0: unknown to this node\n");
+    run(folder.path(), &["policy", "init", "app.wasm", "--stdout"]).expect(0, &["warning", "acme:thing/x"]);
     fs::write(folder.path().join("app.wasm"), b"\0asm\x01\0\0\0").unwrap();
     run(folder.path(), &["check", "app.wasm"]).expect(1, &["core WebAssembly module"]);
 }

@@ -1,7 +1,7 @@
 //! The examples build, by the tools that are there.
 
 use crate::wit::repository;
-use numax_guest::{BuildOptions, BuildOutput, build, component};
+use numax_guest::{BuildOptions, BuildOutput, build};
 use numax_policy::Handler;
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ fn build_example(name: &str, into: &Path) -> BuildOutput {
 fn visits(name: &str) {
     let dir = tempfile::tempdir().unwrap();
     let built = build_example(name, dir.path());
-    let surface = component::surface(&built.wasm).unwrap();
+    let surface = crate::surface(&built.wasm);
     assert_eq!(surface.handlers(), [Handler::Http]);
     for function in ["counters@0.2.0#increment", "sets@0.2.0#entries"] {
         assert!(surface.functions.contains(&format!("numax:runtime/{function}")), "{surface:#?}");
@@ -54,7 +54,7 @@ fn anywhere(name: &str, manifest: &str, sdk: &str) {
         }
     }
     let built = build(dir.path(), BuildOptions::default()).unwrap_or_else(|e| panic!("{e}"));
-    assert_eq!(component::surface(&built.wasm).unwrap().handlers(), [Handler::Http]);
+    assert_eq!(crate::surface(&built.wasm).handlers(), [Handler::Http]);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn the_soak_guest_builds() {
     let out = Some(dir.path().join("soak.wasm"));
     let built = build(&repository().join("sdk-go/tests/soak"), BuildOptions { out, ..Default::default() });
     let built = built.unwrap_or_else(|e| panic!("{e}"));
-    assert_eq!(component::surface(&built.wasm).unwrap().handlers(), [Handler::Run]);
+    assert_eq!(crate::surface(&built.wasm).handlers(), [Handler::Run]);
 }
 
 /// Whether a language's tool is on this machine; says so when it is not.

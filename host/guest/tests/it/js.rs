@@ -1,6 +1,6 @@
 //! JavaScript guests, built with the real tools.
 
-use numax_guest::component::surface;
+use crate::surface;
 use numax_guest::{BuildError, BuildOptions, Progress, build, tools};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ fn the_example_imports_what_it_uses_and_nothing_else() {
     let built = build(&repository().join("examples/visits-js"), options).unwrap();
     assert!(built.policy.is_file());
 
-    let surface = surface(&wasm).unwrap();
+    let surface = surface(&wasm);
     assert_eq!(surface.exports, ["wasi:http/incoming-handler@0.2.12"]);
     let of_numax: Vec<_> = surface.imports.iter().filter(|i| i.starts_with("numax:")).collect();
     let used = ["common", "counters", "sets", "turn"].map(|name| format!("numax:runtime/{name}@0.2.0"));

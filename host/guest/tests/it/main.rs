@@ -8,3 +8,8 @@ mod js;
 mod python;
 mod refusals;
 mod wit;
+
+/// What a component imports and exports.
+fn surface(wasm: &std::path::Path) -> numax_policy::Surface {
+    numax_runtime::Artifact::without_policy(wasm).unwrap().surface().clone()
+}

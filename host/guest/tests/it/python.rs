@@ -1,6 +1,6 @@
 //! Python guests, built with the real tools.
 
-use numax_guest::component::surface;
+use crate::surface;
 use numax_guest::{BuildError, BuildOptions, Progress, build, tools};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -57,7 +57,7 @@ fn the_example_imports_what_it_uses_of_numax() {
     let built = build(&repository().join("examples/visits-python"), options).unwrap();
     assert!(built.policy.is_file());
 
-    let surface = surface(&wasm).unwrap();
+    let surface = surface(&wasm);
     assert!(
         surface.exports.iter().any(|e| e == "wasi:http/incoming-handler@0.2.12"),
         "{:?}",
@@ -122,7 +122,7 @@ fn a_wheel_of_python_alone_is_taken_and_a_native_one_is_explained() {
         fs::write(dir.join("pyproject.toml"), format!("[project]\ndependencies = ['{package}']\n")).unwrap();
         build(&dir, BuildOptions::default())
     };
-    let surface = surface(&with("idna==3.10").unwrap().wasm).unwrap();
+    let surface = surface(&with("idna==3.10").unwrap().wasm);
     assert_eq!(surface.exports, ["wasi:cli/run@0.2.12"]);
     assert!(!surface.imports.iter().any(|name| name.starts_with("wasi:http")), "{:?}", surface.imports);
     let error = with("markupsafe==3.0.2").unwrap_err().to_string();
@@ -142,5 +142,5 @@ fn what_was_edited_during_a_build_is_not_cached_as_the_version_before() {
     build(&dir, BuildOptions { on_progress: Some(edit), ..BuildOptions::default() }).unwrap();
     fs::write(dir.join("app.py"), before).unwrap();
     let built = build(&dir, BuildOptions::default()).unwrap();
-    assert_eq!(surface(&built.wasm).unwrap().exports, ["wasi:cli/run@0.2.12"]);
+    assert_eq!(surface(&built.wasm).exports, ["wasi:cli/run@0.2.12"]);
 }

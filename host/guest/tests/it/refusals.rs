@@ -51,7 +51,7 @@ fn a_component_without_handlers_is_no_guest() {
         ("src/lib.rs", ""),
     ]);
     let error = refusal(dir.path());
-    assert!(matches!(error, BuildError::Component { .. }), "{error}");
+    assert!(matches!(error, BuildError::Load(_)), "{error}");
     assert!(error.to_string().contains("wasi:http/incoming-handler"), "{error}");
 }
 

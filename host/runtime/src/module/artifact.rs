@@ -7,7 +7,7 @@ use crate::error::{ImportReport, LoadError};
 use crate::grant::ModuleGrant;
 use crate::legacy::{Program, Settings};
 use numax_os::files::read_regular;
-use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion};
+use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion, init};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
@@ -44,6 +44,14 @@ impl Artifact {
         Ok(Artifact { files, path: Some(path.to_owned()), ..Artifact::new(component, policy, options)? })
     }
 
+    /// The same for one that has no policy yet, and so is granted nothing.
+    ///
+    /// # Errors
+    /// As [`Artifact::read`].
+    pub fn without_policy(path: &Path) -> Result<Artifact, LoadError> {
+        Artifact::read(path, Policy::default_denied(), ModuleOptions::default())
+    }
+
     /// Looks at a component.
     ///
     /// # Errors
@@ -65,6 +73,17 @@ impl Artifact {
     /// The policy that they will run under.
     pub fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    /// What it imports and exports.
+    pub fn surface(&self) -> &Surface {
+        &self.surface
+    }
+
+    /// The text of the least policy for what it imports, or of one that grants all that it could ask for.
+    pub fn least_policy(&self, grant_all: bool) -> String {
+        let options = init::Options { grant_all, ..init::Options::least(&self.options.name) };
+        init::least_policy(&self.surface.functions, &self.surface.exports, &options)
     }
 
     /// Whether it is a core module, which runs on the legacy ABI.

@@ -6,9 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use numax_guest::component;
-use numax_policy::init::{Options, least_policy};
 use numax_policy::{Diff, Policy, path_for};
+use numax_runtime::Artifact;
 use serde_json::json;
 
 use super::{print, print_json};
@@ -98,10 +97,11 @@ fn diff(old: &Path, new: &Path, as_json: bool) -> Result<(), Failure> {
 }
 
 fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(), Failure> {
-    let surface = component::surface(module).map_err(Failure::failed)?;
-    let name = module.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-    let options = Options { grant_all, ..Options::least(&name) };
-    let text = least_policy(&surface.functions, &surface.exports, &options);
+    let artifact = Artifact::without_policy(module).map_err(Failure::failed)?;
+    if let Err(error) = artifact.check() {
+        eprintln!("warning: {error}");
+    }
+    let text = artifact.least_policy(grant_all);
     if stdout {
         print(text.trim_end());
         return Ok(());
@@ -117,7 +117,7 @@ fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(),
         .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
     if grant_all {
         eprintln!(
-            "warning: this policy grants everything {name} could ask for; cut it down before others run it"
+            "warning: this policy grants everything it could ask for; cut it down before others run it"
         );
     }
     print(&path.display().to_string());

@@ -3,10 +3,10 @@
 use std::path::{Path, absolute};
 use std::thread::sleep;
 
-use numax_guest::component::surface;
 use numax_introspect::Command;
 use numax_node::config::{Inputs, KEYS, ModuleConfig, NodeConfig};
 use numax_policy::Handler;
+use numax_runtime::Artifact;
 
 use super::print::{self, PrintArgs};
 use crate::commands::node::Running;
@@ -25,7 +25,7 @@ pub(super) fn over(
 ) -> Result<bool, Failure> {
     // What is wrong with one is said by who loads it.
     let command = |module: &ModuleConfig| {
-        surface(&module.path).is_ok_and(|surface| surface.handlers() == [Handler::Run])
+        Artifact::without_policy(&module.path).is_ok_and(|module| module.handlers() == [Handler::Run])
     };
     let datastore = &config.datastore.value;
     let Some(mut node) =
