@@ -33,7 +33,9 @@ pub struct Client {
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// Its socket is not for this user.
-    #[error("the node of {datastore} belongs to another user: {source}")]
+    #[error(
+        "{datastore} belongs to another user: {source}; run this as that user, or name another with --data"
+    )]
     Denied {
         /// The datastore.
         datastore: PathBuf,

@@ -100,10 +100,22 @@ fn listen(datastore: &Path) -> io::Result<(Listener, PathBuf)> {
     match Listener::bind(&socket) {
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
             let folder = std::env::var_os("XDG_RUNTIME_DIR").map_or_else(std::env::temp_dir, PathBuf::from);
-            let socket = folder.join(format!("numax-{}.sock", std::process::id()));
-            let _ = fs::remove_file(&socket);
+            // A process may have several nodes, and other users must not take the name beforehand.
+            let socket = folder.join(format!("numax-{:016x}.sock", rand::random::<u64>()));
             Ok((Listener::bind(&socket)?, socket))
         }
         listener => Ok((listener?, socket)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn nodes_of_one_process_with_long_paths_have_a_socket_each() {
+        let sockets = ["a", "b"].map(|name| listen(Path::new(&name.repeat(120))).unwrap().1);
+        assert_ne!(sockets[0], sockets[1]);
+        sockets.iter().for_each(|socket| fs::remove_file(socket).unwrap());
     }
 }

@@ -58,7 +58,7 @@ pub struct Trouble {
 }
 
 /// Another member of the cluster.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct MemberFacts {
     /// Its id.
     pub id: String,

@@ -42,7 +42,7 @@ const METRICS: &[Metric] = &[
         facts.node.disk_free.map(one).unwrap_or_default()
     }),
     ("peers_connected", "gauge", "Members of the cluster with a link to this one.", |facts| {
-        one(facts.members.iter().filter(|member| member.state == "alive").count() as u64)
+        one(linked(&facts.members))
     }),
     ("members", "gauge", "Members of the cluster that this one knows, without itself.", |facts| {
         facts.members.iter().map(|member| (vec![("state", member.state.to_owned())], 1)).collect()
@@ -88,6 +88,11 @@ fn one(value: u64) -> Vec<Sample> {
     vec![(Vec::new(), value)]
 }
 
+/// In a large cluster most members live without a link to this node.
+fn linked(members: &[MemberFacts]) -> u64 {
+    members.iter().filter(|member| member.transport.is_some()).count() as u64
+}
+
 fn each(facts: &Facts, read: impl Fn(&ModuleFacts) -> u64) -> Vec<Sample> {
     facts.modules.iter().map(|module| (vec![("module", module.name.clone())], read(module))).collect()
 }
@@ -130,4 +135,18 @@ pub fn prometheus(node: &dyn RuntimeIntrospection) -> String {
 
 fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_connected_by_its_link_and_not_by_its_state() {
+        let member = |state, transport| MemberFacts { state, transport, ..MemberFacts::default() };
+        assert_eq!(
+            linked(&[member("alive", None), member("alive", None), member("suspect", Some("tcp"))]),
+            1
+        );
+    }
 }

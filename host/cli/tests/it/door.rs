@@ -1,11 +1,12 @@
 //! Asking a running node through its datastore.
 
 use super::guests::guests;
-use super::program::{Running, run, run_with};
+use super::program::{Ended, Running, run, run_with};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// A node with one module that serves and one that reacts, on a datastore.
@@ -239,4 +240,28 @@ fn a_node_that_was_killed_is_not_there_and_the_next_one_is() {
     run(folder, &["status", "--data", &data]).expect(0, &[]);
     next.signal("TERM");
     next.end().expect(0, &[]);
+}
+
+#[test]
+fn the_datastore_of_another_user_is_said_to_be_that() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("d");
+    std::fs::create_dir(&data).unwrap();
+    // As closed to its owner as a datastore is to others.
+    numax_os::owner::set_mode(&data, 0).unwrap();
+    let root = std::fs::read_dir(&data).is_ok();
+    let user = if root { "setpriv --bounding-set=-all --inh-caps=-all" } else { "" };
+    let sh = |line: &str| {
+        let args = ["-c", &format!("{user} {line}"), env!("CARGO_BIN_EXE_numax")];
+        Ended::from(Command::new("sh").current_dir(folder.path()).args(args).output().unwrap())
+    };
+    if sh("test ! -r d -a -x \"$0\"").code == Some(0) {
+        for command in ["status", "keys", "get a", "reload web", "run --print-gcounter a"] {
+            sh(&format!("\"$0\" {command} --data d"))
+                .expect(1, &["d belongs to another user", "as that user"]);
+        }
+    } else {
+        eprintln!("SKIPPED: root cannot give up its rights here");
+    }
+    numax_os::owner::set_mode(&data, 0o700).unwrap();
 }
