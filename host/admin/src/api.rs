@@ -91,6 +91,7 @@ async fn answer(
             Ok(Response::new(Running::start(node, command).boxed_unsync()))
         }
         (&Method::GET, ["node"]) => answer.with(&node.node(), ToString::to_string),
+        (&Method::GET, ["config"]) => answer.with(&node.settings(), |settings| text::settings(settings)),
         (&Method::GET, ["peers"]) => {
             let PeerQuery { state } = read(query)?;
             let mut members = node.members();
@@ -125,7 +126,7 @@ async fn answer(
         }
         (
             method,
-            ["commands" | "node" | "peers" | "modules" | "keys"]
+            ["commands" | "node" | "config" | "peers" | "modules" | "keys"]
             | ["peers" | "modules" | "keys", _]
             | ["modules", _, "reload"],
         ) => Err(Problem { status: 405, detail: format!("{path} takes no {method}") }),

@@ -1,15 +1,35 @@
 //! Logs: to stderr, for people or as one JSON object a line.
 
-use numax_node::config::{LogFormat, LogLevel};
+use std::sync::OnceLock;
+
+use numax_node::config::{LogFormat, LogLevel, NodeConfig};
+use tokio::sync::watch;
 use tracing::Level;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{Registry, reload};
 
 use crate::exit::coloured;
 
-/// Starts logging. Our own crates and the guests log at `level`; the libraries below them warn.
+/// By which the level of the process's one log changes.
+static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
+
+/// Starts logging.
 pub(crate) fn start(level: LogLevel, format: LogFormat) {
+    let (filter, handle) = reload::Layer::new(filter(level));
+    FILTER.get_or_init(|| handle);
+    let registry = tracing_subscriber::registry().with(filter);
+    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
+    // A second call, in tests, leaves the first in place.
+    let _ = match format {
+        LogFormat::Text => registry.with(layer.with_ansi(coloured()).with_target(false)).try_init(),
+        LogFormat::Json => registry.with(layer.json().flatten_event(true)).try_init(),
+    };
+}
+
+/// Our own crates and the guests log at `level`; the libraries below them warn.
+fn filter(level: LogLevel) -> Targets {
     let ours = match level {
         LogLevel::Error => Level::ERROR,
         LogLevel::Warn => Level::WARN,
@@ -18,14 +38,19 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) {
         LogLevel::Trace => Level::TRACE,
     };
     let theirs = if level == LogLevel::Error { LevelFilter::ERROR } else { LevelFilter::WARN };
-    let filter = Targets::new().with_default(theirs).with_target("numax", ours).with_target("guest", ours);
-    let registry = tracing_subscriber::registry().with(filter);
-    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
-    // A second call, in tests, leaves the first in place.
-    let _ = match format {
-        LogFormat::Text => registry.with(layer.with_ansi(coloured()).with_target(false)).try_init(),
-        LogFormat::Json => registry.with(layer.json().flatten_event(true)).try_init(),
-    };
+    Targets::new().with_default(theirs).with_target("numax", ours).with_target("guest", ours)
+}
+
+/// Logs at the level that is in force on a node, for as long as that lives.
+pub(crate) async fn follow(mut settings: watch::Receiver<NodeConfig>) {
+    while settings.changed().await.is_ok()
+        && let Some(handle) = FILTER.get()
+    {
+        let level = settings.borrow_and_update().log_level.value;
+        if handle.reload(filter(level)).is_ok() {
+            tracing::debug!(%level, "the log goes on");
+        }
+    }
 }
 
 /// Says something that scripts wait for, such as an address: a line of its own, and as a record

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::Serialize;
+use serde_json::Value;
 
 /// A node.
 #[derive(Debug, Clone, Serialize)]
@@ -124,4 +125,21 @@ pub struct QuotaFacts {
     pub limit: Option<u64>,
     /// How often it has wanted more.
     pub exceeded: u64,
+}
+
+/// A setting that has a value.
+#[derive(Debug, Clone, Serialize)]
+pub struct SettingFacts {
+    /// Its section of `numax.toml`.
+    pub section: &'static str,
+    /// Its name there.
+    pub name: &'static str,
+    /// A text, a number or a list of texts.
+    pub value: Value,
+    /// The flag, the variable or the line that has set it, or `default`.
+    pub source: String,
+    /// What weaker sources say.
+    pub hides: BTreeMap<String, Value>,
+    /// Whether a change in the file counts without a restart.
+    pub live: bool,
 }

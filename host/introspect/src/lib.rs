@@ -11,7 +11,7 @@ pub mod text;
 mod values;
 
 pub use control::{Command, RuntimeControl};
-pub use facts::{MemberFacts, ModuleFacts, NodeFacts, NodeState, QuotaFacts, Trouble};
+pub use facts::{MemberFacts, ModuleFacts, NodeFacts, NodeState, QuotaFacts, SettingFacts, Trouble};
 pub use metrics::prometheus;
 pub use problem::Problem;
 pub use values::{KeyFacts, KeyPage, KeyQuery, ValueFacts, ValueQuery};
@@ -27,6 +27,9 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
 
     /// Everything that runs on it, what is in trouble first.
     fn modules(&self) -> Vec<ModuleFacts>;
+
+    /// The settings in force. None of them is a secret.
+    fn settings(&self) -> Vec<SettingFacts>;
 
     /// A page of keys that have a value.
     async fn keys(&self, query: KeyQuery) -> Result<KeyPage, Problem>;

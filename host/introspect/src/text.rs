@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::{MemberFacts, ModuleFacts, NodeFacts, NodeState};
+use crate::{MemberFacts, ModuleFacts, NodeFacts, NodeState, SettingFacts};
 
 impl Display for NodeState {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -53,6 +53,20 @@ pub fn table<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) -> String 
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
     };
     line(&head) + &rows.iter().map(line).collect::<String>()
+}
+
+/// Settings as `numax.toml` has them, which writes such values as JSON does.
+#[must_use]
+pub fn settings(settings: &[SettingFacts]) -> String {
+    let (mut out, mut last) = (String::new(), "");
+    for SettingFacts { section, name, value, source, hides, .. } in settings {
+        if std::mem::replace(&mut last, section) != *section {
+            out += &format!("[{section}]\n");
+        }
+        let hides: String = hides.iter().map(|(source, value)| format!("; {source} says {value}")).collect();
+        out += &format!("{name} = {value}  # {source}{hides}\n");
+    }
+    out
 }
 
 /// Members for people.

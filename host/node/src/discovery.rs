@@ -20,13 +20,13 @@ impl NodeConfig {
     }
 }
 
-/// The sources that have something to look at. `peers` are those of the settings, which count whatever the modes are;
+/// The sources that have something to look at. The peers of the settings count whatever the modes are;
 /// `invited` came with `numax join`.
 pub(crate) fn sources(
     config: &NodeConfig,
-    mut peers: Vec<PeerAddr>,
     mut invited: Vec<PeerAddr>,
 ) -> Result<Vec<Box<dyn PeerDiscovery>>, NodeError> {
+    let mut peers = config.peers.value.clone();
     let asked = |mode| config.discovery.value.contains(&mode);
     if asked(DiscoveryMode::Bootstrap) {
         invited.append(&mut peers);

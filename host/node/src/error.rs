@@ -32,7 +32,7 @@ pub enum NodeError {
         /// The datastore to issue it for.
         datastore: PathBuf,
     },
-    /// A peer or an allowed node is not written right.
+    /// Settings that cannot work together, or here.
     #[error("{0}")]
     Setting(String),
     /// The cluster's sockets.

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use numax_introspect::{
     Command, KeyPage, KeyQuery, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem, QuotaFacts,
-    RuntimeControl, RuntimeIntrospection, Trouble, ValueFacts, ValueQuery,
+    RuntimeControl, RuntimeIntrospection, SettingFacts, Trouble, ValueFacts, ValueQuery,
 };
 use numax_net::ca::days_left;
 use numax_policy::PolicyError;
@@ -48,9 +48,10 @@ impl RuntimeIntrospection for Modules {
         let lives =
             |peer: &numax_runtime::PeerView| matches!(peer.state, PeerState::Alive | PeerState::Suspect);
         if !config.peers.value.is_empty() && !node.peers().iter().any(lives) {
+            let peers: Vec<_> = config.peers.value.iter().map(ToString::to_string).collect();
             troubles.push(Trouble {
                 what: "none of its peers is connected".to_owned(),
-                next: format!("see that {} can be reached over UDP or TCP", config.peers.value.join(", ")),
+                next: format!("see that {} can be reached over UDP or TCP", peers.join(", ")),
             });
         }
         if let Some(days) = node.net().and_then(|net| days_left(net.certificate_ends())) {
@@ -116,6 +117,10 @@ impl RuntimeIntrospection for Modules {
         let mut facts: Vec<_> = all.map(|(name, status)| facts(name, &status)).collect();
         facts.sort_by_key(|module| module.trouble.is_none());
         facts
+    }
+
+    fn settings(&self) -> Vec<SettingFacts> {
+        self.node().settings().borrow().facts(true)
     }
 
     async fn keys(&self, query: KeyQuery) -> Result<KeyPage, Problem> {

@@ -8,10 +8,11 @@ use numax_os::ports::{OwnPort, Protocol};
 use numax_replica::Replica;
 use numax_runtime::{Backend, Bus, Deterministic};
 use numax_snapshots::Manifest;
+use tokio::sync::watch;
 
 use crate::NodeError;
 use crate::cluster::{ClusterAddress, ClusterHandle};
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, follow};
 use crate::datastore::Datastore;
 use crate::snapshots::Snapshots;
 
@@ -22,6 +23,7 @@ pub struct Node {
     cluster: Option<Arc<ClusterHandle>>,
     snapshots: Arc<Snapshots>,
     bus: Bus,
+    settings: watch::Receiver<NodeConfig>,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
 }
 
@@ -34,9 +36,9 @@ impl Node {
     pub async fn start(config: &NodeConfig) -> Result<Self, NodeError> {
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
-        let bus = Bus::default();
+        let (bus, settings) = (Bus::default(), follow(config));
         let cluster = match config.clustered() {
-            true => Some(Arc::new(ClusterHandle::start(config, &datastore, &bus).await?)),
+            true => Some(Arc::new(ClusterHandle::start(settings.clone(), &datastore, &bus).await?)),
             false => {
                 if numax_net::join::first_peers(datastore.path()).is_ok_and(|peers| !peers.is_empty()) {
                     tracing::warn!(
@@ -48,7 +50,7 @@ impl Node {
         };
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
-        Ok(Self { datastore, cluster, snapshots, bus, _cluster_ports: bound.map(own) })
+        Ok(Self { datastore, cluster, snapshots, bus, settings, _cluster_ports: bound.map(own) })
     }
 
     /// A node for a run that repeats: alone, with the identity, clock and ids of a seed. Of the configuration only the
@@ -59,7 +61,8 @@ impl Node {
     pub fn deterministic(config: &NodeConfig, world: Arc<Deterministic>) -> Result<Self, NodeError> {
         let datastore = Datastore::new(config, Some(world));
         let snapshots = Snapshots::start(config, datastore.clone())?;
-        Ok(Self { datastore, cluster: None, snapshots, bus: Bus::default(), _cluster_ports: None })
+        let (_, settings) = watch::channel(config.clone());
+        Ok(Self { datastore, cluster: None, snapshots, bus: Bus::default(), settings, _cluster_ports: None })
     }
 
     /// Opens the datastore now, for who cannot do without it.
@@ -68,6 +71,12 @@ impl Node {
     /// Why it cannot be opened.
     pub async fn open(&self) -> Result<Replica, NodeError> {
         Ok(self.datastore.open().await?.replica.clone())
+    }
+
+    /// The settings in force, of which the live ones follow their file.
+    #[must_use]
+    pub fn settings(&self) -> watch::Receiver<NodeConfig> {
+        self.settings.clone()
     }
 
     /// The datastore's folder.

@@ -4,9 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use numax_node::config::{in_force, load, template};
+use numax_node::config::{Show, load, template};
 use numax_policy::{Policy, path_for};
 
+use super::node::Running;
 use super::print;
 use crate::exit::{FAILED, Failure};
 use crate::settings::{self, SettingsArgs};
@@ -35,6 +36,12 @@ enum ConfigCommand {
         /// Also what nobody set
         #[arg(long)]
         effective: bool,
+        /// Also the values of modules' variables
+        #[arg(long)]
+        secrets: bool,
+        /// Asks the node that has the datastore open for all settings that are in force there
+        #[arg(long, conflicts_with = "secrets")]
+        running: bool,
         #[command(flatten)]
         settings: SettingsArgs,
     },
@@ -44,8 +51,12 @@ pub(crate) fn run(args: &ConfigArgs) -> Result<(), Failure> {
     match &args.command {
         ConfigCommand::Init { file } => init(file),
         ConfigCommand::Validate(settings) => validate(settings),
-        ConfigCommand::Show { effective, settings } => {
-            let text = in_force(&settings.inputs(), *effective).map_err(settings::failure)?;
+        ConfigCommand::Show { effective, secrets, running, settings } => {
+            let config = load(&settings.inputs()).map_err(settings::failure)?;
+            let text = match running {
+                true => Running::at(&config.datastore.value)?.get("config", false)?,
+                false => config.written(Show { defaults: *effective, secrets: *secrets }),
+            };
             print(text.trim_end());
             Ok(())
         }

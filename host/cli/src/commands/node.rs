@@ -80,7 +80,7 @@ impl Running {
     }
 
     /// The same, which has to be there.
-    fn at(datastore: &Path) -> Result<Self, Failure> {
+    pub(crate) fn at(datastore: &Path) -> Result<Self, Failure> {
         let none = || {
             let datastore = datastore.display();
             Failure::failed(format!(

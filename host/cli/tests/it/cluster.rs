@@ -87,9 +87,27 @@ fn peers_and_allowed_peers_follow_their_files() {
     replace("a.toml", "[network]\nallowed_peers = []\n");
     b.line("list of allowed peers");
     replace("a.toml", "[network]\nallowed_peers = [\"b\"]\n");
-    a.line("the allowed peers stay as they are: a.toml:2");
+    a.line("the settings stay as they are");
+    a.line("a.toml:2");
     replace("a.toml", "");
-    a.line("the last list stays");
+    a.line("`network.allowed_peers` has changed in a.toml; that needs a restart");
+    prints(folder, "config show --running --data a", "allowed_peers = []");
+}
+
+#[test]
+fn a_running_node_takes_live_settings_over_and_says_what_is_in_force() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let id = "1".repeat(64);
+    let line = format!("run --listen 127.0.0.1:0 --allowed-peers {id}");
+    let mut node = Running::start(folder, "node", &words(&line));
+    prints(folder, "config show --running", "log_level = \"info\"  # default");
+    let text = "observability.log_level = \"debug\"\nstorage.cache_rows = 1\nnetwork.allowed_peers = []\n";
+    fs::write(folder.join("numax.toml"), text).unwrap();
+    node.line("the log goes on level=debug");
+    node.line("`storage.cache_rows` has changed in numax.toml; that needs a restart");
+    let shown = prints(folder, "config show --running", "log_level = \"debug\"  # numax.toml:1");
+    assert!(shown.contains("cache_rows = 65536") && shown.contains(&id), "{shown}");
 }
 
 #[test]

@@ -15,10 +15,12 @@ fn a_configuration_is_written_checked_and_shown() {
         .unwrap();
     let shown = run_with(at, &["config", "show", "--cache-rows", "20"], &[("NX_DURABILITY", "fsync")]);
     let lines = "[storage]\ndurability = \"fsync\"  # NX_DURABILITY\n\
-                 cache_rows = 20  # --cache-rows; numax.toml:2 says 10\n[[module]]\npath = \"app.wasm\"\n";
-    assert_eq!(shown.expect(0, &[]).out, lines);
+                 cache_rows = 20  # --cache-rows; numax.toml:2 says 10\n[[module]]\n";
+    let app = at.canonicalize().unwrap().join("app.wasm");
+    assert_eq!(shown.expect(0, &[]).out, format!("{lines}path = {app:?}\n"));
     let all = run(at, &["config", "show", "--effective"]).expect(0, &[]).out;
     assert!(all.contains("shutdown_timeout = \"10s\"  # default\n"), "{all}");
+    assert!(all.contains(&format!("path = {:?}", app.with_file_name(".numax/data"))), "{all}");
     assert!(all.contains("max_body = \"16MiB\"  # default\n"), "{all}");
     run(at, &["config", "validate", "--max-instances", "0"]).expect(2, &["from 1 to"]);
     run_with(at, &["config", "validate"], &[("NX_LISTN", "x")]).expect(0, &["did you mean NX_LISTEN"]);

@@ -23,7 +23,6 @@ use tokio::task::JoinHandle;
 use crate::NodeError;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
-use crate::identity::Others;
 use driver::Driver;
 
 /// Where other nodes reach this one.
@@ -47,13 +46,13 @@ pub(crate) struct ClusterHandle {
 impl ClusterHandle {
     /// Opens the datastore and the sockets and starts the task.
     pub(crate) async fn start(
-        config: &NodeConfig,
+        settings: watch::Receiver<NodeConfig>,
         datastore: &Arc<Datastore>,
         bus: &Bus,
     ) -> Result<Self, NodeError> {
-        let others = Others::parse(config)?;
+        let config = settings.borrow().clone();
         let open = datastore.open().await?.clone();
-        let (net, events, has_peers) = crate::network::start(config, others).await?;
+        let (net, events, has_peers) = crate::network::start(settings).await?;
         let cluster_id = net.cluster_id();
         let listen = net.local_addr();
         let name = config.node_name.value.clone().unwrap_or_default();

@@ -1,18 +1,16 @@
 //! Putting the layers together.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use numax_policy::text::suggest;
 use numax_policy::toml_reader;
-use numax_policy::toml_report::{Issue, TomlError};
+use numax_policy::toml_report::TomlError;
 use numax_snapshots::AwsVariables;
 
 use super::file::{self, FileLayer};
-use super::settings::{KEYS, Key};
-use super::values::Shape;
-use super::{ConfigError, NodeConfig, Setting, Source};
+use super::settings::{KEYS, Key, Said};
+use super::{ConfigError, NodeConfig, Source};
 
 /// The variable that names the file.
 const CONFIG_VARIABLE: &str = "NX_CONFIG";
@@ -30,43 +28,21 @@ pub struct Inputs {
     pub aws: AwsVariables,
 }
 
-/// What one layer says of a setting.
-#[derive(Debug, Clone)]
-pub struct Said {
-    /// In its words.
-    pub words: Vec<String>,
-    /// Which layer.
-    pub source: Source,
-    /// Its place in the file.
-    span: Option<Range<usize>>,
-}
-
-/// What each layer says of each setting: the strongest first, the default last.
-pub type Layers = Vec<(&'static Key, Vec<Said>)>;
-
 /// Loads and checks everything.
 ///
 /// # Errors
 /// An unreadable or wrong file, wrong flags, wrong variables; for the file all that is wrong.
 pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
-    explain(inputs).map(|(config, _)| config)
-}
-
-/// The same, with all that stands behind it.
-///
-/// # Errors
-/// As [`load`].
-pub fn explain(inputs: &Inputs) -> Result<(NodeConfig, Layers), ConfigError> {
     let (path, text) = read_file(inputs)?;
     let name = path.display().to_string();
     let layer = toml_reader::read(&name, &text, &file::sections(), |root| file::read(root, &path))
         .map_err(ConfigError::File)?;
-    let mut resolver = Resolver { inputs, layer: &layer, path: &path, text: &text, issues: Vec::new() };
-    let config = NodeConfig::resolve(&mut resolver, inputs.aws.clone(), layer.modules.clone())?;
-    if !resolver.issues.is_empty() {
-        return Err(ConfigError::File(TomlError::new(&name, &text, resolver.issues)));
+    let (resolver, mut issues) = (Resolver { inputs, layer: &layer, path: &path, text: &text }, Vec::new());
+    let config = NodeConfig::resolve(|key| resolver.said(key), &mut issues)?;
+    if !issues.is_empty() {
+        return Err(ConfigError::File(TomlError::new(&name, &text, issues)));
     }
-    Ok((config, KEYS.iter().map(|key| (key, resolver.said(key))).collect()))
+    Ok(NodeConfig { aws: inputs.aws.clone(), file: path, modules: layer.modules, ..config })
 }
 
 /// The environment variables that numax itself reads. Guests never inherit them.
@@ -97,33 +73,14 @@ fn read_file(inputs: &Inputs) -> Result<(PathBuf, String), ConfigError> {
 }
 
 /// All layers at hand.
-pub(super) struct Resolver<'a> {
+struct Resolver<'a> {
     inputs: &'a Inputs,
     layer: &'a FileLayer,
-    pub(super) path: &'a Path,
+    path: &'a Path,
     text: &'a str,
-    issues: Vec<Issue>,
 }
 
 impl Resolver<'_> {
-    /// Reads a setting out of the strongest layer that has it. What is wrong in the file is noted, and the next layer
-    /// stands in, so that all that is wrong there is found at once.
-    pub(super) fn setting<T: Shape>(&mut self, key: &Key) -> Result<Setting<T>, ConfigError> {
-        let mut said = self.said(key).into_iter();
-        loop {
-            let next = said.next();
-            let source = next.as_ref().map_or(Source::Default, |said| said.source.clone());
-            let wrong = match T::read(next.as_ref().map(|said| said.words.as_slice())) {
-                Ok(value) => return Ok(Setting { value, source }),
-                Err(wrong) => wrong,
-            };
-            let Some(span) = next.and_then(|said| said.span) else {
-                return Err(ConfigError::Value { origin: source.to_string(), wrong });
-            };
-            self.issues.push(Issue::new(span, format!("`{}.{}`: {wrong}", key.section, key.name)));
-        }
-    }
-
     fn said(&self, key: &Key) -> Vec<Said> {
         let split = |text: &String| -> Vec<String> {
             match key.many {

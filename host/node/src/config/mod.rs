@@ -6,6 +6,7 @@
 
 mod file;
 mod layers;
+mod live;
 mod settings;
 mod values;
 mod written;
@@ -15,13 +16,14 @@ use std::path::PathBuf;
 use numax_policy::toml_report::TomlError;
 use numax_policy::{Policy, PolicyError, path_for};
 
-pub use layers::{Inputs, Layers, Said, explain, load, own_variables, unknown_variables};
-pub use settings::{KEYS, Key, NodeConfig};
+pub use layers::{Inputs, load, own_variables, unknown_variables};
+pub(crate) use live::follow;
+pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{
     Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel,
     Timeout, Transport,
 };
-pub use written::{in_force, template};
+pub use written::{Show, template};
 
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,24 +1,28 @@
 //! The table of all settings. [`NodeConfig`], what `numax.toml` may say, the variables, the flags with their help and
 //! `numax config` are made from it: a new setting is one row.
+//!
+//! No row may hold a secret, because each is a flag that `ps` shows: a row names the file that has it. The only secrets here
+//! are the credentials of object stores and the variables of modules, which are no rows.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use numax_crdt::NodeId;
 use numax_net::{ClusterName, PeerAddr};
+use numax_policy::toml_report::Issue;
 use numax_snapshots::{AwsVariables, Location};
 
-use super::layers::Resolver;
 use super::values::{
     Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel, Shape,
     Timeout, Transport,
 };
-use super::{ConfigError, ModuleConfig, Setting};
+use super::{ConfigError, ModuleConfig, Setting, Source};
 
 /// One setting, as people write it.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Key {
     /// Section of `numax.toml`.
     pub section: &'static str,
@@ -38,7 +42,23 @@ pub struct Key {
     pub many: bool,
     /// A path counts from the file's folder when it stands in a file and is no URL.
     pub path: bool,
+    /// A running node takes a new value of the file over.
+    pub live: bool,
 }
+
+/// What one layer says of a setting.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Said {
+    /// In its words.
+    pub words: Vec<String>,
+    /// Which layer.
+    pub source: Source,
+    /// Its place in the file.
+    pub(super) span: Option<Range<usize>>,
+}
+
+/// What each layer says of each setting: the strongest first, the default last.
+pub type Layers = Vec<(&'static Key, Vec<Said>)>;
 
 const fn key<T: Shape>(
     [section, name, variable, flag, value]: [&'static str; 5],
@@ -46,15 +66,35 @@ const fn key<T: Shape>(
     default: &'static [&'static str],
 ) -> Key {
     let help = help.trim_ascii();
-    Key { section, name, variable, flag, value, help, default, many: T::MANY, path: T::PATH }
+    Key { section, name, variable, flag, value, help, default, many: T::MANY, path: T::PATH, live: false }
+}
+
+/// Reads a setting out of the strongest layer that has it. What is wrong in the file is noted, and the next layer
+/// stands in, so that all that is wrong there is found at once.
+fn setting<T: Shape>(key: &Key, said: Vec<Said>, issues: &mut Vec<Issue>) -> Result<Setting<T>, ConfigError> {
+    let mut said = said.into_iter();
+    loop {
+        let next = said.next();
+        let source = next.as_ref().map_or(Source::Default, |said| said.source.clone());
+        let wrong = match T::read(next.as_ref().map(|said| said.words.as_slice())) {
+            Ok(value) => return Ok(Setting { value, source }),
+            Err(wrong) => wrong,
+        };
+        let Some(span) = next.and_then(|said| said.span) else {
+            return Err(ConfigError::Value { origin: source.to_string(), wrong });
+        };
+        issues.push(Issue::new(span, format!("`{}.{}`: {wrong}", key.section, key.name)));
+    }
 }
 
 macro_rules! settings {
-    ($($(#[doc = $help:literal])+ $field:ident: $type:ty $(= $default:literal)?, $names:expr;)+) => {
+    ($($(#[doc = $help:literal])+ $field:ident: $type:ty $(= $default:literal)?, $names:expr $(, $live:ident)?;)+) => {
         /// All settings of a node.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub struct NodeConfig {
             $($(#[doc = $help])+ pub $field: Setting<$type>,)+
+            /// What stands behind the settings.
+            pub layers: Layers,
             /// How object stores are reached, and with what credentials.
             pub aws: AwsVariables,
             /// Clients are told why a module failed. No setting: only `numax dev` does that.
@@ -66,7 +106,8 @@ macro_rules! settings {
         }
 
         /// All settings, in the order in which they are shown: section by section.
-        pub const KEYS: &[Key] = &[$(key::<$type>($names, concat!($($help),+), &[$($default)?])),+];
+        pub const KEYS: &[Key] =
+            &[$(Key { $($live: true,)? ..key::<$type>($names, concat!($($help),+), &[$($default)?]) }),+];
 
         impl NodeConfig {
             /// The URL of HTTP modules that are served on this address.
@@ -76,18 +117,33 @@ macro_rules! settings {
                 format!("{}://{address}", if plain { "http" } else { "https" })
             }
 
+            /// The settings alone, out of what the layers have `said` of each.
             pub(super) fn resolve(
-                resolver: &mut Resolver<'_>,
-                aws: AwsVariables,
-                modules: Vec<ModuleConfig>,
+                said: impl Fn(&Key) -> Vec<Said>,
+                issues: &mut Vec<Issue>,
             ) -> Result<Self, ConfigError> {
                 Ok(Self {
-                    $($field: resolver.setting(&key::<$type>($names, "", &[$($default)?]))?,)+
-                    aws,
+                    $($field: {
+                        let key = key::<$type>($names, "", &[$($default)?]);
+                        setting(&key, said(&key), issues)?
+                    },)+
+                    layers: KEYS.iter().map(|key| (key, said(key))).collect(),
+                    aws: AwsVariables::default(),
                     show_errors: false,
-                    file: resolver.path.to_owned(),
-                    modules,
+                    file: PathBuf::new(),
+                    modules: Vec::new(),
                 })
+            }
+
+            /// Takes one setting over from another configuration.
+            pub(super) fn adopt(&mut self, key: &Key, from: &Self) {
+                $(if $names.contains(&key.flag) {
+                    self.$field.clone_from(&from.$field);
+                })+
+                let mut layers = self.layers.iter_mut().zip(&from.layers);
+                if let Some((old, new)) = layers.find(|(old, _)| old.0 == key) {
+                    old.clone_from(new);
+                }
             }
         }
     };
@@ -103,9 +159,10 @@ settings! {
     /// What carries links: both, quic, tcp
     transport: Transport = "both", ["network", "transport", "NX_TRANSPORT", "--transport", "WHICH"];
     /// Node to connect to (repeat)
-    peers: Vec<String>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];
+    peers: Vec<PeerAddr>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];
     /// Node ids that are let in, separated by commas; without it all that the authority vouches for
-    allowed_peers: Option<Vec<String>>, ["network", "allowed_peers", "NX_ALLOWED_PEERS", "--allowed-peers", "IDS"];
+    allowed_peers: Option<Vec<NodeId>>,
+        ["network", "allowed_peers", "NX_ALLOWED_PEERS", "--allowed-peers", "IDS"], live;
     /// Links to which a batch is pushed at most; without it ceil(log2 N) + 1 among N nodes, and at least 3
     fanout: Option<usize>, ["network", "fanout", "NX_FANOUT", "--fanout", "N"];
     /// What the node calls itself to others
@@ -215,7 +272,7 @@ settings! {
     observability_listen: Option<Address>,
         ["observability", "listen", "NX_OBSERVABILITY_LISTEN", "--observability-listen", "ADDR"];
     /// How much is logged: error, warn, info, debug, trace
-    log_level: LogLevel = "info", ["observability", "log_level", "NX_LOG_LEVEL", "--log-level", "LEVEL"];
+    log_level: LogLevel = "info", ["observability", "log_level", "NX_LOG_LEVEL", "--log-level", "LEVEL"], live;
     /// How it is logged: text, json
     log_format: LogFormat = "text", ["observability", "log_format", "NX_LOG_FORMAT", "--log-format", "FORMAT"];
 }

@@ -110,7 +110,8 @@ impl FromText for bool {
 
 impl FromText for numax_crdt::NodeId {
     fn from_text(text: &str) -> Result<Self, String> {
-        text.parse().map_err(|_| format!("`{text}` is not the id of a key, which has 64 hexadecimal digits"))
+        let next = "`numax ca show DATASTORE` prints a node's";
+        text.parse().map_err(|_| format!("`{text}` is not an id, which has 64 hexadecimal digits; {next}"))
     }
 }
 

@@ -1,11 +1,15 @@
 //! `numax.toml` as this program writes it: a new one, and the one that says what is in force.
 
 use std::fmt::Write as _;
+use std::path::{Path, absolute};
 
+use numax_introspect::{SettingFacts, text};
 use numax_policy::text::quote;
+use numax_snapshots::Location;
+use serde_json::Value;
 
-use super::settings::{KEYS, Key};
-use super::{ConfigError, Inputs, ModuleConfig, Source, explain};
+use super::settings::{KEYS, Key, NodeConfig, Said};
+use super::{ModuleConfig, Source};
 
 /// A file with every setting, its meaning and its default, all as comments.
 #[must_use]
@@ -22,65 +26,91 @@ pub fn template() -> String {
             [] => literal(key, &[key.value.to_owned()]),
             words => literal(key, &words.iter().map(ToString::to_string).collect::<Vec<_>>()),
         };
-        let _ = writeln!(out, "# {} [{}, {}]\n# {} = {default}", key.help, key.flag, key.variable, key.name);
+        let live = if key.live { "; changes without a restart" } else { "" };
+        let _ = writeln!(
+            out,
+            "# {} [{}, {}{live}]\n# {} = {default}",
+            key.help, key.flag, key.variable, key.name
+        );
     }
     out + "\n# [[module]]\n# path = \"app.wasm\"\n"
 }
 
-/// What is set, as a file that can be used again, each value with its source and what that hides. With `defaults` also
-/// what nobody set.
-///
-/// # Errors
-/// As [`super::load`].
-pub fn in_force(inputs: &Inputs, defaults: bool) -> Result<String, ConfigError> {
-    let (config, settings) = explain(inputs)?;
-    let mut out = String::new();
-    let mut section = "";
-    for (key, said) in settings {
-        let Some((first, hidden)) = said.split_first() else { continue };
-        if first.source == Source::Default && !defaults {
-            continue;
-        }
-        if key.section != section {
-            section = key.section;
-            let _ = writeln!(out, "[{section}]");
-        }
-        let _ = write!(out, "{} = {}  # {}", key.name, literal(key, &first.words), first.source);
-        for said in hidden.iter().filter(|said| said.source != Source::Default) {
-            let _ = write!(out, "; {} says {}", said.source, literal(key, &said.words));
-        }
-        out.push('\n');
-    }
-    config.modules.iter().for_each(|one| module(&mut out, one));
-    Ok(out)
+/// What is written beside the settings that somebody has set.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Show {
+    /// What nobody has set.
+    pub defaults: bool,
+    /// The values of modules' variables.
+    pub secrets: bool,
 }
 
-fn literal(key: &Key, words: &[String]) -> String {
+impl NodeConfig {
+    /// The settings that have a value, each with its source and what that hides.
+    pub(crate) fn facts(&self, defaults: bool) -> Vec<SettingFacts> {
+        let set = |said: &&Said| said.source != Source::Default;
+        let facts = |(key, said): &(&Key, Vec<Said>)| {
+            let value = |said: &Said| match &said.words[..] {
+                [path] if key.path && !Location::is_url(path) => whole(Path::new(path)).into(),
+                words => literal(key, words),
+            };
+            let first = said.first().filter(|first| defaults || set(first))?;
+            Some(SettingFacts {
+                section: key.section,
+                name: key.name,
+                value: value(first),
+                source: first.source.to_string(),
+                hides: said
+                    .iter()
+                    .skip(1)
+                    .filter(set)
+                    .map(|said| (said.source.to_string(), value(said)))
+                    .collect(),
+                live: key.live,
+            })
+        };
+        self.layers.iter().filter_map(facts).collect()
+    }
+
+    /// It as a file that can be used again, in any folder.
+    #[must_use]
+    pub fn written(&self, show: Show) -> String {
+        let mut out = text::settings(&self.facts(show.defaults));
+        self.modules.iter().for_each(|one| module(&mut out, one, show.secrets));
+        out
+    }
+}
+
+fn whole(path: &Path) -> String {
+    absolute(path).as_deref().unwrap_or(path).display().to_string()
+}
+
+fn literal(key: &Key, words: &[String]) -> Value {
     match words {
-        [word] if !key.many => match word.parse::<u64>() {
-            Ok(number) if number.to_string() == *word => number.to_string(),
-            _ => quote(word),
+        [word] if !key.many => match word.parse::<i64>() {
+            Ok(number) if number.to_string() == *word => number.into(),
+            _ => word.as_str().into(),
         },
-        words => format!("[{}]", words.iter().map(|word| quote(word)).collect::<Vec<_>>().join(", ")),
+        words => words.into(),
     }
 }
 
-fn module(out: &mut String, module: &ModuleConfig) {
+fn module(out: &mut String, module: &ModuleConfig, secrets: bool) {
     let _ = writeln!(out, "[[module]]");
-    let path = |path: &std::path::PathBuf| path.display().to_string();
     for (name, value) in [
-        ("path", Some(path(&module.path))),
-        ("policy", module.policy.as_ref().map(path)),
+        ("path", Some(whole(&module.path))),
+        ("policy", module.policy.as_deref().map(whole)),
         ("name", module.name.clone()),
-        ("build", module.build.as_ref().map(path)),
+        ("build", module.build.as_deref().map(whole)),
     ] {
         if let Some(value) = value {
             let _ = writeln!(out, "{name} = {}", quote(&value));
         }
     }
-    if !module.env.is_empty() {
-        let pairs: Vec<_> =
-            module.env.iter().map(|(name, value)| format!("{} = {}", quote(name), quote(value))).collect();
-        let _ = writeln!(out, "env = {{ {} }}", pairs.join(", "));
+    for (name, value) in &module.env {
+        let _ = match secrets {
+            true => writeln!(out, "env.{} = {}", quote(name), quote(value)),
+            false => writeln!(out, "# env.{} may be a secret; --secrets shows it", quote(name)),
+        };
     }
 }

@@ -222,8 +222,10 @@ impl Keeper {
                 up = self.up() => up?,
             };
             self.started(&module);
+            if !stays(&module) {
+                return Ok(None);
+            }
         }
-        // A command has none, and nothing of it is kept.
         let Some(reactive) = &mut self.reactive else { return Ok(None) };
         reactive.serve(next).await.map_err(|error| failed(&self.config, error))
     }

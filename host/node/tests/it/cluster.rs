@@ -190,10 +190,6 @@ async fn settings_that_cannot_work_say_what_to_do() {
     let outside = Running::start(&world.path("x"), &[], &[("--listen", "0.0.0.0:0")]).await.err().unwrap();
     assert!(matches!(&outside, NodeError::NeedsCertificate { .. }), "{outside}");
     assert!(outside.to_string().contains("numax ca issue --ca ./ca --datastore"), "{outside}");
-    let peer = Running::start(&world.path("x"), &[], &[("--peer", "nowhere")]).await.err().unwrap();
-    assert!(peer.to_string().contains("--peer") && peer.to_string().contains("port"), "{peer}");
-    let id = Running::start(&world.path("x"), &[], &[("--allowed-peers", "abc")]).await.err().unwrap();
-    assert!(id.to_string().contains("--allowed-peers"), "{id}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

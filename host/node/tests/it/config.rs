@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use numax_node::config::{
-    ConfigError, Durability, Inputs, KEYS, Key, NodeConfig, Source, explain, in_force, load, template,
+    ConfigError, Durability, Inputs, KEYS, Key, NodeConfig, Show, Source, load, template,
 };
 use numax_snapshots::Location;
 
@@ -126,7 +126,7 @@ fn samples(key: &Key) -> [&'static str; 3] {
         "NAME" => ["a", "b", "c"],
         "WHICH" => ["quic", "tcp", "both"],
         "MODE" => ["mdns", "file", "bootstrap"],
-        "ADDR" | "HOST:PORT" | "IP:PORT" => ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],
+        "ADDR" | "[NODEID@]ADDR" | "HOST:PORT" | "IP:PORT" => ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],
         "DURATION" => ["1s", "2s", "3s"],
         "SIZE" => ["1MiB", "2MiB", "3MiB"],
         "N" => ["1", "2", "3"],
@@ -149,8 +149,8 @@ fn flag_over_variable_over_file_over_default_for_every_setting() {
         let written = if key.many { format!("[\"{in_file}\"]") } else { format!("\"{in_file}\"") };
         std::fs::write(&file, format!("[{}]\n{} = {written}\n", key.section, key.name)).unwrap();
         let strongest = |inputs: &Inputs| {
-            let (_, settings) = explain(inputs).unwrap_or_else(|error| panic!("{}: {error}", key.name));
-            let (_, said) = settings.into_iter().find(|(other, _)| other.flag == key.flag).unwrap();
+            let config = load(inputs).unwrap_or_else(|error| panic!("{}: {error}", key.name));
+            let (_, said) = config.layers.into_iter().find(|(other, _)| other.flag == key.flag).unwrap();
             said.into_iter().next().map(|said| (said.words, said.source.to_string()))
         };
         let wanted = |word: &str, source: &str| Some((vec![word.to_owned()], source.to_owned()));
@@ -174,14 +174,15 @@ fn what_is_in_force_is_a_file_that_says_why() {
     let file = folder.path().join("numax.toml");
     std::fs::write(&file, ALL).unwrap();
     let inputs = inputs(&[], &[("NX_DURABILITY", "none")], Some(file.clone()));
-    let shown = in_force(&inputs, false).unwrap();
+    let shown = load(&inputs).unwrap().written(Show::default());
+    assert!(shown.contains("SHOP_COLOR") && !shown.contains("\"red\""), "{shown}");
     let at = 1 + ALL.lines().position(|line| line.starts_with("durability")).unwrap();
     let line = format!("durability = \"none\"  # NX_DURABILITY; {}:{at} says \"fsync\"\n", file.display());
     assert!(shown.contains(&line) && shown.contains("cache_rows = 10  #"), "{shown}");
 
     let values = |config: NodeConfig| (config.peers.value, config.cache_rows.value, config.modules);
     let before = values(load(&inputs).unwrap());
-    std::fs::write(&file, in_force(&inputs, true).unwrap()).unwrap();
+    std::fs::write(&file, load(&inputs).unwrap().written(Show { defaults: true, secrets: true })).unwrap();
     assert_eq!(values(load(&inputs).unwrap()), before);
 }
 
@@ -204,7 +205,10 @@ fn lists_come_repeated_or_with_commas() {
     let mut flags = BTreeMap::new();
     flags.insert("--peer", vec!["a:1".to_owned(), "b:2, c:3".to_owned()]);
     let config = load(&Inputs { flags, ..Inputs::default() }).unwrap();
-    assert_eq!(config.peers.value, ["a:1", "b:2", "c:3"]);
+    assert_eq!(
+        config.peers.value,
+        ["a:1", "b:2", "c:3"].map(|peer| peer.parse::<numax_net::PeerAddr>().unwrap())
+    );
 }
 
 #[test]
@@ -266,6 +270,8 @@ fn wrong_files_say_where() {
         ("[network]\ncluster = \"a b\"\n", "`network.cluster`", "1 to 63 letters"),
         ("[[module]]\nname = \"x\"\n", "missing key `module[0].path`", "the component"),
         ("[[module]]\npath = \"a\"\nenv = { A = 1 }\n", "`module[0].env.A` must be a string", ":3:13"),
+        ("[network]\npeers = [\"nowhere\"]\n", "`network.peers`", "the port is missing"),
+        ("[network]\nallowed_peers = [\"abc\"]\n", "`network.allowed_peers`", "numax ca show"),
         ("[run\n", "not valid TOML", ":1:"),
     ];
     for (text, message, detail) in table {

@@ -62,7 +62,7 @@ impl Site {
             config.advertise.value = None;
             config.discovery.value = Vec::from_iter(self.joined.then_some(DiscoveryMode::Bootstrap));
             config.listen.value = Some(listen).filter(|_| self.joined);
-            config.peers.value = others.iter().filter(|_| self.joined).map(ToString::to_string).collect();
+            config.peers.value = others.iter().filter(|_| self.joined).map(|&at| at.into()).collect();
         }
         let node = Node::start(&config).await.map_err(Failure::failed)?;
         let modules = Modules::new(&node, &config, numax_guest::cache::code());

@@ -9,7 +9,7 @@ mod print;
 pub(crate) mod session;
 pub(crate) mod signals;
 
-use numax_node::config::{Inputs, LogLevel, ModuleConfig, NodeConfig, load, unknown_variables};
+use numax_node::config::{Inputs, LogLevel, ModuleConfig, load, unknown_variables};
 
 use crate::exit::Failure;
 use crate::{logging, settings};
@@ -17,9 +17,13 @@ use crate::{logging, settings};
 pub(crate) use args::RunArgs;
 
 pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
-    let inputs = args.settings.inputs();
+    let mut inputs = args.settings.inputs();
+    if args.verbose > 0 {
+        let level = if args.verbose == 1 { LogLevel::Debug } else { LogLevel::Trace };
+        inputs.flags.insert("--log-level", vec![level.to_string()]);
+    }
     let config = load(&inputs).map_err(settings::failure)?;
-    logging::start(level(&args, &config), config.log_format.value);
+    logging::start(config.log_level.value, config.log_format.value);
     let modules = modules::wanted(&args, &config)?;
     warn_of_unknown(&inputs, &modules);
     if modules.is_empty() && !config.clustered() && args.print.is_empty() {
@@ -56,13 +60,5 @@ pub(crate) fn warn_of_unknown(inputs: &Inputs, modules: &[ModuleConfig]) {
             None if for_guests(&name) => {}
             None => tracing::warn!("{name} is no setting of numax and is ignored"),
         }
-    }
-}
-
-fn level(args: &RunArgs, config: &NodeConfig) -> LogLevel {
-    match args.verbose {
-        0 => config.log_level.value,
-        1 => LogLevel::Debug,
-        _ => LogLevel::Trace,
     }
 }

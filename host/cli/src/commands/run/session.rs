@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use super::print::{self, PrintArgs};
 use super::signals::Signals;
 use crate::exit::Failure;
-use crate::logging::announce;
+use crate::logging::{self, announce};
 
 /// Starts the node, runs the modules, ends the node, whatever happened between.
 pub(crate) async fn run(
@@ -31,6 +31,7 @@ pub(crate) async fn run(
         NodeError::Setting(_) => Failure::usage(error),
         error => Failure::failed(error),
     })?;
+    tokio::spawn(logging::follow(node.settings()));
     if let Some(address) = node.cluster_address() {
         let text = match address.listen {
             Some(listen) => format!("cluster listening on {listen} as {}", address.node),

@@ -1,0 +1,58 @@
+//! Settings that change while a node runs.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::Source;
+use super::layers::{Inputs, load};
+use super::settings::{NodeConfig, Said};
+
+/// How often the file is read.
+const READ_AGAIN: Duration = Duration::from_secs(1);
+
+/// The configuration in force: this one, with each change that its file makes to a live setting.
+pub(crate) fn follow(config: &NodeConfig) -> watch::Receiver<NodeConfig> {
+    let (in_force, seen) = watch::channel(config.clone());
+    tokio::spawn(async move {
+        let mut said = Vec::new();
+        while timeout(READ_AGAIN, in_force.closed()).await.is_err() {
+            let file = in_force.borrow().file.clone();
+            // Not a pipe, which can be read only once.
+            let read =
+                move || file.is_file().then(|| load(&Inputs { file: Some(file), ..Inputs::default() }));
+            let warnings = match spawn_blocking(read).await {
+                Ok(Some(Ok(new))) => take_over(&in_force, &new),
+                Ok(Some(Err(error))) => vec![format!("the settings stay as they are: {error}")],
+                Ok(None) | Err(_) => continue,
+            };
+            for warning in warnings.iter().filter(|warning| !said.contains(*warning)) {
+                tracing::warn!("{warning}");
+            }
+            said = warnings;
+        }
+    });
+    seen
+}
+
+/// Puts in force what can be, and answers what to say of the other changes.
+fn take_over(in_force: &watch::Sender<NodeConfig>, new: &NodeConfig) -> Vec<String> {
+    let (old, file) = (in_force.borrow().layers.clone(), new.file.display());
+    let mut warnings = Vec::new();
+    for ((key, was), (_, is)) in old.iter().zip(&new.layers) {
+        let (section, name) = (key.section, key.name);
+        match (was.first(), is.first()) {
+            (Some(Said { source: Source::Flag(_) | Source::Variable(_), .. }), _) => {}
+            (was, is) if was.map(|said| &said.words) == is.map(|said| &said.words) => {}
+            // Never back to a default: a file that is half written must not let every peer in.
+            (_, Some(Said { source: Source::File { .. }, .. })) if key.live => {
+                in_force.send_modify(|config| config.adopt(key, new));
+                tracing::info!("`{section}.{name}` of {file} is in force");
+            }
+            _ => warnings.push(format!("`{section}.{name}` has changed in {file}; that needs a restart")),
+        }
+    }
+    warnings
+}
