@@ -69,7 +69,7 @@ HARMLESS = {"datetime.timedelta", "datetime.timezone", "datetime.date", "datetim
 MISSING = {"ssl", "ctypes", "lzma", "bz2"}
 """Parts of the standard library that do not exist for WebAssembly."""
 
-IGNORED = ["target", "dist", "node_modules", "__pycache__", "venv", ".*", "*.pyc", "*.egg-info", "policy.toml", "*.policy.toml"]
+IGNORED = ["target", "dist", "node_modules", "__pycache__", "venv", ".*", "*.pyc", "*.sock", "*.egg-info", "policy.toml", "*.policy.toml"]
 
 
 class Wrong(Exception):

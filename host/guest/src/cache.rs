@@ -2,6 +2,7 @@
 
 use crate::wit::Wit;
 use crate::{BuildError, Language, Project};
+use numax_os::files::is_own_output;
 use numax_runtime::{Allocation, Engine, EngineConfig};
 use sha2::{Digest as _, Sha256};
 use std::fs;
@@ -16,17 +17,28 @@ const RECIPE: &str = "2";
 const MAX_ENTRIES: usize = 32;
 
 /// Folders that hold what tools made, or nothing that a component is made of.
-const IGNORED: [&str; 9] = [
+const IGNORED: &[&str] = &[
     "target",
     "dist",
     "node_modules",
     "__pycache__",
     ".git",
+    ".jj",
+    ".idea",
+    ".vscode",
     ".numax",
     ".venv",
     ".mypy_cache",
     ".pytest_cache",
+    ".ruff_cache",
 ];
+
+/// What such a folder holds if it can have any name: a virtual environment of Python, a datastore.
+const MARKS: &[&[&str]] = &[&["pyvenv.cfg"], &["meta.json", "log"]];
+
+/// How the names of files end that editors, shells and desktops leave behind.
+const LEFTOVERS: &[&str] =
+    &[".pyc", ".swp", ".swo", "~", "#", ".tmp", ".bak", ".orig", ".log", "nohup.out", ".DS_Store"];
 
 /// Where this user's programs keep what they can make or fetch again, the part for numax: `$XDG_CACHE_HOME/numax`, else
 /// `~/.cache/numax`. None if neither variable is set.
@@ -141,10 +153,12 @@ fn tree(hash: &mut Sha256, path: &Path, shown: &Path) -> Result<(), BuildError> 
 pub(crate) fn is_made(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     if path.is_dir() {
+        let marked = MARKS.iter().any(|names| names.iter().all(|name| path.join(name).exists()));
         // A link to a folder may lead in a circle.
-        IGNORED.contains(&&*name) || path.is_symlink()
+        IGNORED.contains(&&*name) || marked || path.is_symlink()
     } else {
-        [".pyc", ".swp", "~"].iter().any(|end| name.ends_with(end)) || !path.exists()
+        // With `numax dev > out`, what each build says would start the next.
+        LEFTOVERS.iter().any(|end| name.ends_with(end)) || !path.exists() || is_own_output(path)
     }
 }
 

@@ -38,13 +38,19 @@ fn copy(from: &Path, to: &Path, root: &Path) -> io::Result<()> {
         let (Some(name), Ok(about)) = (entry.file_name(), fs::metadata(&entry)) else { continue };
         let there = to.join(name);
         if about.is_dir() && !entry.is_symlink() {
+            // The name may have been a file's, and below a folder's.
+            let _ = fs::remove_file(&there);
             copy(&entry, &there, root)?;
         } else if about.is_file() && entry.canonicalize()?.starts_with(root) {
             // Times of files move in ticks: a copy of the same time may be older than the last edit.
             let same =
                 |old: fs::Metadata| Ok(old.len() == about.len() && old.modified()? > about.modified()?);
             if !fs::metadata(&there).and_then(same).unwrap_or(false) {
-                fs::copy(&entry, &there)?;
+                let _ = fs::remove_dir_all(&there);
+                // A node may be sending the old one.
+                let part = to.join(".numax-part");
+                fs::copy(&entry, &part)?;
+                fs::rename(&part, &there)?;
             }
         } else {
             continue;
@@ -97,6 +103,14 @@ mod tests {
         names.sort();
         assert_eq!(names, ["a", "home.html", "index.html"]);
         assert_eq!(fs::read_to_string(served.join("home.html")).unwrap(), "new, and longer");
+
+        let being_sent = fs::File::open(served.join("index.html")).unwrap();
+        fs::write(public.join("index.html"), "third").unwrap();
+        fs::remove_dir(public.join("a")).and_then(|()| fs::write(public.join("a"), "a file")).unwrap();
+        publish().unwrap();
+        assert_eq!(io::read_to_string(being_sent).unwrap(), "new, and longer");
+        fs::remove_file(public.join("a")).and_then(|()| fs::create_dir(public.join("a"))).unwrap();
+        publish().unwrap();
 
         fs::remove_dir_all(&public).unwrap();
         assert!(publish().unwrap_err().to_string().contains("there is no such folder"));

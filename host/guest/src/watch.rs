@@ -111,6 +111,17 @@ mod tests {
     }
 
     #[test]
+    fn logs_and_datastores_are_no_change() {
+        let strays = |dir: &Path| {
+            fs::create_dir_all(dir.join("data/log")).unwrap();
+            for file in ["dev.log", "#main#", "data/meta.json", "data/log/1", "src/meta.json"] {
+                fs::write(dir.join(file), "").unwrap();
+            }
+        };
+        assert_eq!(seen(strays), ["src/meta.json"]);
+    }
+
+    #[test]
     fn other_folders_count_from_when_they_are_named() {
         let [dir, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let mut files = Files::of(vec![dir.path().to_owned()]);

@@ -197,3 +197,27 @@ fn the_last_of_many_saves_runs_and_a_page_needs_no_build() {
     dev.signal("INT");
     dev.end().expect(0, &[]);
 }
+
+#[test]
+fn a_command_without_end_gives_way_to_the_next_save_and_the_output_is_no_source() {
+    if !there("python3") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, job) = (folder.path(), folder.path().join("job"));
+    fs::create_dir(&job).unwrap();
+    fs::write(job.join("policy.toml"), "version = 1\n[capabilities]\ntime = true\nrandom = true\n").unwrap();
+    let app = "import time\ndef run():\n    print('says one', flush=True)\n    time.sleep(3600)\n";
+    fs::write(job.join("app.py"), app).unwrap();
+    // As if it were started with `2> said`.
+    numax_os::files::symlink("../dev.log", job.join("said")).unwrap();
+    let mut command = numax(folder);
+    command.args(["dev", "job", "--http", "127.0.0.1:0"]).envs(home()).stdin(Stdio::piped());
+    let mut dev = Running::of(folder, "dev", command);
+    dev.line("says one");
+    fs::write(job.join("app.py"), app.replace("one", "two")).unwrap();
+    dev.line("says two");
+    dev.stdin().write_all(b"q").unwrap();
+    let said = dev.end().expect(0, &[]).err;
+    assert!(!said.contains("said changed") && !said.contains("more changed"), "{said}");
+}

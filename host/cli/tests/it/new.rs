@@ -77,6 +77,11 @@ fn works(lang: &str, test: &[&str]) {
             assert!(ask(address, "GET /").contains("<h1>shop</h1>"), "{lang}");
             let added = ask(address, "PUT /items/a%20b%2Fc");
             assert!(added.contains("[\"a b/c\"]"), "{lang}: {added}");
+            let no_text = ask(address, "PUT /items/%ff");
+            assert!(
+                no_text.starts_with("HTTP/1.1 200") || no_text.starts_with("HTTP/1.1 400"),
+                "{lang}: {no_text}"
+            );
             assert!(ask(address, "GET /else").starts_with("HTTP/1.1 404"), "{lang}");
         }
         node.signal("TERM");

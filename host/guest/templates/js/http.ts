@@ -6,10 +6,18 @@ const items = set('my-app:items');
 
 export default {
   fetch(request: Request) {
-    const [, list, item] = new URL(request.url).pathname.split('/');
+    const [, list, item] = segments(request);
     if (list !== 'items' || (request.method !== 'GET' && !item)) throw new HttpError(404, 'no such thing here');
-    if (request.method === 'PUT') items.add(decodeURIComponent(item));
-    if (request.method === 'DELETE') items.remove(decodeURIComponent(item));
+    if (request.method === 'PUT') items.add(item);
+    if (request.method === 'DELETE') items.remove(item);
     return Response.json([...items]);
   },
 };
+
+function segments(request: Request) {
+  try {
+    return new URL(request.url).pathname.split('/').map(decodeURIComponent);
+  } catch {
+    throw new HttpError(400, 'the path is not percent-encoded UTF-8');
+  }
+}

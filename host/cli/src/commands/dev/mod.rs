@@ -131,7 +131,11 @@ impl<'a> Session<'a> {
         loop {
             session.name_keys();
             tokio::select! {
-                Some(build) = builds.recv() => session.hear(build).await,
+                Some(build) = builds.recv() => tokio::select! {
+                    () = session.hear(build) => {}
+                    // Compiling takes long, and an `init` may never end.
+                    () = signals.stopped() => break,
+                },
                 Some(line) = denied.recv() => session.offer(line),
                 Some(key) = keys.recv() => match key {
                     'q' => break,
@@ -208,9 +212,9 @@ impl<'a> Session<'a> {
         let module = ModuleConfig { env: self.env.clone(), ..ModuleConfig::file(&output.wasm) };
         let began = Instant::now();
         self.tell("compile it for this machine …");
-        for site in &self.sites {
+        for site in &mut self.sites {
             match site.take(&module).await {
-                Ok(Some(taken)) if taken.kind().command => site.run(&taken, self.screen).await,
+                Ok(Some(taken)) if taken.kind().command => site.run(taken, self.screen.clone()),
                 Ok(_) => {}
                 Err(error) => {
                     return self.fail("does not run", &Failure::module(error).text(self.screen.colour()));
@@ -305,7 +309,7 @@ impl<'a> Session<'a> {
         let joined = site.joined;
         site.stop().await;
         self.start(number, all).await?;
-        if let (Some((module, _)), Some(site)) = (&self.runs, self.sites.get(number)) {
+        if let (Some((module, _)), Some(site)) = (&self.runs, self.sites.get_mut(number)) {
             site.take(module).await.map_err(Failure::module)?;
         }
         let now = if joined { "is with the others again" } else { "is cut off" };

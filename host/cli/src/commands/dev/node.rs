@@ -8,7 +8,7 @@ use numax_node::config::{Address, DiscoveryMode, ModuleConfig, NodeConfig};
 use numax_node::{ModuleError, Modules, Node};
 use numax_runtime::Module;
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 use super::front::State;
 use super::screen::Screen;
@@ -22,6 +22,8 @@ pub(super) struct Site {
     /// Whether there are others.
     several: bool,
     running: Option<(Node, Modules, JoinHandle<()>)>,
+    /// The module as a command, while that runs.
+    command: JoinSet<()>,
     pub joined: bool,
     pub state: watch::Sender<State>,
 }
@@ -41,6 +43,7 @@ pub(super) fn sites(config: &NodeConfig, count: usize) -> Vec<Site> {
             config,
             several: count > 1,
             running: None,
+            command: JoinSet::new(),
             joined: true,
             state: watch::channel(State::default()).0,
         }
@@ -72,7 +75,7 @@ impl Site {
     }
 
     /// Runs this version of the module: in the place of the one before, if there is one.
-    pub(super) async fn take(&self, module: &ModuleConfig) -> Result<Option<Module>, ModuleError> {
+    pub(super) async fn take(&mut self, module: &ModuleConfig) -> Result<Option<Module>, ModuleError> {
         let Some((_, modules, _)) = &self.running else { return Ok(None) };
         let name = module.name();
         let taken = match modules.status(&name) {
@@ -86,22 +89,25 @@ impl Site {
                 }
             },
         };
+        self.command.shutdown().await;
         let node = modules.listening().await;
         self.state.send_modify(|state| state.node = node);
         Ok(Some(taken))
     }
 
-    /// Runs a command to its end; what it prints is shown.
-    pub(super) async fn run(&self, command: &Module, screen: &Arc<Screen>) {
-        let Some((_, modules, _)) = &self.running else { return };
-        let [(out, from_out), (err, from_err)] = [(); 2].map(|()| mpsc::channel(16));
-        let shown = async { tokio::join!(show(screen, from_out), show(screen, from_err)) };
-        let (ended, _) = tokio::join!(modules.run(command, Some([out, err])), shown);
-        match ended {
-            Some(Ok(0)) | None => {}
-            Some(Ok(code)) => screen.say(&screen.paint(31, &format!("ended with exit code {code}"))),
-            Some(Err(error)) => screen.say(&format!("{} {error}", screen.paint(31, "error:"))),
-        }
+    /// Starts a command, which runs until its end or the next version; what it prints is shown.
+    pub(super) fn run(&mut self, command: Module, screen: Arc<Screen>) {
+        let Some(modules) = self.running.as_ref().map(|(_, modules, _)| modules.clone()) else { return };
+        self.command.spawn(async move {
+            let [(out, from_out), (err, from_err)] = [(); 2].map(|()| mpsc::channel(16));
+            let shown = async { tokio::join!(show(&screen, from_out), show(&screen, from_err)) };
+            let (ended, _) = tokio::join!(modules.run(&command, Some([out, err])), shown);
+            match ended {
+                Some(Ok(0)) | None => {}
+                Some(Ok(code)) => screen.say(&screen.paint(31, &format!("ended with exit code {code}"))),
+                Some(Err(error)) => screen.say(&format!("{} {error}", screen.paint(31, "error:"))),
+            }
+        });
     }
 
     pub(super) async fn stop(&mut self) {
