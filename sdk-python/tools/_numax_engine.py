@@ -70,7 +70,10 @@ def explain(error: BaseException) -> str:
     told = traceback.TracebackException.from_exception(error)
     told.stack[:] = [frame for frame in told.stack if frame.filename.startswith(("/app/", "/packages/"))]
     text = "".join(told.format()).replace('File "/app/', 'File "')
-    if isinstance(error, ModuleNotFoundError) and (error.name or "") not in sys.stdlib_module_names:
+    native = sorted({file.parts[2].partition(".")[0] for file in Path("/packages").rglob("*.so")})
+    if isinstance(error, ImportError) and (needed := [name for name in native if name in text]):
+        text += f"{', '.join(needed)}: machine code cannot run here. A guest can use packages that work as Python alone.\n"
+    elif isinstance(error, ModuleNotFoundError) and (error.name or "") not in sys.stdlib_module_names:
         text += "A package from PyPI belongs into `dependencies` under [project] in pyproject.toml.\n"
     if isinstance(error, FileNotFoundError):
         text += "A file of the project is found beside the code: Path(__file__).parent / NAME.\n"

@@ -29,6 +29,10 @@ pub struct Python;
 /// The Python inside componentize-py: packages must be fit for it.
 const GUEST_PYTHON: &str = "3.14";
 
+/// Whose wheels are taken of packages that have none of Python alone, on any machine. Their machine code never runs, but
+/// many only use it to be faster: MarkupSafe for Jinja2, PyYAML.
+const NATIVE: [&str; 2] = ["manylinux_2_28_x86_64", "manylinux2014_x86_64"];
+
 /// What the preparing step reports.
 #[derive(Deserialize)]
 struct Report {
@@ -93,21 +97,18 @@ fn install(
         return Ok(());
     }
     ctx.step("install the project's dependencies from PyPI");
-    let mut pip = tools.script(&["-m", "pip"]);
-    pip.args([
-        "install",
-        "--quiet",
-        "--only-binary=:all:",
-        "--platform",
-        "any",
-        "--python-version",
-        GUEST_PYTHON,
-    ]);
-    pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"])
-        .arg(&packages)
-        .args(dependencies);
-    let hint = "A guest can use packages that are Python alone: a wheel whose name ends in -none-any.whl. So must be \
-                all that they depend on: pip calls it a conflict if one is not, as MarkupSafe for Jinja2.";
-    ctx.run(&mut pip, hint)?;
+    let pip = |platforms: &[&str]| {
+        let mut pip = tools.script(&["-m", "pip"]);
+        pip.args(["install", "--quiet", "--only-binary=:all:", "--python-version", GUEST_PYTHON]);
+        pip.args(platforms.iter().flat_map(|platform| ["--platform", platform]));
+        pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"]);
+        pip.arg(&packages).args(dependencies);
+        pip
+    };
+    let hint = format!("Check the names and the network. A package needs a wheel for Python {GUEST_PYTHON}.");
+    // Asked for both at once, pip would prefer the native wheel of a package that has both.
+    if ctx.ask(&mut pip(&["any"]), &hint).is_err() {
+        ctx.run(&mut pip(&NATIVE), &hint)?;
+    }
     fs::write(&done, wanted).map_err(BuildError::io("write", &done))
 }

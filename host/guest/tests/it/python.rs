@@ -113,7 +113,7 @@ fn an_exception_at_the_top_level_comes_with_its_line_and_what_was_printed() {
 }
 
 #[test]
-fn a_wheel_of_python_alone_is_taken_and_a_native_one_is_explained() {
+fn a_package_that_works_as_python_alone_is_taken_and_a_native_one_is_explained() {
     if !python() {
         return;
     }
@@ -125,8 +125,12 @@ fn a_wheel_of_python_alone_is_taken_and_a_native_one_is_explained() {
     let surface = surface(&with("idna==3.10").unwrap().wasm);
     assert_eq!(surface.exports, ["wasi:cli/run@0.2.12"]);
     assert!(!surface.imports.iter().any(|name| name.starts_with("wasi:http")), "{:?}", surface.imports);
-    let error = with("markupsafe==3.0.2").unwrap_err().to_string();
-    assert!(error.contains("packages that are Python alone"), "{error}");
+    let app = "from jinja2 import Template\nassert Template('{{ a|e }}').render(a='<') == '&lt;'\ndef run(): pass\n";
+    fs::write(dir.join("app.py"), app).unwrap();
+    with("jinja2==3.1.6").unwrap();
+    fs::write(dir.join("app.py"), "import orjson\ndef run(): pass\n").unwrap();
+    let error = with("orjson==3.11.4").unwrap_err().to_string();
+    assert!(error.contains("orjson: machine code cannot run here"), "{error}");
 }
 
 #[test]
