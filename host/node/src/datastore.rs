@@ -68,13 +68,18 @@ impl Datastore {
     }
 
     /// Opens it, or gives what is open. A failure is not remembered: the next call tries again.
-    pub(crate) async fn open(&self) -> Result<&Open, NodeError> {
+    pub(crate) async fn open(self: &Arc<Self>) -> Result<&Open, NodeError> {
         if let Some(open) = self.open.get() {
             return Ok(open);
         }
-        let open = self.open.get_or_try_init(|| self.open_now()).await?;
-        self.opened.notify_waiters();
-        Ok(open)
+        // In a task: a caller that gives up would leave a thread with the folder's lock, and the next one locked out.
+        let this = self.clone();
+        let opening = tokio::spawn(async move {
+            this.open.get_or_try_init(|| this.open_now()).await.map(|_| this.opened.notify_waiters())
+        });
+        let lost = || NodeError::Internal("opening the datastore did not end".to_owned());
+        opening.await.map_err(|_| lost())??;
+        self.open.get().ok_or_else(lost)
     }
 
     /// Waits until somebody has opened it.
@@ -87,7 +92,7 @@ impl Datastore {
 
     /// The same for a module, which learns only that there is none: the reasons are the operator's, who gets each of
     /// them once.
-    pub(crate) async fn open_for_module(&self) -> Result<&Open, String> {
+    pub(crate) async fn open_for_module(self: &Arc<Self>) -> Result<&Open, String> {
         self.open().await.map_err(|error| {
             let text = error.to_string();
             let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
@@ -140,5 +145,26 @@ impl Datastore {
             Ok(opened) => opened,
             Err(error) => Err(NodeError::Internal(format!("opening the datastore did not end: {error}"))),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[tokio::test]
+    async fn it_is_opened_even_if_who_asked_gives_up() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut config = config::load(&config::Inputs::default()).unwrap();
+        config.datastore.value = folder.path().join("data");
+        let datastore = Datastore::new(&config, None);
+        tokio::select! {
+            biased;
+            _ = datastore.open() => {}
+            () = std::future::ready(()) => {}
+        }
+        tokio::time::timeout(Duration::from_secs(120), datastore.wait()).await.unwrap();
+        datastore.open().await.unwrap().replica.shutdown().await.unwrap();
     }
 }
