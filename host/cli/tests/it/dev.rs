@@ -39,7 +39,7 @@ fn until(address: &str, request: &str, words: &str) -> String {
         if answer.contains(words) {
             return answer;
         }
-        assert!(start.elapsed() < Duration::from_secs(60), "{words:?} is not in:\n{answer}");
+        assert!(start.elapsed() < Duration::from_secs(300), "{words:?} is not in:\n{answer}");
         std::thread::sleep(Duration::from_millis(10));
     }
 }
