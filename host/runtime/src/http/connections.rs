@@ -176,10 +176,24 @@ impl Connections {
                 break room;
             }
         };
-        self.enter(room, None)
+        self.enter(Some(room), None)
     }
 
-    fn enter(self: &Arc<Self>, room: OwnedSemaphorePermit, carrier: Option<Arc<State>>) -> Connection {
+    /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
+    /// answer does: else clients that are long gone could hold all of the module's instances.
+    pub(super) async fn displaced(self: &Arc<Self>, grant: &Arc<ModuleGrant>) {
+        let entry = self.enter(None, None);
+        entry.state.idle.store(BUSY, Ordering::Relaxed);
+        entry.state.endless.store(self.now(), Ordering::Relaxed);
+        *entry.state.grant() = Some(grant.clone());
+        entry.closed().await;
+    }
+
+    fn enter(
+        self: &Arc<Self>,
+        room: Option<OwnedSemaphorePermit>,
+        carrier: Option<Arc<State>>,
+    ) -> Connection {
         let state = Arc::new(State {
             idle: AtomicU64::new(self.now()),
             waits: [AtomicU64::new(BUSY), AtomicU64::new(BUSY)],
@@ -207,7 +221,7 @@ impl Connections {
 
     /// Closes what has been idle for long, else an idle stream: streams cost their client nothing, and must not push out
     /// connections that are about to ask.
-    fn close_stale(&self) -> bool {
+    pub(super) fn close_stale(&self) -> bool {
         let now = self.now();
         self.close(|state| state.idle_since(now).saturating_add(SILENCE) <= now, State::idle_since)
             || self.close(|state| state.carrier.is_some(), State::idle_since)
@@ -250,7 +264,7 @@ pub(super) struct Connection {
     all: Arc<Connections>,
     id: u64,
     state: Arc<State>,
-    _room: OwnedSemaphorePermit,
+    _room: Option<OwnedSemaphorePermit>,
 }
 
 impl Connection {
@@ -271,12 +285,18 @@ impl Connection {
         &self.all
     }
 
-    /// Lets one of its streams in, if there is room or can be made soon. Streams do not queue for it, as thousands of them
+    /// Lets one of its streams in, if there is room.
+    pub(super) fn room_for_stream(&self) -> Option<Connection> {
+        let room = self.all.room.clone().try_acquire_owned().ok()?;
+        Some(self.all.enter(Some(room), Some(self.state.clone())))
+    }
+
+    /// The same, also if room can be made soon. Streams do not queue for it, as thousands of them
     /// would stand before the next connection.
     pub(super) async fn admit_stream(&self) -> Option<Connection> {
         for _ in 0..ATTEMPTS {
-            if let Ok(room) = self.all.room.clone().try_acquire_owned() {
-                return Some(self.all.enter(room, Some(self.state.clone())));
+            if let Some(room) = self.room_for_stream() {
+                return Some(room);
             }
             if !self.all.close_stale() {
                 break;

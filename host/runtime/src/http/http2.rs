@@ -15,7 +15,7 @@ use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
@@ -26,6 +26,9 @@ use wasmtime_wasi_http::WasiBody;
 
 /// Streams of one connection at a time: the least that RFC 9113 recommends.
 const STREAMS: u32 = 100;
+
+/// Streams that a client may open without a pause. More than [`STREAMS`] only come if they are reset as fast.
+const BURST: u32 = 4 * STREAMS;
 
 /// Bytes of its body that each stream may send ahead. A connection's window has room for all of them, so that a guest which
 /// does not read holds up no other stream.
@@ -56,13 +59,13 @@ pub(super) async fn serve(
             Some(_) = streams.join_next() => continue,
             () = stop.cancelled(), if !ending => {}
             () = idle, if streams.is_empty() => if ending { return Ok(()) },
-            next = h2.accept() => {
-                let Some((request, respond)) = next.transpose()? else { return Ok(()) };
-                let length = content_length(request.headers());
-                let request = request.map(|stream| Received::new(stream, length));
-                streams.spawn(admit(worker.clone(), connection.clone(), request, respond));
-                // One request, and then the other connections.
-                tokio::task::yield_now().await;
+            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, cx)) => {
+                let Some(arrivals) = next.transpose()? else { return Ok(()) };
+                for arrival in arrivals {
+                    streams.spawn(admit(worker.clone(), connection.clone(), arrival));
+                    // One request, and then the other connections.
+                    tokio::task::yield_now().await;
+                }
                 continue;
             }
         }
@@ -71,14 +74,50 @@ pub(super) async fn serve(
     }
 }
 
-/// Serves a stream until it ends, or another one needs its room.
-async fn admit(
-    worker: Arc<Worker>,
-    connection: Arc<Connection>,
+/// A new stream. If it has no room yet, something idle was told to give it some.
+struct Arrival {
     request: Request<Received>,
-    mut respond: SendResponse<Bytes>,
-) {
-    let Some(room) = connection.admit_stream().await.map(Arc::new) else {
+    respond: SendResponse<Bytes>,
+    room: Option<Connection>,
+}
+
+/// Takes all new streams at once, and refuses those for which there is no room. h2 decodes every head that the socket has, to
+/// a hundred times its bytes on the wire: left in there while other connections are served, they would be in no budget.
+fn poll_arrivals(
+    h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
+    connection: &Connection,
+    cx: &mut Context<'_>,
+) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
+    let mut arrivals = Vec::new();
+    for _ in 0..BURST {
+        let (request, mut respond) = match h2.poll_accept(cx)? {
+            Poll::Ready(Some(stream)) => stream,
+            Poll::Ready(None) => return Poll::Ready(None),
+            Poll::Pending if arrivals.is_empty() => return Poll::Pending,
+            Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
+        };
+        let room = connection.room_for_stream();
+        if room.is_none() && !connection.all().close_stale() {
+            respond.send_reset(Reason::REFUSED_STREAM);
+            continue;
+        }
+        let length = content_length(request.headers());
+        arrivals.push(Arrival {
+            request: request.map(|stream| Received::new(stream, length)),
+            respond,
+            room,
+        });
+    }
+    Poll::Ready(Some(Err(Reason::ENHANCE_YOUR_CALM.into())))
+}
+
+/// Serves a stream until it ends, or another one needs its room.
+async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, arrival: Arrival) {
+    let Arrival { request, mut respond, mut room } = arrival;
+    if room.is_none() {
+        room = connection.admit_stream().await;
+    }
+    let Some(room) = room.map(Arc::new) else {
         return respond.send_reset(Reason::REFUSED_STREAM);
     };
     let ended = tokio::select! {
@@ -170,5 +209,28 @@ fn join_cookies(headers: &mut HeaderMap) {
         && let Ok(joined) = HeaderValue::try_from(cookies.join(&b"; "[..]))
     {
         headers.insert(COOKIE, joined);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::connections::Connections;
+    use tokio::io::AsyncWriteExt;
+
+    #[tokio::test]
+    async fn no_head_waits_unless_there_is_room_for_it() {
+        let (mut client, server) = tokio::io::duplex(64 << 10);
+        client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.unwrap();
+        for stream in (1..200).step_by(2) {
+            // HEADERS: GET http://x/
+            client.write_all(&[0, 0, 6, 1, 5, 0, 0, 0, stream, 0x82, 0x86, 0x84, 1, 1, b'x']).await.unwrap();
+        }
+        let mut h2 = h2::server::handshake(server).await.unwrap();
+        let connection = Connections::new(5).admit().await;
+        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, cx)).await.unwrap().unwrap();
+        assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4);
+        assert!(arrivals.len() <= 4 + 5, "one more for each that was told to give way");
+        assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);
     }
 }

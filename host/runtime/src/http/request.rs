@@ -103,7 +103,7 @@ impl Worker {
         let run = Box::pin(schedule(self.heavy.clone(), site.clone(), move |site| {
             site.run(request, tls, head, Some(all))
         }));
-        let mut answer = self.first_of(site, run, response, bodiless).await;
+        let mut answer = self.first_of(site, connection.connection().all(), run, response, bodiless).await;
         if missing {
             batch::forget(answer.headers_mut());
         }
@@ -156,6 +156,7 @@ impl Worker {
     async fn first_of(
         &self,
         site: &Arc<Site>,
+        connections: &Arc<connections::Connections>,
         mut run: Pin<Box<impl Future<Output = Result<(), RunError>> + Send + 'static>>,
         response: oneshot::Receiver<Head>,
         bodiless: bool,
@@ -189,15 +190,18 @@ impl Worker {
         let running = match ended {
             None => {
                 let (grant, busy, over) = (grant.clone(), self.busy.clone(), Arc::new(Notify::new()));
-                let after = over.clone();
+                let (after, connections) = (over.clone(), connections.clone());
                 let task = self.guests.spawn(async move {
                     let late = async {
                         after.notified().await;
-                        sleep(limit).await;
+                        let since = Instant::now();
+                        timeout(limit, connections.displaced(&grant))
+                            .await
+                            .map_or(limit, |()| since.elapsed())
                     };
                     let ended = tokio::select! {
                         ended = run => ended,
-                        () = late => Err(RunError::Late(limit)),
+                        had = late => Err(RunError::Late(had)),
                     };
                     if let Err(e) = ended {
                         say(&grant, &e, &busy);

@@ -182,6 +182,22 @@ async fn event_streams_give_way_to_requests_of_their_module() {
 }
 
 #[tokio::test]
+async fn guests_that_go_on_after_their_answer_give_way_to_requests_of_their_module() {
+    let node = Node::new();
+    let engine = new_engine(10);
+    let module = load_with(&engine, Guest::Web, "limits-heads", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    // As many as one module may have.
+    for _ in 0..8 {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("HEAD", "/stall").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+    }
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(get(server.addr(), "/instance").await.status(), 200);
+}
+
+#[tokio::test]
 async fn a_thousand_clients_of_a_guest_with_much_memory_do_not_fill_the_node() {
     let node = Node::new();
     let engine = engine_with(|config| config.max_memory = 512 << 20);
