@@ -63,7 +63,7 @@ fn whatever_is_changed_after_signing_is_refused() {
         (SIGNATURE, signature.replace("public_key = \"30", "public_key = \"").into(), "it was altered"),
         (SIGNATURE, signature.replace("version = 1", "version = 2").into(), "is damaged"),
         (SIGNATURE, Vec::new(), "is damaged"),
-        (SIGNATURE, vec![0xff], "UTF-8"),
+        (SIGNATURE, vec![0xff], "is damaged"),
     ] {
         let before = fs::read(folder.0.path().join(file)).unwrap();
         folder.write(file, changed);
