@@ -16,13 +16,18 @@ import (
 	"numax.dev/sdk/internal/guest"
 )
 
-// Handle registers the handler, such as a *http.ServeMux; call it in main.
+// Handle registers the handler, such as a *http.ServeMux; call it in main. nil is http.DefaultServeMux, as for ListenAndServe.
 //
 // An answer of 500 and more takes back what its turn wrote, whoever made it; other answers keep it. What is written of an answer
 // of more than 4 KiB leaves at once, and each part commits what the handler wrote before. A body of up to 1 MiB is there before
 // the handler runs; waiting for more of a larger one commits, too. A panic is logged and answered with 500, as net/http's own
 // server does, and http.ErrAbortHandler breaks the answer off.
-func Handle(h http.Handler) { guest.Here.HTTP = h }
+func Handle(h http.Handler) {
+	if h == nil {
+		h = http.DefaultServeMux
+	}
+	guest.Here.HTTP = h
+}
 
 // Func is a handler that answers with what it returns: a string as text, []byte as it is, nil with 204, anything else as JSON. An
 // error takes back what the turn wrote: one of Fail is that answer; a refused call is answered with 403, 400, 429 or 503; any

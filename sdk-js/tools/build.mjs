@@ -187,9 +187,10 @@ function shown(kind, messages) {
   const mend = (message) => {
     const [, name] = /^Could not resolve "(.*)"$/.exec(message.text) ?? [];
     if (!name) return message;
+    const pkg = name.split('/', name.startsWith('@') ? 2 : 1).join('/');
     const node = builtinModules.includes(name.replace(/^node:/, ''));
     const why = node ? `${name} is a part of Node, and does not exist in a module; only what the web and @numax/sdk offer does` : message.text;
-    return { ...message, text: why, notes: node || /^[./]/.test(name) ? [] : [{ text: `Is it installed? npm install ${name}` }] };
+    return { ...message, text: why, notes: node || /^[./]/.test(name) ? [] : [{ text: `Is it installed? npm install ${pkg}` }] };
   };
   return formatMessages(messages.map(mend), { kind });
 }

@@ -25,7 +25,7 @@ pub fn peers() -> Result<Vec<Peer>> {
 /// Without `time = true` in the policy. The clock stands still then: ids would not sort, and be stored like that for good.
 pub fn id() -> String {
     let now = SystemTime::now();
-    assert_ne!(now, UNIX_EPOCH, "denied: time = true");
+    assert!(now > UNIX_EPOCH, "denied: time = true");
     // Keys for hash tables: random, and never the same twice.
     let random = || RandomState::new().build_hasher().finish();
     format!("{}{:016x}{:04x}", id_at(now), random(), random() as u16)
