@@ -356,9 +356,11 @@ impl World<'_> {
 
     /// Begins to read something for the protocol.
     pub(crate) fn read(&mut self, node: usize, number: u64, request: u64, read: Read) {
-        let of_log = matches!(read, Read::Log { .. });
+        // A disk that is full now fails the read, even if there is room again before its job runs.
+        let must_succeed =
+            matches!(read, Read::Log { .. }) && self.nodes.get(node).is_some_and(|machine| !machine.bad_disk);
         if let Some(effects) = self.store(node, number, store::Event::Read(read)) {
-            self.carry_out(node, number, Some((request, of_log)), effects);
+            self.carry_out(node, number, Some((request, must_succeed)), effects);
         }
     }
 
@@ -383,12 +385,12 @@ impl World<'_> {
             self.oracle.synced(node, &began);
         }
         self.carry_out(node, number, None, effects);
-        if let (Some((request, of_log)), Some(mut outcome)) = (read, told) {
+        if let (Some((request, must_succeed)), Some(mut outcome)) = (read, told) {
             // As a node does: the protocol has heard of what was applied since.
             if let (Ok(Told::Progress { vector, .. }), Some(life)) = (&mut outcome, self.life(node, number)) {
                 *vector = life.store.core.vector();
             }
-            self.inspect_read(node, &outcome, of_log);
+            self.inspect_read(node, &outcome, must_succeed);
             self.step(node, Event::Told { request, outcome });
         }
         self.inspect_health(node);

@@ -192,7 +192,12 @@ impl World<'_> {
 
     /// Replaces a node's disk by an empty one.
     pub(crate) fn wipe(&mut self, node: usize) {
-        if self.nodes.get(node).is_some_and(|machine| !machine.gone && machine.lives > 0) {
+        // A first start that was cut short leaves files too, and they can be damaged.
+        if self
+            .nodes
+            .get(node)
+            .is_some_and(|machine| !machine.gone && (machine.lives > 0 || machine.storage.damaged))
+        {
             self.replace(node, Storage::new(), VersionVector::default());
         }
     }

@@ -81,7 +81,7 @@ impl World<'_> {
     }
 
     /// A node has read something for its protocol.
-    pub(crate) fn inspect_read(&mut self, node: usize, told: &Result<Told, String>, of_log: bool) {
+    pub(crate) fn inspect_read(&mut self, node: usize, told: &Result<Told, String>, must_succeed: bool) {
         let Some(machine) = self.nodes.get_mut(node) else { return };
         match told {
             Ok(Told::Log(Some(page))) => {
@@ -94,7 +94,7 @@ impl World<'_> {
             // Whatever was lost is back.
             Ok(Told::State(_)) => machine.storage.rotten = false,
             // A full disk may stand in the way of what is still in memory.
-            Err(error) if of_log && !machine.bad_disk => {
+            Err(error) if must_succeed && !machine.bad_disk => {
                 self.oracle.violation("log", format!("node {node} cannot read its log: {error}"));
             }
             _ => {}
