@@ -67,7 +67,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
 /// KiB of a node in which so many modules have begun.
 fn resident(product: &Product, home: &Path, wasm: &Path, count: usize) -> Result<f64> {
     let (config, log) = (home.join("idle.toml"), home.join("idle.log"));
-    let module = |number| format!("[[modules]]\nname = \"idle-{number}\"\npath = {wasm:?}\n");
+    let module = |number| format!("[[module]]\nname = \"idle-{number}\"\npath = {wasm:?}\n");
     std::fs::write(&config, (0..count).map(module).collect::<String>())?;
     let mut command = product.command();
     command.args(["run", "--data", &format!("idle-{count}"), "--config"]).arg(config).current_dir(home);
