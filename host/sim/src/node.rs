@@ -131,7 +131,7 @@ pub enum Asker {
 pub struct Running {
     /// The job.
     pub job: Job,
-    /// The protocol's number for what it reads, and whether that is the log.
+    /// The protocol's number for what it reads, and whether that is the log of a sound disk, which must not fail.
     pub read: Option<(u64, bool)>,
     /// The batches that were there when it began.
     pub began: VersionVector,
