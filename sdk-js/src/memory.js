@@ -128,8 +128,12 @@ const present = (key, id) => (lists.contains(key, id) ? id : refuse(`the list "$
 const elements = (key, within) =>
   within.prefix ? refuse('elements of lists have no prefix') : select(names('lists', key), within, stands(key));
 
+const unchecked = fields('lists', elements);
+
 export const lists = {
-  ...fields('lists', elements),
+  ...unchecked,
+  get: (key, id) => stands(key)(id) && unchecked.get(key, id),
+  remove: (key, id) => stands(key)(id) && unchecked.remove(key, id),
   insert(key, where, x) {
     const id = position(key, where);
     write('lists', key, id, x);

@@ -185,6 +185,10 @@ class Lists(Fields):
             refuse(f"{id!r} is no id of an element")
         return Memory.here.read("moves", key, id) or id
 
+    def get(self, key: str, field: str) -> Any:
+        self.stands(key, field)
+        return super().get(key, field)
+
     def select(self, key: str, within: Any) -> list[str]:
         if within.prefix:
             refuse("elements of lists have no prefix")

@@ -133,7 +133,7 @@ func init() {
 	sets.Size, sets.Clear, sets.Keys = one(set.size), two(set.clear), one(set.keys)
 	sets.Entries = two(func(key string, r bounds) sets.Page { return first(set.namesIn(key, r)) })
 
-	lists.Insert, lists.Get, lists.Remove = three(insert), two(list.get), two(list.remove)
+	lists.Insert, lists.Get, lists.Remove = three(insert), two(byID(list.get)), two(byID(list.remove))
 	lists.Move = three(func(key, id string, where lists.Place) unit {
 		return moves.set(key, present(key, id), []byte(position(key, where)))
 	})

@@ -186,6 +186,14 @@ func stands(key, id string) string {
 	return cmp.Or(string(moves.read(key, id)), id)
 }
 
+// byID refuses what has not the form of an id.
+func byID[T any](f func(key, id string) T) func(key, id string) T {
+	return func(key, id string) T {
+		stands(key, id)
+		return f(key, id)
+	}
+}
+
 func position(key string, where lists.Place) string {
 	var low, high string
 	switch where.Tag() {

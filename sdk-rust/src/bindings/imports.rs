@@ -6069,7 +6069,7 @@ pub mod numax {
         /// Lists (RGA) whose elements have ids. An element's id is its position: it never changes, is never used again, and sorts,
         /// as text, as the list does. What one node inserts in a row stays together, whatever others insert at the same place.
         ///
-        /// A text that is no id names an element that never was, and is `invalid` as a place. The id of an element that is gone still says where it stood.
+        /// An id that is none is `invalid`; one of an element that is gone still says where it stood.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod lists {
             #[used]

@@ -80,9 +80,9 @@ interfaces! {
         insert(key: &str, place: &Place, value: &[u8]) -> String = Of("lists", key).insert(place, value);
         move_(key: &str, id: &str, place: &Place) -> () =
             Of("moves", key).set(id, Of("lists", key).with(id)?.position(place)?.as_bytes());
-        get(key: &str, id: &str) -> Option<Bytes> = Of("lists", key).get(id);
+        get(key: &str, id: &str) -> Option<Bytes> = Of("lists", key).at(id)?.get(id);
         set(key: &str, id: &str, value: &[u8]) -> () = Of("lists", key).with(id)?.set(id, value);
-        remove(key: &str, id: &str) -> () = Of("lists", key).remove(id);
+        remove(key: &str, id: &str) -> () = Of("lists", key).at(id)?.remove(id);
         entries(key: &str, within: &Range) -> Pairs<Bytes> = Of("lists", key).entries(within);
         size(key: &str) -> u64 = Ok(Of("lists", key).names()?.len() as u64);
         clear(key: &str, within: &Range) -> bool = Of("lists", key).clear(within);

@@ -182,6 +182,11 @@ impl Of<'_> {
         self.set(&id, value).map(|()| id)
     }
 
+    /// The list, if this has the form of an id.
+    pub fn at(self, id: &str) -> Result<Self> {
+        self.stands(id).map(|_| self)
+    }
+
     /// The list, if it has this element.
     pub fn with(self, id: &str) -> Result<Self> {
         require(self.get(id)?.is_some(), format_args!("the list {:?} has no element {id}", self.1))?;

@@ -45,7 +45,7 @@ impl Host for Session {
     }
 
     async fn get(&mut self, key: String, id: String) -> Answer<Option<Vec<u8>>> {
-        let Ok(id) = element(&id) else { return self.readable(List, &key).map(|_| None) };
+        let id = element(&id)?;
         self.read(List, &key, |d, key| d.list_get(key, &id)).await.map(|value| value.map(Vec::from))
     }
 
@@ -55,7 +55,7 @@ impl Host for Session {
     }
 
     async fn remove(&mut self, key: String, id: String) -> Answer<()> {
-        let Ok(id) = element(&id) else { return self.writable(List, &key, 0).map(drop) };
+        let id = element(&id)?;
         self.write(List, &key, id.bytes().len(), |d, key| d.list_remove(key, &id)).await
     }
 
