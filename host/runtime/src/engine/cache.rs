@@ -114,20 +114,28 @@ impl CodeCache {
 
     /// What these bytes become, and whether its code was here already. Blocking.
     pub(super) fn get<C: Code>(&self, engine: &Engine, wasm: &[u8]) -> Result<(C, bool)> {
-        let path = self.dir.join(self.entry_name(wasm));
-        if path.exists() {
-            match self.read(engine, &path) {
-                Ok(found) => {
-                    // When it was last used; without that it only goes earlier.
-                    let _ = File::open(&path).and_then(|file| file.set_modified(SystemTime::now()));
-                    return Ok((found, true));
-                }
-                Err(e) => {
-                    tracing::warn!(entry = %path.display(), error = %format!("{e:#}"), "compiled code is damaged; compiling again");
-                }
-            }
+        let hash = blake3::hash(wasm);
+        match self.find(engine, &hash) {
+            Some(found) => Ok((found, true)),
+            None => Ok((self.compile(engine, &hash, wasm)?, false)),
         }
-        let new = C::compile(engine, wasm)?;
+    }
+
+    /// The code that is kept under this hash. Blocking.
+    pub(super) fn find<C: Code>(&self, engine: &Engine, hash: &blake3::Hash) -> Option<C> {
+        let path = self.entry(hash);
+        // When it was last used; without that it only goes earlier.
+        let _ = File::open(&path).ok()?.set_modified(SystemTime::now());
+        let found = self.read(engine, &path);
+        if let Err(e) = &found {
+            tracing::warn!(entry = %path.display(), error = %format!("{e:#}"), "compiled code is damaged; compiling again");
+        }
+        found.ok()
+    }
+
+    /// Compiles these bytes, and keeps their code under this hash. Blocking.
+    pub(super) fn compile<C: Code>(&self, engine: &Engine, hash: &blake3::Hash, wasm: &[u8]) -> Result<C> {
+        let (new, path) = (C::compile(engine, wasm)?, self.entry(hash));
         // A cache that cannot be written costs time, not correctness.
         if let Err(e) = new.code().map_err(std::io::Error::other).and_then(|code| self.write(&path, &code)) {
             tracing::warn!(entry = %path.display(), error = %e, "compiled code could not be cached");
@@ -135,12 +143,11 @@ impl CodeCache {
         if let Err(e) = trim(&self.dir, MAX_BYTES) {
             tracing::warn!(folder = %self.dir.display(), error = %e, "the cache of compiled code could not be looked through");
         }
-        Ok((new, false))
+        Ok(new)
     }
 
-    fn entry_name(&self, wasm: &[u8]) -> String {
-        let hash = blake3::Hasher::new_keyed(&self.environment).update(wasm).finalize();
-        format!("{}.cwasm", hash.to_hex())
+    fn entry(&self, hash: &blake3::Hash) -> PathBuf {
+        self.dir.join(format!("{}.cwasm", blake3::keyed_hash(&self.environment, hash.as_bytes())))
     }
 
     /// An entry has a file beside it with the hash of its code: a torn or damaged one is found before it is mapped.
@@ -239,7 +246,7 @@ mod tests {
         let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
         let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
         cache.get::<Component>(&engine, EMPTY).unwrap();
-        let entry = dir.path().join("code").join(cache.entry_name(EMPTY));
+        let entry = cache.entry(&blake3::hash(EMPTY));
         std::fs::remove_file(&entry).unwrap();
         std::fs::write(&entry, b"not code").unwrap();
         assert!(!cache.get::<Component>(&engine, EMPTY).unwrap().1);
@@ -268,7 +275,7 @@ mod tests {
             c.epoch_interruption(false);
             Engine::new(&c).unwrap()
         });
-        let of = |e| CodeCache::open(dir.path().join("code"), e).unwrap().entry_name(EMPTY);
+        let of = |e| CodeCache::open(dir.path().join("code"), e).unwrap().entry(&blake3::hash(EMPTY));
         assert_ne!(of(&a), of(&b));
         assert_eq!(of(&a), of(&a));
     }

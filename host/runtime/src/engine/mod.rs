@@ -209,16 +209,19 @@ impl Engine {
                 cached: false,
             });
         };
+        let hash = blake3::hash(wasm);
+        if let Some(compiled) = Self::known(cache, engine, &hash) {
+            return Ok(compiled);
+        }
         if let Some(parts) = split::split(wasm) {
-            match Self::parts(cache, engine, &parts) {
+            match Self::parts(cache, engine, &hash, &parts) {
                 Ok(compiled) => return Ok(compiled),
                 Err(e) => {
                     tracing::warn!(error = %format!("{e:#}"), "a module cannot share its engine with others")
                 }
             }
         }
-        let (component, cached) = cache.get(engine, wasm)?;
-        Ok(Compiled { component, engines: Vec::new(), cached })
+        Ok(Compiled { component: cache.compile(engine, &hash, wasm)?, engines: Vec::new(), cached: false })
     }
 
     /// The core module in these bytes, and whether the cache had it. Blocking.
@@ -229,20 +232,33 @@ impl Engine {
         }
     }
 
+    /// The component with this hash, if the cache has it and the engines that were taken out of it. It is not read for that,
+    /// which would be a third of a start.
+    fn known(cache: &CodeCache, engine: &wasmtime::Engine, hash: &blake3::Hash) -> Option<Compiled> {
+        let component: Component = cache.find(engine, hash)?;
+        let mut engines = Vec::new();
+        for (name, _) in component.component_type().imports(engine) {
+            if let Some(hash) = split::engine_hash(name) {
+                engines.push((name.to_owned(), cache.find(engine, &hash)?));
+            }
+        }
+        Some(Compiled { component, engines, cached: true })
+    }
+
+    /// Compiles the parts of the component with this hash.
     fn parts(
         cache: &CodeCache,
         engine: &wasmtime::Engine,
+        hash: &blake3::Hash,
         parts: &split::Parts,
     ) -> wasmtime::Result<Compiled> {
         // The rest is small: what is wrong shows there first.
-        let (component, mut cached) = cache.get(engine, &parts.component)?;
+        let component = cache.compile(engine, hash, &parts.component)?;
         let mut engines = Vec::new();
         for (name, code) in &parts.engines {
-            let (module, known) = cache.get(engine, code)?;
-            engines.push((name.clone(), module));
-            cached &= known;
+            engines.push((name.clone(), cache.get(engine, code)?.0));
         }
-        Ok(Compiled { component, engines, cached })
+        Ok(Compiled { component, engines, cached: false })
     }
 }
 

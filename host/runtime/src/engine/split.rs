@@ -65,6 +65,12 @@ pub(super) struct Parts {
     pub(super) engines: Vec<(String, Vec<u8>)>,
 }
 
+/// The hash of the engine that is imported by this name. A module that comes with such an import is refused before it is
+/// compiled, as for any unknown one.
+pub(super) fn engine_hash(import: &str) -> Option<blake3::Hash> {
+    import.strip_prefix("engine")?.split_once("-h")?.1.parse().ok()
+}
+
 /// Divides a component. None if it has no engine, or a shape that is not known here.
 pub(super) fn split(wasm: &[u8]) -> Option<Parts> {
     let whole = Whole::read(wasm)?;
@@ -100,7 +106,7 @@ pub(super) fn split(wasm: &[u8]) -> Option<Parts> {
                     _ => None,
                 };
                 if let Some(code) = code {
-                    let name = format!("engine{}", module.number);
+                    let name = format!("engine{}-h{}", module.number, blake3::hash(&code));
                     let own = program.is_some_and(|(program, _)| program.number == module.number);
                     let ty = module_type(
                         &whole.types,
@@ -478,9 +484,9 @@ mod tests {
         for linked in [false, true] {
             let code = |byte| split(&component(byte, linked)).unwrap().engines.remove(0).1;
             assert!(code(1) == code(2) && code(1).len() > ENGINE);
-            for byte in [1, 2, 1] {
+            for (byte, cached) in [(1, false), (2, false), (1, true)] {
                 let compiled = engine.compile(&component(byte, linked)).unwrap();
-                assert_eq!(compiled.engines.len(), 1);
+                assert_eq!((compiled.engines.len(), compiled.cached), (1, cached));
                 let mut linker = wasmtime::component::Linker::new(engine.wasmtime());
                 compiled.offer(&mut linker).unwrap();
                 let mut store = wasmtime::Store::new(engine.wasmtime(), ());
@@ -493,7 +499,17 @@ mod tests {
         // One engine in each shape, and what is left of two components.
         let entries = std::fs::read_dir(dir.path().join("code")).unwrap();
         let code = entries.filter(|e| e.as_ref().unwrap().path().extension().is_some_and(|e| e == "cwasm"));
-        assert_eq!(code.count(), 6);
+        let code: Vec<_> = code.map(|entry| entry.unwrap().path()).collect();
+        assert_eq!(code.len(), 6);
+
+        // Whichever part the cache has dropped is compiled again.
+        for entry in code {
+            std::fs::remove_file(&entry).unwrap();
+            for (byte, linked) in [(1, false), (2, false), (1, true), (2, true)] {
+                assert_eq!(engine.compile(&component(byte, linked)).unwrap().engines.len(), 1);
+            }
+            assert!(entry.exists());
+        }
     }
 
     #[test]
