@@ -18,8 +18,6 @@ const MAX_ENTRIES: usize = 32;
 
 /// Folders that hold what tools made, or nothing that a component is made of.
 const IGNORED: &[&str] = &[
-    "target",
-    "dist",
     "node_modules",
     "__pycache__",
     ".git",
@@ -154,12 +152,23 @@ pub(crate) fn is_made(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     if path.is_dir() {
         let marked = MARKS.iter().any(|names| names.iter().all(|name| path.join(name).exists()));
-        // A link to a folder may lead in a circle.
-        IGNORED.contains(&&*name) || marked || path.is_symlink()
+        IGNORED.contains(&&*name) || marked || is_output(path) || is_circle(path)
     } else {
         // With `numax dev > out`, what each build says would start the next.
         LEFTOVERS.iter().any(|end| name.ends_with(end)) || !path.exists() || is_own_output(path)
     }
+}
+
+/// Whether a project's builds write there. Elsewhere `target` and `dist` are names like any other: `src/dist/mod.rs`.
+fn is_output(folder: &Path) -> bool {
+    let mut languages = Language::ALL.into_iter().filter(|language| folder.ends_with(language.out_folder()));
+    languages.any(|language| language.markers().iter().any(|file| folder.with_file_name(file).is_file()))
+}
+
+/// Whether it is a link to a folder that holds the way to it.
+fn is_circle(path: &Path) -> bool {
+    let mut way = path.ancestors().skip(1).flat_map(Path::canonicalize);
+    path.is_symlink() && path.canonicalize().is_ok_and(|to| way.any(|passed| passed.starts_with(&to)))
 }
 
 fn is_policy(name: &str) -> bool {
@@ -235,6 +244,7 @@ mod tests {
         let src = dir.path().join("src");
         fs::create_dir_all(&src).unwrap();
         fs::write(src.join("a"), "one").unwrap();
+        fs::write(dir.path().join("Cargo.toml"), "").unwrap();
         let first = key_of(dir.path());
         assert_eq!(first, key_of(dir.path()));
 
@@ -254,6 +264,19 @@ mod tests {
         other.tree(dir.path()).fact("tool", "1.1");
         assert_ne!(key_of(dir.path()), other.key(Language::Rust).unwrap());
         assert_ne!(other.key(Language::Rust).unwrap(), other.key(Language::Go).unwrap());
+    }
+
+    #[test]
+    fn sources_count_behind_links_and_in_folders_that_are_called_like_output() {
+        let [dir, shared] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        fs::create_dir_all(dir.path().join("src/dist")).unwrap();
+        numax_os::files::symlink(shared.path(), dir.path().join("shared")).unwrap();
+        numax_os::files::symlink(dir.path(), shared.path().join("back")).unwrap();
+        for file in ["src/dist/mod.rs", "shared/mod.rs"] {
+            let before = key_of(dir.path());
+            fs::write(dir.path().join(file), "").unwrap();
+            assert_ne!(before, key_of(dir.path()), "{file}");
+        }
     }
 
     #[test]

@@ -89,7 +89,7 @@ mod tests {
     /// What a change of a folder is seen as.
     fn seen(change: impl FnOnce(&Path)) -> Vec<String> {
         let dir = tempfile::tempdir().unwrap();
-        for file in ["src/a/one", "src/a/two", "main", "target/made"] {
+        for file in ["src/a/one", "src/a/two", "main", "go.mod", "target/made"] {
             fs::create_dir_all(dir.path().join(file).parent().unwrap()).unwrap();
             fs::write(dir.path().join(file), "").unwrap();
         }
