@@ -35,6 +35,17 @@ pub fn add<'a>(policy: &str, lines: impl IntoIterator<Item = &'a str>) -> Result
     }
 }
 
+/// The line of a denial, for reading and writing alike if `least`, the policy that a module's imports ask for, has both: the
+/// other would be denied next.
+pub fn as_imported(line: &str, least: &str) -> String {
+    let both = || {
+        let (family, keys) = line.split_once(" = { ")?;
+        let keys = keys.split_once(" = ")?.1.strip_suffix(" }")?;
+        least.contains(&format!("\n{family} = [")).then(|| format!("{family} = {keys}"))
+    };
+    both().unwrap_or_else(|| line.to_owned())
+}
+
 fn flatten(line: &str, table: &DeTable<'_>, path: &mut Vec<String>, grants: &mut Grants) {
     for (name, value) in table {
         path.push(name.get_ref().to_string());
@@ -157,7 +168,16 @@ fn inside(
 
 #[cfg(test)]
 mod tests {
-    use super::add;
+    use super::{add, as_imported};
+
+    #[test]
+    fn a_module_that_reads_and_writes_is_offered_both_at_once() {
+        let least = "[capabilities]\nmaps = [\"m:*\"]\nsets = { read = [\"m:*\"] }\n";
+        assert_eq!(as_imported("maps = { read = [\"todos\"] }", least), "maps = [\"todos\"]");
+        for line in ["sets = { read = [\"tags\"] }", "time = true"] {
+            assert_eq!(as_imported(line, least), line);
+        }
+    }
 
     #[test]
     fn what_is_missing_is_added_where_it_belongs_and_all_else_stays() {

@@ -63,12 +63,18 @@ fn a_save_reaches_the_page_and_a_mistake_leaves_the_last_version() {
     // What the new version does is not allowed yet.
     let counts = text.replace("all, err1 := items.All()", "all, err1 := numax.Counter(\"shop:asked\").Get()");
     fs::write(&main, counts).unwrap();
-    until(address, "GET /items", "HTTP/1.1 403");
+    let denied = until(address, "GET /items", "HTTP/1.1 403");
+    assert!(denied.contains("data-version"), "the page of an error does not renew itself: {denied}");
     dev.line("p allows it");
+    let mut policy = fs::File::options().append(true).open(shop.join("policy.toml")).unwrap();
+    policy.write_all(b"maps = [\"by hand\"]\n").unwrap();
     keys.write_all(b"p").unwrap();
     until(address, "GET /items", "HTTP/1.1 200");
     let policy = fs::read_to_string(shop.join("policy.toml")).unwrap();
-    assert!(policy.contains("counters = { read = [\"shop:asked\"] }") && policy.contains("sets"), "{policy}");
+    assert!(
+        policy.contains("counters = { read = [\"shop:asked\"] }") && policy.contains("by hand"),
+        "{policy}"
+    );
 
     // A mistake in the policy changes nothing but the screen.
     fs::write(shop.join("policy.toml"), "version = 1\n[capabilities]\nnetwork.srve = true\n").unwrap();
@@ -220,4 +226,30 @@ fn a_command_without_end_gives_way_to_the_next_save_and_the_output_is_no_source(
     dev.stdin().write_all(b"q").unwrap();
     let said = dev.end().expect(0, &[]).err;
     assert!(!said.contains("said changed") && !said.contains("more changed"), "{said}");
+}
+
+#[test]
+fn an_init_without_end_gives_way_to_the_next_save_and_lines_name_their_node() {
+    if !there("python3") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, app) = (folder.path(), folder.path().join("job/app.py"));
+    made(folder, "new job --lang python --template reactive").expect(0, &[]);
+    let save = |word: &str, seconds: u32| {
+        let text =
+            format!("import time\ndef init():\n    print('{word}', flush=True)\n    time.sleep({seconds})\n");
+        fs::write(&app, text).unwrap();
+    };
+    save("first", 3600);
+    let mut command = numax(folder);
+    command.args(["dev", "job", "--http", "127.0.0.1:0", "--nodes", "2"]).envs(home()).stdin(Stdio::piped());
+    let mut dev = Running::of(folder, "dev", command);
+    dev.line("1 │ first");
+    save("second", 0);
+    dev.line("2 │ second");
+    save("third", 3600);
+    dev.line("1 │ third");
+    dev.stdin().write_all(b"q").unwrap();
+    dev.end().expect(0, &["waiting for the module's `init`"]);
 }

@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument as _;
 
 /// One for each processor, from when they are first needed.
 #[derive(Default)]
@@ -65,7 +66,7 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     });
     match here.await {
         Ok(ended) => ended,
-        Err(elsewhere) => AbortOnDropHandle::new(elsewhere.spawn(call))
+        Err(elsewhere) => AbortOnDropHandle::new(elsewhere.spawn(call.in_current_span()))
             .await
             .map_err(|e| RunError::Unavailable(e.to_string()))?,
     }

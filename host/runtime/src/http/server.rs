@@ -204,7 +204,9 @@ fn listen(addr: SocketAddr) -> std::io::Result<(std::net::TcpListener, SocketAdd
 async fn thread(name: &str, task: impl Future<Output = ()> + Send + 'static) -> Result<(), StartError> {
     let failed = |e| StartError::Engine(format!("cannot start a thread for HTTP: {e}"));
     let (started, start) = oneshot::channel();
+    let span = tracing::Span::current();
     let run = move || {
+        let _within = span.enter();
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_all().max_blocking_threads(READERS).build();
         // Somebody waits for it below.

@@ -14,9 +14,15 @@ const MAX_SYMBOL: usize = 1024;
 /// A trap in one line: its cause first, then the guest's stack from the inside out.
 pub(super) fn describe(error: &wasmtime::Error) -> String {
     let frames = error.downcast_ref::<WasmBacktrace>().map(WasmBacktrace::frames).unwrap_or_default();
-    let parts: Vec<_> =
-        [error.root_cause().to_string()].into_iter().chain(frames.iter().map(frame)).collect();
+    let own = frames.iter().map(frame).skip_while(|name| is_of_panic(name));
+    let parts: Vec<_> = [error.root_cause().to_string()].into_iter().chain(own).collect();
     parts.join(FRAME)
+}
+
+/// Whether a frame is one of the ten between a panic of Rust and its trap, which are always the same.
+fn is_of_panic(name: &str) -> bool {
+    let within = ["__rustc::", "std::sys::", "std::process::abort", "std::panicking::", "core::panicking::"];
+    name == "abort" || within.iter().any(|path| name.starts_with(path))
 }
 
 /// Its function's name, or in a module without names the offset, by which tools find it in a copy that has them.

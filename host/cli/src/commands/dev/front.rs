@@ -13,7 +13,7 @@ use http::header::{self, HeaderValue};
 use http::{Method, Request, Response, StatusCode};
 use http_body::{Body, Frame};
 use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt, Full, StreamBody};
+use http_body_util::{BodyExt, Full, Limited, StreamBody};
 use hyper::body::Incoming;
 use hyper::{client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -26,6 +26,11 @@ use tokio::time::{sleep, timeout};
 /// What pages are told by the host itself. No module can have these paths here.
 const NEWS: &str = "/__numax/dev";
 const SCRIPT: &str = "/__numax/dev.js";
+
+const HTML: &str = "text/html; charset=utf-8";
+
+/// Bytes of an error that is made a page; of a longer one the status is shown.
+const MAX_ERROR: usize = 1 << 20;
 
 /// How long a request waits for a node that starts.
 const START: Duration = Duration::from_secs(30);
@@ -51,6 +56,8 @@ pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>) 
             sleep(Duration::from_millis(50)).await;
             continue;
         };
+        // Or the script behind a page waits for the browser to acknowledge that.
+        let _ = stream.set_nodelay(true);
         let state = state.clone();
         let service = service_fn(move |request| {
             let state = state.clone();
@@ -74,24 +81,42 @@ async fn answer(mut request: Request<Incoming>, state: watch::Receiver<State>) -
         return forward(request, state).await;
     }
     if node.is_none() {
-        return whole(
-            "text/html; charset=utf-8",
-            format!("<!doctype html><title>numax dev</title>{}", script(version)),
-        );
+        let text =
+            if version == 0 { "The module does not run yet." } else { "No module answers requests here." };
+        return whole(HTML, own_page(text, version));
     }
     // The page that a browser has kept names an older version.
     for name in [header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE] {
         request.headers_mut().remove(name);
     }
     let mut page = forward(request, state).await;
+    let failed = page.status().as_u16() >= 400;
     let headers = page.headers_mut();
     let kind = headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
-    if !kind.starts_with(b"text/html") || headers.contains_key(header::CONTENT_ENCODING) {
+    // As plain text an error would stay in the browser when it is mended.
+    let plain_error = failed && kind.starts_with(b"text/plain");
+    if !(plain_error || kind.starts_with(b"text/html")) || headers.contains_key(header::CONTENT_ENCODING) {
         return page;
     }
     headers.remove(header::CONTENT_LENGTH);
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    if plain_error {
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(HTML));
+        let text = Limited::new(page.body_mut(), MAX_ERROR).collect().await.unwrap_or_default().to_bytes();
+        let text = format!("{}\n\n{}", page.status(), String::from_utf8_lossy(&text));
+        return page.map(|_| whole(HTML, own_page(&text, version)).into_body());
+    }
     page.map(|page| Longer { page, end: Some(script(version).into()) }.boxed_unsync())
+}
+
+/// A page of a text alone.
+fn own_page(text: &str, version: u64) -> String {
+    format!(
+        "<!doctype html><meta name=color-scheme content='light dark'><link rel=icon href=data:,><title>numax dev</title>\
+         <pre style='margin:2em;white-space:pre-wrap'>{}</pre>{}",
+        text.replace('&', "&amp;").replace('<', "&lt;"),
+        script(version)
+    )
 }
 
 fn script(version: u64) -> String {

@@ -2,9 +2,9 @@
 
 mod front;
 mod node;
+mod offer;
 mod screen;
 
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -15,17 +15,24 @@ use std::{fs, thread};
 
 use clap::Args;
 use numax_guest::watch::Files;
-use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files, grant, policy};
+use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files};
 use numax_node::config::{ModuleConfig, NodeConfig, load};
 use tokio::net::TcpListener;
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
+use tracing::Span;
 
 use super::run::modules::variables;
 use super::run::signals::Signals;
 use crate::exit::Failure;
 use crate::settings;
 use node::Site;
-use screen::Screen;
+use offer::Offer;
+use screen::{NODE, Screen};
+
+/// How long a version may take to start before that is said, and a later save takes its place.
+const PATIENCE: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Args)]
 pub(crate) struct DevArgs {
@@ -55,14 +62,32 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     if !config.datastore.explicit() {
         config.datastore.value = project.dir.join(&config.datastore.value);
     }
-    let threads =
-        tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Failure::failed)?;
     let screen = Screen::new();
-    let result = threads.block_on(Session::run(&screen, project, config, usize::from(args.nodes), env));
+    // Before the spans, which are the log's.
+    let denied = screen.log();
+    let span = |number| if args.nodes > 1 { tracing::error_span!(NODE, number) } else { Span::none() };
+    let nodes = (1..=args.nodes).map(span).map(threads).collect::<Result<Vec<_>, _>>();
+    let all = nodes.and_then(|nodes| Ok((nodes, threads(Span::none())?)));
+    let (nodes, main) = all.inspect_err(|_| screen.leave())?;
+    let sites = node::sites(&config, &nodes);
+    let result = main.block_on(Session::run(&screen, project, config, sites, env, denied));
     screen.leave();
     // Whatever still waits for files to change, or for a key.
-    threads.shutdown_background();
+    nodes.into_iter().chain([main]).for_each(Runtime::shutdown_background);
     result
+}
+
+/// Threads that spend their life in a span, so that the log knows whose their lines are.
+fn threads(span: Span) -> Result<Runtime, Failure> {
+    let same = span.clone();
+    let enter = move || span.with_subscriber(|(id, log)| log.enter(id)).unwrap_or_default();
+    let exit = move || same.with_subscriber(|(id, log)| log.exit(id)).unwrap_or_default();
+    Builder::new_multi_thread()
+        .on_thread_start(enter)
+        .on_thread_stop(exit)
+        .enable_all()
+        .build()
+        .map_err(Failure::failed)
 }
 
 /// What the thread that builds tells.
@@ -72,8 +97,14 @@ enum Build {
     Step(String),
     /// These files have changed, which the node serves as they are.
     Served(Vec<PathBuf>),
-    /// What came of it, what the tools have said, and how long it took.
-    Done(Result<BuildOutput, BuildError>, Vec<String>, Duration),
+    Done {
+        built: Result<BuildOutput, BuildError>,
+        /// What the tools have printed.
+        said: Vec<String>,
+        took: Duration,
+        /// Closed when the next build begins.
+        outdated: oneshot::Receiver<()>,
+    },
 }
 
 struct Session<'a> {
@@ -81,15 +112,13 @@ struct Session<'a> {
     project: Project,
     env: Vec<(String, String)>,
     sites: Vec<Site>,
-    /// What runs, and a fingerprint of its files.
-    runs: Option<(ModuleConfig, u64)>,
+    runs: Option<ModuleConfig>,
+    /// Of the files of that, if all nodes run the same.
+    fingerprint: Option<u64>,
     changed: Vec<PathBuf>,
     /// The step that a build is at.
     doing: String,
-    /// Lines of the policy that were missing so far.
-    denied: BTreeSet<String>,
-    /// The policy's file, and its text with what is missing.
-    offer: Option<(PathBuf, String)>,
+    offer: Offer,
 }
 
 impl<'a> Session<'a> {
@@ -97,60 +126,62 @@ impl<'a> Session<'a> {
         screen: &'a Arc<Screen>,
         project: Project,
         config: NodeConfig,
-        nodes: usize,
+        sites: Vec<Site>,
         env: Vec<(String, String)>,
+        mut denied: UnboundedReceiver<String>,
     ) -> Result<(), Failure> {
         let signals = Signals::take(config.log_format.value)?;
-        let (mut denied, mut keys) = (screen.log(), Screen::pressed());
+        let (mut keys, quit) = Screen::pressed();
         let mut session = Session {
             screen,
             project,
             env,
-            sites: node::sites(&config, nodes),
+            sites,
             runs: None,
+            fingerprint: None,
             changed: Vec::new(),
             doing: String::new(),
-            denied: BTreeSet::new(),
-            offer: None,
+            offer: Offer::default(),
         };
         screen.say(&format!("numax dev: {}, in {}", session.project.name, session.project.language));
         let mut at = config.http.value;
         for site in &session.sites {
             let listener = listen(&mut at, config.http.explicit()).await?;
             screen.say(&format!("  http://{at}"));
-            at.set_port(at.port().wrapping_add(1));
+            at.set_port(if config.http.value.port() == 0 { 0 } else { at.port().wrapping_add(1) });
             tokio::spawn(front::serve(listener, site.state.subscribe()));
         }
-        for number in 0..nodes {
+        for number in 0..session.sites.len() {
             session.start(number, number).await?;
         }
         let (tell, mut builds) = unbounded_channel();
         let project = session.project.clone();
         let colour = screen.colour();
         thread::spawn(move || build_always(&project, colour, &tell));
-        loop {
-            session.name_keys();
-            tokio::select! {
-                Some(build) = builds.recv() => tokio::select! {
-                    () = session.hear(build) => {}
-                    // Compiling takes long, and an `init` may never end.
-                    () = signals.stopped() => break,
-                },
-                Some(line) = denied.recv() => session.offer(line),
-                Some(key) = keys.recv() => match key {
-                    'q' => break,
-                    'p' => session.allow(),
-                    _ => session.cut_or_join(key).await?,
-                },
-                () = signals.stopped() => break,
+        let work = async {
+            loop {
+                session.name_keys();
+                tokio::select! {
+                    Some(build) = builds.recv() => session.hear(build).await,
+                    Some(line) = denied.recv() => session.offer.add(&line, &session.project, screen),
+                    Some(key) = keys.recv() => match key {
+                        'p' => session.offer.take(&session.project, screen),
+                        _ => session.cut_or_join(key).await?,
+                    },
+                }
             }
-        }
+        };
+        let ended = tokio::select! {
+            failed = work => failed,
+            Ok(()) = quit => Ok(()),
+            () = signals.stopped() => Ok(()),
+        };
         screen.leave();
         numax_guest::stop();
         for site in &mut session.sites {
             site.stop().await;
         }
-        Ok(())
+        ended
     }
 
     /// Starts a node, with the first `known` of the others as its peers.
@@ -180,12 +211,21 @@ impl<'a> Session<'a> {
                 self.tell(&format!("{step} …"));
                 self.doing = step;
             }
-            Build::Done(Ok(output), said, took) => {
+            Build::Done { built: Ok(output), said, took, outdated } => {
                 said.iter().for_each(|line| self.screen.say(line));
-                self.take(&output, took).await;
+                let screen = self.screen;
+                let gives_way = async {
+                    tokio::time::sleep(PATIENCE).await;
+                    screen.say("waiting for the module's `init` to return; the next save takes its place");
+                    outdated.await
+                };
+                tokio::select! {
+                    () = self.take(&output, took) => {}
+                    _ = gives_way => {}
+                }
                 self.doing.clear();
             }
-            Build::Done(Err(error), _, _) => {
+            Build::Done { built: Err(error), .. } => {
                 self.doing.clear();
                 let why = match error {
                     // The command line says nothing to who has not typed it.
@@ -201,7 +241,7 @@ impl<'a> Session<'a> {
     /// Runs what was built, unless it is what runs.
     async fn take(&mut self, output: &BuildOutput, took: Duration) {
         let new = fingerprint(output);
-        if self.runs.as_ref().is_some_and(|(_, runs)| *runs == new) {
+        if self.fingerprint == Some(new) {
             self.screen.say(&format!(
                 "{} {}the version that runs is up to date",
                 self.screen.paint(32, "✓"),
@@ -211,10 +251,11 @@ impl<'a> Session<'a> {
         }
         let module = ModuleConfig { env: self.env.clone(), ..ModuleConfig::file(&output.wasm) };
         let began = Instant::now();
-        self.tell("compile it for this machine …");
+        self.fingerprint = None;
+        self.tell("starting …");
         for site in &mut self.sites {
             match site.take(&module).await {
-                Ok(Some(taken)) if taken.kind().command => site.run(taken, self.screen.clone()),
+                Ok(Some(taken)) if taken.kind().command => site.run(taken),
                 Ok(_) => {}
                 Err(error) => {
                     return self.fail("does not run", &Failure::module(error).text(self.screen.colour()));
@@ -224,14 +265,14 @@ impl<'a> Session<'a> {
         let seconds = (took + began.elapsed()).as_secs_f32();
         let what = self.changed();
         self.screen.say(&format!("{} {what}runs after {seconds:.2} s", self.screen.paint(32, "✓")));
-        self.runs = Some((module, new));
+        (self.runs, self.fingerprint) = (Some(module), Some(new));
         self.renew();
         self.tell("");
     }
 
     /// Files that the node serves by itself do not wait for the build.
     fn publish(&self) {
-        let Some((module, _)) = &self.runs else { return };
+        let Some(module) = &self.runs else { return };
         // What is wrong is said by the build.
         let Ok(Some(folder)) = files::publish(&self.project, &module.path) else { return };
         if self.changed.iter().any(|file| file.starts_with(&folder)) {
@@ -268,38 +309,6 @@ impl<'a> Session<'a> {
         self.sites.iter().for_each(|site| site.state.send_modify(|state| state.version += 1));
     }
 
-    /// A call was denied: says what would allow it, and all that was denied before.
-    fn offer(&mut self, line: String) {
-        self.denied.insert(line.clone());
-        let module = self.project.default_out();
-        let own = policy::own(&self.project, &module);
-        let text = fs::read_to_string(own.clone().unwrap_or_else(|| policy::path_for(&module)));
-        let (text, own) =
-            (text.unwrap_or_default(), own.unwrap_or_else(|| self.project.dir.join("policy.toml")));
-        let name = own.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let denied = self.screen.paint(33, "denied");
-        match grant::add(&text, self.denied.iter().map(String::as_str)) {
-            Ok(new) if new == text => {}
-            Ok(new) => {
-                let there: Vec<&str> = text.lines().collect();
-                let added: Vec<&str> = new.lines().filter(|line| !there.contains(line)).collect();
-                self.screen.say(&format!("{denied} {line}\n  p allows it, by this in {name}:"));
-                added.iter().for_each(|line| self.screen.say(&format!("  {}", self.screen.paint(32, line))));
-                self.offer = Some((own, new));
-            }
-            Err(why) => self.screen.say(&format!("{denied} {line}\n  add it to {name} by hand: {why}")),
-        }
-    }
-
-    /// Changes the policy as offered. The change is seen like any other.
-    fn allow(&mut self) {
-        if let Some((file, text)) = self.offer.take()
-            && let Err(error) = fs::write(&file, text)
-        {
-            self.screen.say(&format!("cannot write {}: {error}", file.display()));
-        }
-    }
-
     /// A node leaves the others, or comes back to them.
     async fn cut_or_join(&mut self, key: char) -> Result<(), Failure> {
         let number = key.to_digit(10).and_then(|digit| usize::try_from(digit).ok()?.checked_sub(1));
@@ -309,7 +318,7 @@ impl<'a> Session<'a> {
         let joined = site.joined;
         site.stop().await;
         self.start(number, all).await?;
-        if let (Some((module, _)), Some(site)) = (&self.runs, self.sites.get_mut(number)) {
+        if let (Some(module), Some(site)) = (&self.runs, self.sites.get_mut(number)) {
             site.take(module).await.map_err(Failure::module)?;
         }
         let now = if joined { "is with the others again" } else { "is cut off" };
@@ -322,7 +331,7 @@ impl<'a> Session<'a> {
         if !self.doing.is_empty() {
             keys.push(format!("{} …", self.doing));
         }
-        if self.offer.is_some() {
+        if self.offer.is_open() {
             keys.push("p allow".to_owned());
         }
         if self.sites.len() > 1 {
@@ -345,13 +354,22 @@ fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) 
             Progress::Step(step) => drop(steps.send(Build::Step(step.to_owned()))),
             Progress::Output(line) => drop(say.send(line.to_owned())),
         });
-        let options = BuildOptions { colour, on_progress: Some(on_progress), ..BuildOptions::default() };
+        let options = BuildOptions {
+            colour,
+            precompile: true,
+            on_progress: Some(on_progress),
+            ..BuildOptions::default()
+        };
         let built = build(&project.dir, options);
         if let Ok(output) = &built {
             files.and(&output.sources);
         }
         let wasm = built.as_ref().ok().map(|output| output.wasm.clone());
-        if tell.send(Build::Done(built, said.iter().collect(), began.elapsed())).is_err() {
+        let (_newest, outdated) = oneshot::channel();
+        if tell
+            .send(Build::Done { built, said: said.iter().collect(), took: began.elapsed(), outdated })
+            .is_err()
+        {
             return;
         }
         changed = files.changed();

@@ -1,17 +1,16 @@
 //! The nodes that a module runs on while it is developed.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
 
 use bytes::Bytes;
 use numax_node::config::{Address, DiscoveryMode, ModuleConfig, NodeConfig};
 use numax_node::{ModuleError, Modules, Node};
 use numax_runtime::Module;
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::front::State;
-use super::screen::Screen;
 use crate::commands::run::session::door;
 use crate::exit::Failure;
 
@@ -19,6 +18,8 @@ use crate::exit::Failure;
 /// not see.
 pub(super) struct Site {
     config: NodeConfig,
+    /// Where all its tasks run.
+    threads: Handle,
     /// Whether there are others.
     several: bool,
     running: Option<(Node, Modules, JoinHandle<()>)>,
@@ -29,8 +30,8 @@ pub(super) struct Site {
 }
 
 /// Sites with datastores beside that of the configuration, which know each other.
-pub(super) fn sites(config: &NodeConfig, count: usize) -> Vec<Site> {
-    let site = |number: usize| {
+pub(super) fn sites(config: &NodeConfig, threads: &[Runtime]) -> Vec<Site> {
+    let site = |(number, own): (usize, &Runtime)| {
         let mut config = config.clone();
         config.http.value = (Ipv4Addr::LOCALHOST, 0).into();
         (config.http_cert.value, config.http_key.value, config.show_errors) = (None, None, true);
@@ -41,14 +42,15 @@ pub(super) fn sites(config: &NodeConfig, count: usize) -> Vec<Site> {
         }
         Site {
             config,
-            several: count > 1,
+            threads: own.handle().clone(),
+            several: threads.len() > 1,
             running: None,
             command: JoinSet::new(),
             joined: true,
             state: watch::channel(State::default()).0,
         }
     };
-    (0..count).map(site).collect()
+    threads.iter().enumerate().map(site).collect()
 }
 
 impl Site {
@@ -67,10 +69,13 @@ impl Site {
             config.listen.value = Some(listen).filter(|_| self.joined);
             config.peers.value = others.iter().filter(|_| self.joined).map(|&at| at.into()).collect();
         }
-        let node = Node::start(&config).await.map_err(Failure::failed)?;
-        let modules = Modules::new(&node, &config, numax_guest::cache::code());
-        let door = tokio::spawn(door(node.clone(), modules.clone()));
-        self.running = Some((node, modules, door));
+        let started = self.threads.spawn(async move {
+            let node = Node::start(&config).await.map_err(Failure::failed)?;
+            let modules = Modules::new(&node, &config, numax_guest::cache::code());
+            let door = tokio::spawn(door(node.clone(), modules.clone()));
+            Ok::<_, Failure>((node, modules, door))
+        });
+        self.running = Some(started.await.map_err(Failure::failed)??);
         Ok(())
     }
 
@@ -78,9 +83,13 @@ impl Site {
     pub(super) async fn take(&mut self, module: &ModuleConfig) -> Result<Option<Module>, ModuleError> {
         let Some((_, modules, _)) = &self.running else { return Ok(None) };
         let name = module.name();
+        let start = || {
+            let _own = self.threads.enter();
+            modules.start(module.clone())
+        };
         let taken = match modules.status(&name) {
             Some(_) => modules.replace(module.clone()).await?,
-            None => match modules.start(module.clone()).await {
+            None => match start().await {
                 Ok(taken) => taken,
                 Err(error) => {
                     // It would be tried again, and the next version is better.
@@ -96,16 +105,17 @@ impl Site {
     }
 
     /// Starts a command, which runs until its end or the next version; what it prints is shown.
-    pub(super) fn run(&mut self, command: Module, screen: Arc<Screen>) {
+    pub(super) fn run(&mut self, command: Module) {
         let Some(modules) = self.running.as_ref().map(|(_, modules, _)| modules.clone()) else { return };
+        let _own = self.threads.enter();
         self.command.spawn(async move {
             let [(out, from_out), (err, from_err)] = [(); 2].map(|()| mpsc::channel(16));
-            let shown = async { tokio::join!(show(&screen, from_out), show(&screen, from_err)) };
+            let shown = async { tokio::join!(show(from_out), show(from_err)) };
             let (ended, _) = tokio::join!(modules.run(&command, Some([out, err])), shown);
             match ended {
                 Some(Ok(0)) | None => {}
-                Some(Ok(code)) => screen.say(&screen.paint(31, &format!("ended with exit code {code}"))),
-                Some(Err(error)) => screen.say(&format!("{} {error}", screen.paint(31, "error:"))),
+                Some(Ok(code)) => tracing::error!("ended with exit code {code}"),
+                Some(Err(error)) => tracing::error!("{error}"),
             }
         });
     }
@@ -122,16 +132,18 @@ impl Site {
 }
 
 /// Shows what a command prints, line by line.
-async fn show(screen: &Screen, mut output: mpsc::Receiver<Bytes>) {
+async fn show(mut output: mpsc::Receiver<Bytes>) {
+    let say =
+        |line: &[u8]| tracing::info!(target: "numax::guest", "{}", String::from_utf8_lossy(line).trim_end());
     let mut text = Vec::new();
     while let Some(bytes) = output.recv().await {
         text.extend_from_slice(&bytes);
         while let Some(end) = text.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = text.drain(..=end).collect();
-            screen.module(String::from_utf8_lossy(&line).trim_end());
+            say(&line);
         }
     }
     if !text.is_empty() {
-        screen.module(&String::from_utf8_lossy(&text));
+        say(&text);
     }
 }

@@ -6,13 +6,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use numax_os::terminal::{self, Keys};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
 use tracing::field::{Field, Visit};
+use tracing::span::{Attributes, Id};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
+use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::exit::coloured;
+
+/// The name of the span that a node works in if there are several, with its `number`.
+pub(super) const NODE: &str = "node";
 
 /// Standard error, and standard input if that is a terminal.
 pub(super) struct Screen {
@@ -28,15 +34,17 @@ impl Screen {
         Arc::new(Self { colour: coloured(), keys: Mutex::default(), terminal: Keys::take() })
     }
 
-    /// The keys that are pressed.
-    pub(super) fn pressed() -> UnboundedReceiver<char> {
-        let (sender, keys) = unbounded_channel();
+    /// The keys that are pressed; and apart from them `q`, which waits for nothing.
+    pub(super) fn pressed() -> (UnboundedReceiver<char>, oneshot::Receiver<()>) {
+        let ((sender, keys), (quits, quit)) = (unbounded_channel(), oneshot::channel());
         // It waits for a key for as long as the process lives.
         std::thread::spawn(move || {
-            let read = io::stdin().lock().bytes().map_while(Result::ok);
-            read.map(char::from).take_while(|key| sender.send(*key).is_ok()).for_each(drop);
+            let mut read = io::stdin().lock().bytes().map_while(Result::ok).map(char::from);
+            if read.any(|key| key == 'q' || sender.send(key).is_err()) {
+                let _ = quits.send(());
+            }
         });
-        keys
+        (keys, quit)
     }
 
     pub(super) fn colour(&self) -> bool {
@@ -55,11 +63,6 @@ impl Screen {
             true => writeln!(io::stderr(), "{text}"),
             false => write!(io::stderr(), "\r\x1b[K{text}\n{keys}"),
         };
-    }
-
-    /// A line that a module has printed.
-    pub(super) fn module(&self, line: &str) {
-        self.say(&format!("  {} {line}", self.paint(2, "│")));
     }
 
     /// Which keys there are.
@@ -116,24 +119,35 @@ impl Visit for Line {
     }
 }
 
-impl<S: Subscriber> Layer<S> for Log {
-    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+/// The number of a node, kept with its span.
+struct Number(String);
+
+impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
+    fn on_new_span(&self, fields: &Attributes<'_>, id: &Id, spans: Context<'_, S>) {
+        if let Some(span) = spans.span(id).filter(|span| span.name() == NODE) {
+            fields.record(&mut |_: &Field, number: &dyn Debug| {
+                span.extensions_mut().replace(Number(format!("{number:?}")));
+            });
+        }
+    }
+
+    fn on_event(&self, event: &Event<'_>, spans: Context<'_, S>) {
         let mut line = Line::default();
         event.record(&mut line);
-        let Line { message, beside } = line;
-        match (event.metadata().target(), *event.metadata().level()) {
-            ("numax::guest", _) => self.screen.module(&message),
+        let (Line { message, beside }, screen) = (line, &self.screen);
+        let text = match (event.metadata().target(), *event.metadata().level()) {
+            ("numax::guest", _) => format!("{} {message}", screen.paint(2, "│")),
             ("numax::denied", _) => {
                 // The line stands behind what introduces it. Nobody may wait for it: then numax ends.
                 let _ = self.denied.send(message.split_once(": ").map_or("", |(_, line)| line).to_owned());
+                return;
             }
-            (_, Level::ERROR) => {
-                self.screen.say(&format!("{} {message}{beside}", self.screen.paint(31, "error:")))
-            }
-            (_, Level::WARN) => {
-                self.screen.say(&format!("{} {message}{beside}", self.screen.paint(33, "warning:")))
-            }
-            _ => {}
-        }
+            (_, Level::ERROR) => format!("{} {message}{beside}", screen.paint(31, "error:")),
+            (_, Level::WARN) => format!("{} {message}{beside}", screen.paint(33, "warning:")),
+            _ => return,
+        };
+        let mut spans = spans.event_scope(event).into_iter().flatten();
+        let node = spans.find_map(|span| Some(span.extensions().get::<Number>()?.0.clone()));
+        screen.say(&format!("{:1} {text}", node.unwrap_or_default()));
     }
 }
