@@ -1,17 +1,18 @@
 // What `numax build` runs for a JavaScript module: makes one file of the module, the SDK and what they import, and runs its
-// top level in the engine. The argument is JSON:
+// top level in the engine. Each line of its input asks for one build, in JSON:
 //
 //   entry, sdk     the module's first file, and the sources of the SDK
 //   engine, wit    the folder where the engine is kept, and the world that it is made for
 //   work           where the results go: `memory`, the engine's memory, and `report.json`: what the module imports and
 //                  exports, and its source files
 //
-// Messages for people go to standard error; the exit status is 1 when they say what is wrong.
+// It answers each with a line of JSON: `built`, and `said`, the messages for people.
 
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { SourceMap, builtinModules } from 'node:module';
 import { basename, dirname, join, parse, resolve } from 'node:path';
-import { argv, exit } from 'node:process';
+import { stdin } from 'node:process';
+import { createInterface } from 'node:readline';
 import { build, formatMessages } from 'esbuild';
 import { engine, run } from './engine.mjs';
 
@@ -151,14 +152,15 @@ function lineTable(code, map) {
   return { files: sources.map((file) => (isOurs(file) ? '' : file)), rows };
 }
 
-const isOurs = (file) => file === 'numax-entry.js' || resolve(dirname(entry), file).startsWith(config.sdk);
+const isOurs = (file) => file === 'numax-entry.js' || resolve(dirname(config.entry), file).startsWith(config.sdk);
 
 /** An import that the bundle cannot follow: the file would have to be there when the module runs. */
 function* late({ code, map }) {
   for (const { index } of code.matchAll(/\bimport\(/g)) {
     const before = code.slice(0, index).split('\n');
     const place = source(map, before.length, before.at(-1).length + 1);
-    if (place) yield `${place.shown}: this import needs a file when the module runs, and there are none. Name the file itself.`;
+    // Packages try such imports for other platforms, as Hono's logger does, and the author could not mend them.
+    if (place && !place.file.includes('node_modules/')) yield `${place.shown}: this import needs a file when the module runs, and there are none. Name the file itself.`;
   }
 }
 
@@ -178,7 +180,7 @@ function placed(text, map) {
     return text.replace(/bundle\.js:(\d+):(\d+)/g, (_, row, column) => source(map, row, column)?.shown ?? '@numax/sdk');
   }
   const [{ file, line, shown }] = stack;
-  const code = readFileSync(resolve(dirname(entry), file), 'utf8').split('\n')[line].trim();
+  const code = readFileSync(resolve(dirname(config.entry), file), 'utf8').split('\n')[line].trim();
   return [`${shown}: ${message}`, '', `    ${code}`, '', ...stack.map(({ name, shown }) => `  ${name || 'top level'} (${shown})`)].join('\n');
 }
 
@@ -195,22 +197,33 @@ function shown(kind, messages) {
   return formatMessages(messages.map(mend), { kind });
 }
 
-const config = JSON.parse(argv[2]);
-const { entry, work } = config;
-try {
+/** Builds the module of `config`, and adds to `said`. */
+async function make(said) {
+  const { work } = config;
   const made = await engine(config.engine, config.wit);
   const bundled = await bundle(config, made.exports);
-  for (const text of [...(await shown('warning', bundled.warnings)), ...late(bundled)]) console.error(text);
+  said.push(...(await shown('warning', bundled.warnings)), ...late(bundled));
   writeFileSync(join(work, 'bundle.js'), bundled.code);
-  try {
-    writeFileSync(join(work, 'memory'), await run(made, work, 'bundle.js'));
-  } catch (e) {
+  const { memory, printed } = await run(made, work, 'bundle.js').catch((e) => {
     const why = 'Code outside of functions runs while the module is built; what it throws ends the build.';
     throw new Wrong(`${placed(e.message, bundled.map)}\n\n${why}`);
-  }
+  });
+  said.push(printed);
+  writeFileSync(join(work, 'memory'), memory);
   writeFileSync(join(work, 'report.json'), JSON.stringify(bundled.report));
-} catch (e) {
-  const messages = Array.isArray(e?.errors) ? await shown('error', e.errors) : [e instanceof Wrong ? e.message : (e?.stack ?? String(e))];
-  console.error(messages.join('\n'));
-  exit(1);
+}
+
+/** Of the build under way. */
+let config;
+for await (const line of createInterface({ input: stdin })) {
+  config = JSON.parse(line);
+  const said = [];
+  let built = true;
+  try {
+    await make(said);
+  } catch (e) {
+    built = false;
+    said.push(...(Array.isArray(e?.errors) ? await shown('error', e.errors) : [e instanceof Wrong ? e.message : (e?.stack ?? String(e))]));
+  }
+  console.log(JSON.stringify({ built, said: said.join('\n').toWellFormed() }));
 }

@@ -6,12 +6,19 @@
 
 import { existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pid, stdout } from 'node:process';
+import { pid } from 'node:process';
 import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { WASI } from 'node:wasi';
 
 /** What of the engine is kept: all but the fetch event, which answers one request per instance. The SDK has its own way. */
 const FEATURES = ['stdio', 'random', 'clocks', 'http'];
+
+/** Seconds that a top level may run: a loop without end must not hold up `numax dev` for ever. */
+const LIMIT = 60;
+
+/** Compiled engines by their folders. */
+const compiled = {};
 
 /** Makes the engine for the world `guest` of the folder `wit`, in `dir`: its code, what binds exports, what it is told. */
 async function make(dir, wit) {
@@ -52,11 +59,13 @@ export async function engine(dir, wit) {
   return { dir, env, exports };
 }
 
-/** The memory of the engine after it has run `work`/`bundle`. An exception comes with the lines of the sources. */
+/** The memory of the engine after it has run `work`/`bundle`, and what it printed. An exception comes with the lines of the sources. */
 export async function run({ dir, env }, work, bundle) {
   // Nearly all of the code runs once: to compile it better takes longer than it saves.
   for (const flag of ['--no-wasm-tier-up', '--no-wasm-dynamic-tiering']) setFlagsFromString(flag);
-  const code = await WebAssembly.compile(readFileSync(join(dir, 'engine.wasm')));
+  // With these calls, which its WASI makes, Node 20 ends in a segmentation fault after a few builds.
+  setFlagsFromString('--no-turbo-fast-api-calls');
+  const code = (compiled[dir] ??= await WebAssembly.compile(readFileSync(join(dir, 'engine.wasm'))));
   const [input, output] = [join(work, 'input.txt'), join(work, 'output.txt')];
   writeFileSync(input, `--initializer-script-path /engine/initializer.js --strip-path-prefix / /${bundle}`);
   const [stdin, said] = [openSync(input), openSync(output, 'w')];
@@ -74,13 +83,16 @@ export async function run({ dir, env }, work, bundle) {
   const instance = await WebAssembly.instantiate(code, imports);
   try {
     wasi.initialize(instance);
-    instance.exports['componentize.wizer']();
+    runInNewContext('start()', { start: instance.exports['componentize.wizer'] }, { timeout: LIMIT * 1000 });
     if (instance.exports.check_init() === 0) {
-      stdout.write(readFileSync(output));
-      return new Uint8Array(instance.exports.memory.buffer);
+      return { memory: new Uint8Array(instance.exports.memory.buffer), printed: readFileSync(output, 'utf8') };
     }
     throw new Error('the engine does not find what the module exports');
   } catch (e) {
+    if (e.code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw new Error(`the module's top level has not ended after ${LIMIT} s`);
     throw new Error(readFileSync(output, 'utf8') || e.message);
+  } finally {
+    // Input, output and the two folders, by their numbers in the engine.
+    for (const fd of [0, 1, 3, 4]) wasi.wasiImport.fd_close(fd);
   }
 }

@@ -1,7 +1,7 @@
 //! The whole of `numax build`: language, cache, tools, output, policy.
 
 use crate::cache::Cache;
-use crate::{BuildCtx, BuildError, BuildOptions, Language, Project, files, policy, sdk, wit::Wit};
+use crate::{BuildCtx, BuildError, BuildOptions, Language, Project, files, policy, sdk};
 use numax_runtime::Artifact;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,7 +44,7 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
             true
         }
         None => {
-            let made = toolchain.build(&project, &Wit, &mut ctx)?;
+            let made = toolchain.build(&project, &mut ctx)?;
             Artifact::without_policy(&made)?.check()?;
             copy(&made, &wasm)?;
             // After an edit during the build nobody knows which of the two versions the tools have read.

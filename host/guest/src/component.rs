@@ -12,10 +12,10 @@ use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 ///
 /// # Errors
 /// When the module exports no handler or does not fit the worlds. `shown` names it there.
-pub fn encode_reactor(wit: Wit, core: &[u8], shown: &Path) -> Result<Vec<u8>, BuildError> {
+pub fn encode_reactor(core: &[u8], shown: &Path) -> Result<Vec<u8>, BuildError> {
     let unfit = |detail: String| BuildError::Component { file: shown.to_path_buf(), detail };
     let names = core_exports(core).map_err(&unfit)?;
-    let (mut resolve, package) = wit.resolve()?;
+    let (mut resolve, package) = Wit.resolve()?;
     let everything = resolve.select_world(&[package], Some("everything")).map_err(internal)?;
     let mut exports = resolve.worlds[everything].exports.clone();
     exports.retain(|key, _| {

@@ -25,6 +25,15 @@ pub fn stop() {
     }
 }
 
+/// Makes a program one that [`stop`] ends.
+pub(crate) fn stoppable(child: Child) -> Arc<Mutex<Child>> {
+    let child = Arc::new(Mutex::new(child));
+    let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
+    running.retain(|other| other.strong_count() > 0);
+    running.push(Arc::downgrade(&child));
+    child
+}
+
 /// A program that has ended.
 pub(crate) struct Finished {
     pub status: ExitStatus,
@@ -40,12 +49,7 @@ pub(crate) fn run(command: &mut Command, mut line: impl FnMut(&str)) -> Result<F
     let started = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = started.map_err(BuildError::io("start", &program))?;
     let (out, err) = (child.stdout.take(), child.stderr.take());
-    let child = Arc::new(Mutex::new(child));
-    {
-        let mut running = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
-        running.retain(|other| other.strong_count() > 0);
-        running.push(Arc::downgrade(&child));
-    }
+    let child = stoppable(child);
     let (sender, lines) = channel();
     let (mut stdout, mut out_tail, mut err_tail) = (String::new(), VecDeque::new(), VecDeque::new());
     thread::scope(|s| {

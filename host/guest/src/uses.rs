@@ -19,8 +19,8 @@ impl Uses {
     ///
     /// # Errors
     /// [`BuildError::Wit`] for an interface that is not there.
-    pub(crate) fn resolve(&self, wit: Wit) -> Result<(Resolve, WorldId), BuildError> {
-        let (mut resolve, _) = wit.resolve()?;
+    pub(crate) fn resolve(&self) -> Result<(Resolve, WorldId), BuildError> {
+        let (mut resolve, _) = Wit.resolve()?;
         let package = resolve.push_source("guest.wit", &guest(&self.world(&resolve)?)).map_err(internal)?;
         let world = resolve.select_world(&[package], Some("guest")).map_err(internal)?;
         Ok((resolve, world))
@@ -62,7 +62,7 @@ mod tests {
         let world = "  import numax:runtime/counters@0.2.0;\n  import wasi:random/random@0.2.12;\n  import \
                      wasi:http/types@0.2.12;\n  export wasi:http/incoming-handler@0.2.12;\n";
         assert_eq!(uses.world(&Wit.resolve().unwrap().0).unwrap(), world);
-        let error = Uses { imports: names(&["nothing"]), exports: vec![] }.resolve(Wit).unwrap_err();
+        let error = Uses { imports: names(&["nothing"]), exports: vec![] }.resolve().unwrap_err();
         assert!(error.to_string().contains("nothing"), "{error}");
     }
 }

@@ -4,7 +4,6 @@
 use crate::cache::Inputs;
 use crate::lang::Toolchain;
 use crate::tools::GO;
-use crate::wit::Wit;
 use crate::{BuildCtx, BuildError, Project, component};
 use serde::Deserialize;
 use std::fs;
@@ -42,7 +41,7 @@ impl Toolchain for Go {
         Ok(inputs)
     }
 
-    fn build(&self, project: &Project, wit: &Wit, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
+    fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
         refuse_own_server(project)?;
         let core = ctx.work_dir()?.join("core.wasm");
         let godebug = match default_godebug(project, ctx)?.as_str() {
@@ -60,7 +59,7 @@ impl Toolchain for Go {
         ctx.run(&mut go, "Repair what the compiler names above and build again.")?;
         ctx.step("make the component");
         let bytes = fs::read(&core).map_err(BuildError::io("read", &core))?;
-        let bytes = component::encode_reactor(*wit, &bytes, &core)?;
+        let bytes = component::encode_reactor(&bytes, &core)?;
         let out = core.with_file_name("component.wasm");
         fs::write(&out, bytes).map_err(BuildError::io("write", &out))?;
         Ok(out)

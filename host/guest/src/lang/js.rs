@@ -14,8 +14,8 @@ use serde::Deserialize;
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
+mod driver;
 mod entry;
 mod tools;
 mod wrap;
@@ -53,7 +53,7 @@ impl Toolchain for JavaScript {
         Ok(inputs)
     }
 
-    fn build(&self, project: &Project, wit: &Wit, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
+    fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
         let entry = entry::find(&project.dir)?;
         let tools = tools::Tools::ready(ctx)?;
         let missing = entry::missing(&project.dir)?;
@@ -68,8 +68,8 @@ impl Toolchain for JavaScript {
         }
         // One engine has everything that numax offers, and so fits every module.
         let world = work.join("wit");
-        wit.write_guest_world(&world, &everything())?;
-        let files: Vec<_> = wit.files().collect();
+        Wit.write_guest_world(&world, &everything())?;
+        let files: Vec<_> = Wit.files().collect();
         let engine = tools.dir.join(format!("engine-{}", embedded::hash(&[&files, tools::ENGINE])));
         ctx.step(if engine.exists() {
             "bundle the module and run its top level"
@@ -79,14 +79,14 @@ impl Toolchain for JavaScript {
         let config = json!({
             "entry": entry, "sdk": package.join("src"), "engine": engine, "wit": world, "work": work,
         });
-        ctx.run(&mut tools.driver(&config), "Repair what is named above and build again.")?;
+        driver::build(project, &tools, &config, ctx)?;
         let report = read_report(&work.join("report.json"))?;
         keep_outside(&work, project, &package, &report.sources)?;
 
         let component = work.join(format!("{}.wasm", project.name));
         let read = |path: &Path| fs::read(path).map_err(BuildError::io("read", path));
         let (code, memory) = (read(&engine.join("engine.wasm"))?, read(&work.join("memory"))?);
-        let bytes = wrap::component(*wit, &code, &memory, &report.uses, &report.without, &component)?;
+        let bytes = wrap::component(&code, &memory, &report.uses, &report.without, &component)?;
         fs::write(&component, bytes).map_err(BuildError::io("write", &component))?;
         Ok(component)
     }
@@ -107,15 +107,4 @@ fn keep_outside(work: &Path, project: &Project, sdk: &Path, sources: &[PathBuf])
         .map(|p| format!("{}\n", p.display()))
         .collect();
     write_changed(&work.join(OUTSIDE), &outside)
-}
-
-impl tools::Tools {
-    /// The driver that knows how to call esbuild and the engine.
-    fn driver(&self, config: &serde_json::Value) -> Command {
-        let mut command = Command::new(&self.node);
-        // Options for a developer's own node programs may not reach these. Node's WASI says at each use that it may change.
-        command.env_remove("NODE_OPTIONS").current_dir(&self.dir);
-        command.arg("--no-warnings").arg(&self.driver).arg(config.to_string());
-        command
-    }
 }

@@ -1,7 +1,6 @@
 //! The languages that guests are written in, and what each needs to become a component.
 
 use crate::cache::Inputs;
-use crate::wit::Wit;
 use crate::{BuildCtx, BuildError, Project};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -104,7 +103,7 @@ pub trait Toolchain: Sync {
     ///
     /// # Errors
     /// A tool that is missing or fails; a project that is not a numax guest.
-    fn build(&self, project: &Project, wit: &Wit, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError>;
+    fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError>;
 }
 
 #[cfg(test)]

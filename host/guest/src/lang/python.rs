@@ -7,7 +7,7 @@
 use crate::cache::Inputs;
 use crate::lang::Toolchain;
 use crate::uses::Uses;
-use crate::wit::{Wit, internal};
+use crate::wit::internal;
 use crate::{BuildCtx, BuildError, Language, Project, sdk};
 use serde::Deserialize;
 use std::fs;
@@ -52,7 +52,7 @@ impl Toolchain for Python {
         Ok(inputs)
     }
 
-    fn build(&self, project: &Project, wit: &Wit, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
+    fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
         let manifest = Manifest::read(&project.dir)?;
         let tools = Tools::ready(ctx)?;
         let work = ctx.work_dir()?;
@@ -68,11 +68,11 @@ impl Toolchain for Python {
         }
         install(&manifest.dependencies, &work, &tools, ctx)?;
 
-        let engine = Engine::ready(&tools, *wit, ctx)?;
+        let engine = Engine::ready(&tools, ctx)?;
         ctx.step("run its top level");
         let memory = engine.load(&text, &work, ctx)?;
         let component = work.join(format!("{}.wasm", project.name));
-        let bytes = engine.component(*wit, &report.uses, &memory)?;
+        let bytes = engine.component(&report.uses, &memory)?;
         fs::write(&component, bytes).map_err(BuildError::io("write", &component))?;
         Ok(component)
     }

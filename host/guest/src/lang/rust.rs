@@ -3,11 +3,12 @@
 use crate::cache::Inputs;
 use crate::lang::Toolchain;
 use crate::tools::{CARGO, RUSTC, RUSTUP};
-use crate::wit::Wit;
 use crate::{BuildCtx, BuildError, Project};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+mod seed;
 
 /// The tools of Rust.
 pub struct Rust;
@@ -19,10 +20,7 @@ impl Toolchain for Rust {
     fn inputs(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<Inputs, BuildError> {
         let meta = Metadata::of(project, ctx)?;
         let mut inputs = Inputs::new();
-        // Asked in the project's folder: a rust-toolchain.toml there decides.
-        let mut rustc = Command::new(RUSTC.find()?);
-        rustc.current_dir(&project.dir).arg("--version");
-        let version = ctx.ask(&mut rustc, "Check the installation of Rust.")?;
+        let version = version(project, ctx)?;
         RUSTC.fits(&version)?;
         inputs.fact("rustc", version);
         for name in ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS", "RUSTUP_TOOLCHAIN"] {
@@ -41,16 +39,20 @@ impl Toolchain for Rust {
         Ok(inputs)
     }
 
-    fn build(&self, project: &Project, _wit: &Wit, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
+    fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
         add_target(project, ctx)?;
         let meta = Metadata::of(project, ctx)?;
         let artifact = meta.artifact(project)?;
         ctx.step("cargo build");
+        let seed = seed::Seed::plant(project, &meta, ctx);
         let mut cargo = cargo(project)?;
         // What is wrong, and not what goes well.
         cargo.args(["build", "--release", "--target", TARGET, "--quiet"]);
         cargo.args(["--color", if ctx.colour() { "always" } else { "never" }]);
         ctx.run(&mut cargo, "Repair what the compiler names above and build again.")?;
+        if let Some(Err(error)) = seed.map(|seed| seed.keep(project, &meta, ctx)) {
+            tracing::debug!(%error, "the next project compiles its packages itself");
+        }
         Ok(meta.target_directory.join(TARGET).join("release").join(artifact))
     }
 }
@@ -61,6 +63,12 @@ fn cargo(project: &Project) -> Result<Command, BuildError> {
     let mut command = Command::new(CARGO.find()?);
     command.current_dir(&project.dir).env_remove("CARGO_TARGET_DIR").env_remove("CARGO_BUILD_TARGET_DIR");
     Ok(command)
+}
+
+/// What the compiler says of itself in the project's folder: a rust-toolchain.toml there decides.
+fn version(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<String, BuildError> {
+    let mut rustc = Command::new(RUSTC.find()?);
+    ctx.ask(rustc.current_dir(&project.dir).arg("--version"), "Check the installation of Rust.")
 }
 
 /// Installs the wasm target if this toolchain does not have it.
@@ -88,6 +96,8 @@ struct Metadata {
 
 #[derive(Deserialize)]
 struct Package {
+    id: String,
+    dependencies: Vec<serde::de::IgnoredAny>,
     source: Option<String>,
     manifest_path: PathBuf,
     targets: Vec<Target>,

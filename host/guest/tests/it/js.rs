@@ -117,7 +117,10 @@ fn an_import_that_needs_a_file_later_is_warned_of() {
         return;
     }
     let source = "export const run = async (name) => {\n  await import(name);\n};\n";
-    let dir = project("js-late", &[("package.json", "{}"), ("main.js", source)]);
+    // New in each run, so that the cache does not have it.
+    let source = format!("{source}export {{ init }} from 'other'; // {:?}", std::time::SystemTime::now());
+    let other = ("node_modules/other/index.js", "export const init = (name) => import(name);");
+    let dir = project("js-late", &[("package.json", "{}"), ("main.js", &source), other]);
     let heard = Arc::new(Mutex::new(String::new()));
     let lines = Arc::clone(&heard);
     let on_progress = Box::new(move |progress: Progress<'_>| {
@@ -127,5 +130,21 @@ fn an_import_that_needs_a_file_later_is_warned_of() {
     });
     build(&dir, BuildOptions { on_progress: Some(on_progress), ..BuildOptions::default() }).unwrap();
     let heard = heard.lock().unwrap();
-    assert!(heard.contains("main.js:2:9: this import needs a file"), "{heard}");
+    assert!(
+        heard.contains("main.js:2:9: this import needs a file") && !heard.contains("node_modules"),
+        "{heard}"
+    );
+}
+
+#[test]
+fn one_process_builds_version_after_version_and_each_in_a_fresh_engine() {
+    if node() {
+        for version in 0..15 {
+            let main = format!(
+                "export const run = () => {{}};\nglobalThis.seen ??= {version};\nthrow new Error(`saw ${{seen}}.`);"
+            );
+            let text = failure("js-versions", &[("main.js", &main)]);
+            assert!(text.contains(&format!("saw {version}.")), "{text}");
+        }
+    }
 }

@@ -29,8 +29,6 @@ const DONE: &str = ".installed";
 
 /// The tools, ready to run.
 pub struct Tools {
-    /// Node.
-    pub node: PathBuf,
     /// The folder that holds `node_modules`.
     pub dir: PathBuf,
     /// The program that calls what is in there.
@@ -43,23 +41,23 @@ pub fn hash() -> String {
 }
 
 impl Tools {
-    /// Finds Node and, the first time, installs the packages.
+    /// Installs the packages, the first time.
     ///
     /// # Errors
     /// When Node or npm is missing or too old, or the installation fails.
     pub fn ready(ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
-        let (node, _) = NODE.ready()?;
         // Named after what is installed: another driver needs no other installation.
         let (dir, _lock) = ctx.tools(&format!("js-{}", embedded::hash(&[PACKAGES])))?;
         let driver = embedded::write_apart(DRIVER, &dir)?.join("build.mjs");
         if !dir.join(DONE).is_file() {
             install(&dir, ctx)?;
         }
-        Ok(Self { node, dir, driver })
+        Ok(Self { dir, driver })
     }
 }
 
 fn install(dir: &Path, ctx: &mut BuildCtx<'_>) -> Result<(), BuildError> {
+    NODE.ready()?;
     embedded::write(PACKAGES, dir)?;
     ctx.step("install ComponentizeJS and esbuild from npm (53 MB, once)");
     npm(dir, &["ci"], ctx)?;

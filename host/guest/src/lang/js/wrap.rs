@@ -7,7 +7,7 @@
 use crate::BuildError;
 use crate::snapshot::{core, module_with_memory, sections, traps};
 use crate::uses::Uses;
-use crate::wit::{Wit, internal};
+use crate::wit::internal;
 use std::collections::BTreeMap;
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
@@ -46,7 +46,6 @@ const CONSTANT: i64 = 1_700_000_000_000_000_000;
 /// # Errors
 /// When it does not fit together.
 pub fn component(
-    wit: Wit,
     engine: &[u8],
     memory: &[u8],
     uses: &Uses,
@@ -56,7 +55,7 @@ pub fn component(
     let unfit = |detail: String| BuildError::Component { file: shown.to_path_buf(), detail };
     let theirs = THEIRS.map(String::from);
     let uses = Uses { imports: [&uses.imports[..], &theirs].concat(), exports: uses.exports.clone() };
-    let (resolve, world) = uses.resolve(wit)?;
+    let (resolve, world) = uses.resolve()?;
     let offered: Vec<String> = resolve.worlds[world]
         .imports
         .keys()

@@ -35,8 +35,8 @@ pub(super) struct Engine(PathBuf);
 
 impl Engine {
     /// Finds it, or makes it.
-    pub(super) fn ready(tools: &Tools, wit: Wit, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
-        let (files, sdk) = (wit.files().collect::<Vec<_>>(), sdk::files(Language::Python));
+    pub(super) fn ready(tools: &Tools, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
+        let (files, sdk) = (Wit.files().collect::<Vec<_>>(), sdk::files(Language::Python));
         let version = embedded::hash(&[&files, sdk, &[(env!("CARGO_PKG_VERSION"), &tools::hash())]]);
         let (dir, _lock) = ctx.tools(&format!("py-engine-{version}"))?;
         if dir.join(LOADER).is_file() {
@@ -46,7 +46,7 @@ impl Engine {
         let (source, world) = (dir.join("source"), dir.join("wit"));
         embedded::write(sdk, &source)?;
         embedded::write(tools::ENGINE, &source)?;
-        wit.write_guest_world(&world, &(everything() + LOAD))?;
+        Wit.write_guest_world(&world, &(everything() + LOAD))?;
         let mut componentize = tools.componentize(&dir)?;
         componentize.arg("--wit-path").arg(&world);
         componentize.args(["--quiet", "--world", "guest", "--import-interface-name", HTTP_TYPES]);
@@ -96,8 +96,8 @@ impl Engine {
     }
 
     /// The component of a module that uses this, and left this memory.
-    pub(super) fn component(&self, wit: Wit, uses: &Uses, memory: &[u8]) -> Result<Vec<u8>, BuildError> {
-        let (resolve, world) = uses.resolve(wit)?;
+    pub(super) fn component(&self, uses: &Uses, memory: &[u8]) -> Result<Vec<u8>, BuildError> {
+        let (resolve, world) = uses.resolve()?;
         let world = &resolve.worlds[world];
         let pruned = self.pruned(|side, name| {
             let items = if side == Side::Import { &world.imports } else { &world.exports };

@@ -6,6 +6,7 @@ use crate::{BuildCtx, BuildError};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 macro_rules! files {
     ($folder:literal: $($name:literal)*) => {
@@ -43,13 +44,29 @@ pub fn hash() -> String {
     embedded::hash(&[PACKAGES, DRIVER, ENGINE])
 }
 
+/// Python itself, looked for once a process. What PATH has may be a script of a version manager, which takes a quarter of
+/// a build, and chooses another Python in the tools' folder.
+fn interpreter(ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
+    static FOUND: OnceLock<PathBuf> = OnceLock::new();
+    if let Some(found) = FOUND.get().filter(|found| found.exists()) {
+        return Ok(found.clone());
+    }
+    let mut python = Command::new(PYTHON.find()?);
+    python.args(["-c", "import sys; print('Python ' + sys.version.split()[0]); print(sys.executable)"]);
+    let said = ctx.ask(&mut python, PYTHON.get)?;
+    PYTHON.fits(&said)?;
+    let found = PathBuf::from(said.lines().last().unwrap_or_default());
+    FOUND.get_or_init(|| found.clone());
+    Ok(found)
+}
+
 impl Tools {
     /// Finds Python and, the first time, installs componentize-py.
     ///
     /// # Errors
     /// When Python or pip is missing or Python is too old, or the installation fails.
     pub fn ready(ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
-        let (python, _) = PYTHON.ready()?;
+        let python = interpreter(ctx)?;
         // Named after what is installed: another driver needs no other installation.
         let (dir, _lock) = ctx.tools(&format!("py-{}", embedded::hash(&[PACKAGES])))?;
         let driver = embedded::write_apart(DRIVER, &dir)?.join("build.py");

@@ -1,0 +1,83 @@
+//! The process of `build.mjs`. It stays for the next build, since starting Node and compiling the engine there are two thirds
+//! of its work, and ends with its input, so with this process at the latest.
+
+use super::tools::Tools;
+use crate::tools::NODE;
+use crate::{BuildCtx, BuildError, Project, exec};
+use serde::Deserialize;
+use serde_json::Value;
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The one that waits for work. Builds at the same time start others.
+static IDLE: Mutex<Option<Driver>> = Mutex::new(None);
+
+struct Driver {
+    child: Arc<Mutex<Child>>,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    built: bool,
+    /// For people: warnings, what the top level printed, what is wrong.
+    said: String,
+}
+
+/// Has a module built; `build.mjs` says what `config` holds.
+pub(super) fn build(
+    project: &Project,
+    tools: &Tools,
+    config: &Value,
+    ctx: &mut BuildCtx<'_>,
+) -> Result<(), BuildError> {
+    let idle = lock(&IDLE).take().filter(|driver| matches!(lock(&driver.child).try_wait(), Ok(None)));
+    let mut driver = idle.map_or_else(|| Driver::start(tools), Ok)?;
+    let Answer { built, said } = driver.ask(config).map_err(BuildError::io("run", &tools.driver))?;
+    *lock(&IDLE) = Some(driver);
+    said.lines().for_each(|line| ctx.output(line));
+    built.then_some(()).ok_or_else(|| BuildError::ToolFailed {
+        command: "the build".into(),
+        dir: project.dir.clone(),
+        status: "bundling, and the top level".into(),
+        tail: said,
+        hint: "Repair what is named above and build again.".into(),
+    })
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Driver {
+    fn start(tools: &Tools) -> Result<Self, BuildError> {
+        let (node, _) = NODE.ready()?;
+        let mut command = Command::new(&node);
+        // Options for a developer's own node programs may not reach these. Node's WASI says at each use that it may change.
+        command.env_remove("NODE_OPTIONS").current_dir(&tools.dir).arg("--no-warnings").arg(&tools.driver);
+        let started = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().and_then(|mut child| {
+            let (input, output) =
+                child.stdin.take().zip(child.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+            Ok(Self { child: exec::stoppable(child), input, output: BufReader::new(output) })
+        });
+        started.map_err(BuildError::io("start", &node))
+    }
+
+    fn ask(&mut self, config: &Value) -> io::Result<Answer> {
+        self.input.write_all(format!("{config}\n").as_bytes())?;
+        let mut line = String::new();
+        match self.output.read_line(&mut line)? {
+            0 => Err(io::Error::other("Node ended without an answer; build again")),
+            _ => Ok(serde_json::from_str(&line)?),
+        }
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        let mut child = lock(&self.child);
+        let _ = child.kill().and_then(|()| child.wait());
+    }
+}
