@@ -31,7 +31,7 @@ class Request:
         self.method = method
         """"GET", "POST", …"""
         path, _, query = target.partition("?")
-        self.path = path
+        self.path, self.query_string = path, query
         self.headers = list(headers)
         """All headers, as they came."""
         self.route = ["GET" if method == "HEAD" else method, *(unquote(part) for part in path.split("/") if part)]

@@ -60,6 +60,11 @@ class Interfaces(unittest.TestCase):
         for line in ("import lib.store\n", "from lib import store\n", "from lib.store import local\n"):
             self.assertEqual(self.interfaces(app=line + RUN, lib__store=helper), ["local", "run"], line)
 
+    def test_relative_imports_count(self) -> None:
+        for line in ("from . import store\n", "from .store import local\n"):
+            found = self.interfaces(app="import lib.api\n" + RUN, lib__api=line, lib__store="from numax import local\n")
+            self.assertEqual(found, ["local", "run"], line)
+
     def test_every_name_of_the_sdk_is_known(self) -> None:
         offered = {name for names in build.INTERFACES.values() for name in names}
         without = {"Change", "Denied", "HttpError", "Invalid", "Json", "Message", "NumaxError", "Peer", "Quota", "Request", "Response"}

@@ -3,6 +3,7 @@
 `numax build` calls `load` in an instance of the engine. The memory of that instance becomes the module's component.
 """
 
+import codecs
 import gc
 import importlib
 import inspect
@@ -25,6 +26,10 @@ from wit_world.imports import (
     changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, outgoing_handler, passwords,
     pn_counters, registers, sets, timers, turn,
 )
+
+# An encoding is imported when it is first used: those of host names, and the usual ones of files.
+for encoding in ("ascii", "cp437", "cp1252", "idna", "latin-1", "punycode", "unicode-escape", "utf-8-sig", "utf-16", "utf-16-be", "utf-16-le"):
+    codecs.lookup(encoding)
 
 INTERFACES = {
     interface.__name__.rpartition(".")[2]: interface

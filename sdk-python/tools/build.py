@@ -103,9 +103,11 @@ class Source:
         for node in ast.walk(self.tree):
             if isinstance(node, ast.Import):
                 yield from (alias.name for alias in node.names)
-            elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-                yield node.module
-                yield from (f"{node.module}.{alias.name}" for alias in node.names)
+            elif isinstance(node, ast.ImportFrom):
+                package = self.shown.split("/")[: -node.level] if node.level else []
+                module = ".".join(filter(None, [*package, node.module]))
+                yield module
+                yield from (f"{module}.{alias.name}" for alias in node.names)
 
     def dotted(self, node: ast.expr) -> str | None:
         """What a dotted name stands for, imports resolved: `r` → random.randint."""
@@ -200,8 +202,10 @@ def sources(project: Path, entry: Path) -> list[Source]:
             continue
         found[path] = Source(path, path.relative_to(project).as_posix())
         for name in found[path].modules():
-            base = project.joinpath(*name.split("."))
-            waiting += [p for p in (base.with_suffix(".py"), base / "__init__.py") if p.is_file()]
+            base = project
+            for part in filter(None, name.split(".")):
+                base /= part
+                waiting += [p for p in (base.with_suffix(".py"), base / "__init__.py") if p.is_file()]
     return list(found.values())
 
 
@@ -219,7 +223,8 @@ def handlers(entry: Source, used: set[str]) -> set[str]:
         raise Wrong(
             f"{entry.shown} has nothing that numax calls. Write for example:\n"
             f"    def http(request):\n        return 'hello'\n"
-            f"or define run, init or shutdown, or register a function with {', '.join(REGISTERED)}."
+            f"or define run, init or shutdown, or register a function with {', '.join(REGISTERED)}.\n"
+            f"For Flask and other WSGI apps see .numax/sdk/README.md."
         )
     return found
 

@@ -221,3 +221,35 @@ fn without_room_no_file_is_left_half_and_the_next_try_completes_the_project() {
     let ended = numax(folder.path(), "new shop --lang python").expect(0, &[]);
     assert!(!ended.out.contains("kept") && ended.out.contains("policy.toml"), "{}", ended.out);
 }
+
+#[test]
+fn flask_works_as_the_readme_says() {
+    if !there("python3") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    numax(folder.path(), "new shop --lang python").expect(0, &[]);
+    let shop = folder.path().join("shop");
+    let readme = fs::read_to_string(shop.join(".numax/sdk/README.md")).unwrap();
+    let block = readme.split("```").find(|block| block.contains("import Flask")).unwrap();
+    let route = "
+import flask, numax
+@app.put('/items/<item>')
+def add(item):
+    numax.Set('shop:items').add(item)
+    if flask.request.args.get('fail'):
+        raise numax.HttpError(409)
+    return list(numax.Set('shop:items'))
+";
+    fs::write(shop.join("app.py"), [block.trim_start_matches("python"), route].concat()).unwrap();
+    fs::write(shop.join("pyproject.toml"), "[project]\ndependencies = ['flask==3.1.2']\n").unwrap();
+    numax(&shop, "build --quiet").expect(0, &[]);
+    let mut run = super::program::numax(&shop);
+    run.args(["run", "dist/shop.wasm", "--http", "127.0.0.1:0"]).envs(home());
+    let mut node = Running::of(&shop, "node", run);
+    let line = node.line("listening on http://");
+    for (item, wanted) in [("tea?fail=1", "HTTP/1.1 409"), ("a%20b", "[\"a b\"]")] {
+        let answer = ask(line.rsplit("http://").next().unwrap(), &format!("PUT /items/{item}"));
+        assert!(answer.contains(wanted), "{answer}");
+    }
+}
