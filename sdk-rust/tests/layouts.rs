@@ -128,13 +128,13 @@ mod measurements {
     /// Adds what came in to this node's own field, and empties the inbox in the same turn.
     fn add_up() -> Result {
         let mut sum = 0;
-        for (_, value) in local::entries(below("in:")).collect::<Result<Vec<_>>>()? {
+        for (key, value) in local::entries(below("in:")).collect::<Result<Vec<_>>>()? {
             sum += value.text().parse::<u64>().unwrap_or(0);
+            local::remove(key)?;
         }
         let field = format!("2026-12-17T08/{}", info::node()?);
         let before = HOURS.get(&field)?.map_or(0, |old| old.text().parse().unwrap_or(0));
-        HOURS.set(field, (before + sum).to_string())?;
-        local::clear(below("in:")).map(drop)
+        HOURS.set(field, (before + sum).to_string())
     }
 }
 

@@ -12,6 +12,7 @@ mod first_hour;
 mod full_disk;
 mod guide;
 mod install;
+mod layouts;
 mod least;
 mod repeat;
 mod security;
@@ -76,6 +77,7 @@ const CASES: &[Case] = &[
     ("the_installer_installs_or_says_why_not", install::installer),
     ("the_guide_to_a_first_app_works_as_it_stands", guide::start),
     ("a_handler_is_all_or_nothing_in_four_languages", shops::all_or_nothing),
+    ("five_layouts_merge_on_two_nodes_and_errors_take_back_through_axum", layouts::on_two_nodes),
     ("a_visit_is_four_calls_in_four_languages", shops::four_calls),
     ("one_seed_is_one_run", repeat::seeds),
     ("node_of_another_cluster_gets_nowhere", security::other_cluster),

@@ -1,0 +1,116 @@
+//! The five layouts of `docs/guides/data.md` as an app of axum, which `xtask/src/product/layouts.rs` runs on two nodes.
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use numax::http::HttpError;
+use numax::{Change, Counter, List, Map, Place, Range, Result, Value, id, info, local};
+use std::time::Duration;
+
+const CARDS: List = List("board:b:cards");
+const BOARD: Map = Map("board:b");
+const WISHES: Map = Map("wishes:north");
+const TAKEN: Map = Map("taken:north");
+const ANSWERS: Map = Map("answers:north");
+const ROOM: Map = Map("room:r");
+const HOURS: Map = Map("hours:s");
+const ACCESS: Map = Map("access:note");
+const LISTED: Map = Map("notes:ann");
+const TRIES: Counter = Counter("tries");
+
+numax::on! {
+    http => numax::axum(app),
+    watch(WISHES) => decide,
+    every(Duration::from_millis(100)) => add_up,
+}
+
+fn app() -> axum::Router {
+    axum::Router::new()
+        .route("/board", get(board).post(add_card).put(drag_first))
+        .route("/owner", post(async || local::set("owner", "")))
+        .route("/wishes", post(async |who: String| WISHES.set(format!("friday/{who}"), "friday/window/20")))
+        .route("/answers", get(async || values(ANSWERS, Range::default())))
+        .route("/room", get(async || values(ROOM, Range { backwards: true, limit: 3, ..Range::default() })))
+        .route("/room/{id}", post(async |Path(id): Path<String>, text: String| ROOM.set(id, text)))
+        .route("/hours", get(sum).post(async |value: String| local::set(format!("in:{}", id()), value)))
+        .route("/access", post(async || ACCESS.set("ann", "write")).delete(async || ACCESS.remove("ann")))
+        .route("/note", get(note).post(async |title: String| LISTED.set("note", title)))
+        .route("/tries", get(async || TRIES.get().map(|tries| tries.to_string())).post(fail))
+}
+
+fn values(map: Map, within: Range) -> Result<String> {
+    let texts = map.entries(within).map(|entry| Ok(entry?.1.text().into_owned()));
+    Ok(texts.collect::<Result<Vec<_>>>()?.join(","))
+}
+
+fn field(map: Map, name: &str) -> Result<String> {
+    Ok(map.get(name)?.unwrap_or_default().text().into_owned())
+}
+
+async fn board() -> Result<String> {
+    let mut cards = Vec::new();
+    for (card, _) in CARDS.all()? {
+        let property = |name| field(BOARD, &format!("{card}/{name}"));
+        cards.push(format!("{}:{}", property("title")?, property("column")?));
+    }
+    Ok(cards.join(","))
+}
+
+async fn add_card(title: String) -> Result {
+    BOARD.set(format!("{}/title", CARDS.insert(Place::Last, "")?), title)
+}
+
+async fn drag_first(column: String) -> Result {
+    let (card, _) = &CARDS.all()?[0];
+    CARDS.move_to(card, Place::Last)?;
+    BOARD.set(format!("{card}/column"), column)
+}
+
+/// The owner answers every wish that has no answer, one after another.
+fn decide(_: &[Change]) -> Result {
+    for (id, table) in WISHES.all()? {
+        if local::contains("owner")? && !ANSWERS.contains(&id)? {
+            let free = !TAKEN.contains(table.text())?;
+            if free {
+                TAKEN.set(table.text(), &id)?;
+            }
+            ANSWERS.set(id, if free { "yes" } else { "taken" })?;
+        }
+    }
+    Ok(())
+}
+
+fn number(value: &Value) -> u64 {
+    value.text().parse().unwrap_or(0)
+}
+
+/// Adds what came in to this node's own field. It removes just what it has read: requests go on meanwhile.
+fn add_up() -> Result {
+    let own = format!("2026-12-17T08/{}", info::node()?);
+    for entry in local::entries(Range { prefix: "in:".into(), ..Range::default() }) {
+        let (key, value) = entry?;
+        HOURS.set(&own, (number(&HOURS.get(&own)?.unwrap_or_default()) + number(&value)).to_string())?;
+        local::remove(key)?;
+    }
+    Ok(())
+}
+
+async fn sum() -> Result<String> {
+    Ok(HOURS.all()?.values().map(number).sum::<u64>().to_string())
+}
+
+async fn note() -> Result<String> {
+    Ok(format!("{}:{}", field(LISTED, "note")?, field(ACCESS, "ann")?))
+}
+
+async fn fail(how: String) -> axum::response::Result<StatusCode> {
+    TRIES.increment(1)?;
+    match how.as_str() {
+        "conflict" => Err(HttpError(409, "not enough"))?,
+        "invalid" => CARDS.remove("no id")?,
+        "own" => Err(StatusCode::BAD_GATEWAY)?,
+        "panic" => panic!("as told"),
+        _ => {}
+    }
+    Ok(StatusCode::UNAUTHORIZED)
+}
