@@ -9,7 +9,8 @@ const LEFT_OUT: [&str; 8] =
     ["target", "node_modules", "__pycache__", "test", "tests", "tools", "Cargo.lock", "pyproject.toml"];
 
 fn main() -> io::Result<()> {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    // Relative to the crate, where this runs: a target folder that is moved must not name the checkout that it came from.
+    let here = Path::new(".");
     let sdks = ["rust", "go", "js", "python"].map(|language| {
         let folder = here.join(format!("../../sdk-{language}"));
         held(&language.to_uppercase(), &folder, |name| {
@@ -31,7 +32,10 @@ fn held(constant: &str, folder: &Path, wanted: fn(&str) -> bool) -> io::Result<S
     for name in files {
         let path = folder.join(&name);
         println!("cargo::rerun-if-changed={}", path.display());
-        let _ = writeln!(code, "    ({name:?}, include_str!({path:?})),");
+        let _ = writeln!(
+            code,
+            "    ({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), \"/\", {path:?}))),"
+        );
     }
     code.push_str("];\n");
     Ok(code)
