@@ -253,3 +253,25 @@ def add(item):
         assert!(answer.contains(wanted), "{answer}");
     }
 }
+
+#[test]
+fn a_second_rust_project_of_the_same_name_has_the_packages_of_the_first_and_its_own_code() {
+    let folder = tempfile::tempdir().unwrap();
+    // Both before either is built: cargo takes sources that are older than a build for unchanged.
+    let projects = ["one", "two"].map(|name| {
+        numax(folder.path(), &format!("new {name}/shop --lang rust --template command")).expect(0, &[]);
+        let shop = folder.path().join(name).join("shop");
+        fs::write(shop.join("src/main.rs"), format!("fn main() {{ print!({name:?}) }}")).unwrap();
+        (name, shop)
+    });
+    let [first, second] = projects.map(|(name, shop)| {
+        let mut build = super::program::numax(&shop);
+        build.arg("build").envs(home()).env("XDG_CACHE_HOME", folder.path());
+        Ended::from(build.output().unwrap()).expect(0, &[]);
+        assert_eq!(numax(&shop, "run target/shop.wasm").expect(0, &[]).out, name);
+        let compiled = fs::read_dir(shop.join("target/wasm32-wasip2/release/deps")).unwrap().flatten();
+        let json = compiled.filter(|file| file.file_name().to_string_lossy().starts_with("libserde_json"));
+        json.map(|file| file.metadata().unwrap().modified().unwrap()).max().unwrap()
+    });
+    assert_eq!(first, second, "compiled twice");
+}
