@@ -68,9 +68,6 @@ var (
 
 func at(p uintptr) *chunk { return (*chunk)(unsafe.Pointer(p)) }
 
-// ArenaBytes is the memory that the arena has from the system.
-func ArenaBytes() uint64 { return uint64(total) }
-
 // take is memory for the present owner; 0 when there is none. It must not allocate on the Go heap, schedule, or grow the
 // stack.
 //
