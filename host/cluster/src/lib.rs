@@ -31,24 +31,12 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
-mod close;
 mod cluster;
-mod compare;
 mod config;
 mod digest;
 mod event;
-mod fleeting;
-mod hello;
-mod join;
 mod link;
-mod members;
-mod missing;
-mod news;
-mod push;
 mod routes;
-mod serve;
-mod state;
-mod sync;
 
 pub use cluster::Cluster;
 pub use config::{Config, Identity};

@@ -31,10 +31,11 @@ pub(crate) struct Link {
     pub(crate) aliases_known: usize,
     /// Requests of the peer in this round that did not wait for an answer to the one before.
     pub(crate) requests: u32,
-    /// The page of its log that is on its way or being applied.
-    pub(crate) pull: Option<Pull>,
     /// The origins that its log was asked for last.
     pub(crate) pulling: VersionVector,
+    /// Until when no other peer is asked for these: a node that comes back after a long absence would get everything from
+    /// everybody. Without end while the page is being applied.
+    pub(crate) pulling_until: Millis,
     /// What the peer has and is to be pulled.
     pub(crate) ahead: VersionVector,
     /// The peer's log does not reach back to that.
@@ -65,14 +66,6 @@ pub(crate) struct Asked {
     pub(crate) heard: Millis,
     /// For a page of state: where it begins. None for a page of batches.
     pub(crate) state_from: Option<Bytes>,
-}
-
-/// A page of batches that we wait for. No other peer is asked for its origins meanwhile: a node that comes back after a
-/// long absence would get everything from everybody.
-#[derive(Debug)]
-pub(crate) struct Pull {
-    /// When another is asked as well. None once the page is here and being applied, which ends by itself.
-    pub(crate) until: Option<Millis>,
 }
 
 /// The request of a peer that is being served. One at a time: a new one replaces the last.
@@ -133,7 +126,7 @@ impl Link {
             aliases_told: 0,
             aliases_known: 0,
             requests: 0,
-            pull: None,
+            pulling_until: Millis(0),
             pulling: VersionVector::default(),
             behind: false,
             more: false,

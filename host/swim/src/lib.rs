@@ -22,15 +22,12 @@
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
 mod claim;
-mod dial;
 mod event;
 mod message;
 pub mod rings;
-mod spread;
 mod swim;
 mod table;
 mod time;
-mod watch;
 
 pub use claim::{
     Accuser, Claim, Life, MAX_ACCUSERS, MAX_ADDRESS, MAX_ADDRESSES, MAX_FACTS, MAX_NAME, Profile, Says,

@@ -1,6 +1,6 @@
 //! Batches that peers have and this node lacks. Most are on their way down a tree: they are pulled only when overdue.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
 use numax_crdt::{Origin, VersionVector};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ const NEEDLESS: u64 = 25;
 
 /// What is waited for.
 #[derive(Debug, Default)]
-pub(crate) struct Missing {
+pub(super) struct Missing {
     origins: BTreeMap<Origin, Wait>,
     /// How much longer than the least a push is waited for. Follows round trips, loss and load by their one effect that
     /// matters here: pulls that were not needed.
@@ -33,12 +33,12 @@ struct Wait {
 
 impl Missing {
     /// A batch was pushed for the first time.
-    pub(crate) fn count_push(&mut self, was_pulled: bool) {
+    pub(super) fn count_push(&mut self, was_pulled: bool) {
         self.pushed = (self.pushed.0 + 1, self.pushed.1 + u64::from(was_pulled));
     }
 
     /// Once a round: more patience if there was too little, else a little less.
-    pub(crate) fn adapt(&mut self) {
+    pub(super) fn adapt(&mut self) {
         let ((least, most), (pushed, pulled)) = (PATIENCE_MS, std::mem::take(&mut self.pushed));
         self.longer_ms = match pulled * NEEDLESS > pushed {
             true => (self.longer_ms * 3 / 2 + least).min(most - least),
@@ -49,7 +49,7 @@ impl Missing {
 
 impl Cluster {
     /// A peer has these batches. Those that no link will push are to be pulled at once.
-    pub(crate) fn expect(&mut self, link: LinkId, vector: &VersionVector) {
+    pub(super) fn expect(&mut self, link: LinkId, vector: &VersionVector) {
         let Some(state) = self.links.get_mut(&link) else { return };
         for (origin, seq) in vector.iter().filter(|(origin, seq)| *seq > self.own.get(origin)) {
             let wait =
@@ -65,7 +65,7 @@ impl Cluster {
     }
 
     /// Pulls what was waited for long enough, from whoever has it.
-    pub(crate) fn pull_overdue(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn pull_overdue(&mut self, fx: &mut Vec<Effect>) {
         let patience = PATIENCE_MS.0 + self.missing.longer_ms;
         let mut any = false;
         self.missing.origins.retain(|origin, wait| {

@@ -1,7 +1,8 @@
 //! Which links there should be: whom to dial, and whom to let go.
 
+use super::Swim;
 use crate::rings::neighbours;
-use crate::{Effect, Millis, Swim};
+use crate::{Effect, Millis};
 use numax_crdt::NodeId;
 use rand::RngExt;
 use rand::seq::IteratorRandom;
@@ -22,7 +23,7 @@ const TURN_MS: u64 = 2_000;
 const AT_ONCE: usize = 8;
 
 impl Swim {
-    pub(crate) fn take_contacts(&mut self, contacts: Vec<String>, fx: &mut Vec<Effect>) {
+    pub(super) fn take_contacts(&mut self, contacts: Vec<String>, fx: &mut Vec<Effect>) {
         let before = std::mem::take(&mut self.contacts);
         for address in contacts {
             let found = before.get(&address).copied().flatten();
@@ -52,7 +53,7 @@ impl Swim {
     }
 
     /// Dials a member where it says it is, and where it was found: behind address translation only that may work.
-    pub(crate) fn dial(&self, peer: NodeId, fx: &mut Vec<Effect>) {
+    pub(super) fn dial(&self, peer: NodeId, fx: &mut Vec<Effect>) {
         let said = self.table.get(peer).map(|member| member.profile().addresses()).unwrap_or_default();
         let found = self.contacts.iter().filter(|(at, found)| **found == Some(peer) && !said.contains(at));
         let addresses: Vec<String> = said.iter().chain(found.map(|(at, _)| at)).cloned().collect();
@@ -61,7 +62,7 @@ impl Swim {
         }
     }
 
-    pub(crate) fn choose_neighbours(&mut self) {
+    pub(super) fn choose_neighbours(&mut self) {
         let others = self.table.living().map(|(node, member)| (node, member.profile().listens()));
         let chosen = neighbours((self.node, self.profile.listens()), &others.collect::<Vec<_>>());
         let since = |peer| self.neighbours.get(&peer).copied().unwrap_or(self.now);
@@ -69,7 +70,7 @@ impl Swim {
     }
 
     /// Dials neighbours without a link. The one with the smaller id begins, and whoever cannot be dialled.
-    pub(crate) fn link_neighbours(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn link_neighbours(&mut self, fx: &mut Vec<Effect>) {
         let turn = |peer: NodeId, since: Millis| {
             !self.profile.listens() || self.node < peer || self.now.since(since) >= TURN_MS
         };
@@ -81,7 +82,7 @@ impl Swim {
 
     /// Ends links that we dialled and that were with no neighbour for long. Not while a neighbour is out of reach: behind
     /// a firewall such a link may be the only way to the others.
-    pub(crate) fn let_go(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn let_go(&mut self, fx: &mut Vec<Effect>) {
         let all_linked =
             !self.neighbours.is_empty() && self.neighbours.keys().all(|peer| self.links.contains_key(peer));
         for (peer, link) in self.links.iter_mut().filter(|(_, link)| link.dialed) {
@@ -95,7 +96,7 @@ impl Swim {
     }
 
     /// Dials somebody who is gone, or an address where nobody was found who lives: this joins what fell apart.
-    pub(crate) fn seek(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn seek(&mut self, fx: &mut Vec<Effect>) {
         self.backed_off.retain(|_, until| *until > self.now);
         fx.extend(self.table.forget(self.now).map(|node| Effect::Forgot { node }));
         let (lost, unexplored) = (self.table.lost(), self.unexplored());

@@ -1,6 +1,6 @@
 //! Links tell each other what advanced, so that a broken tree is noticed sooner than by a digest, and cheaper.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
 use numax_crdt::{Dot, Origin};
 use numax_wire::{Message, News};
@@ -15,11 +15,11 @@ const TELL_MS: u64 = 3 * TICK_MS;
 
 /// For how long an origin that has advanced is news: until every link has had its turn. This keeps the work from growing
 /// with all origins that there ever were.
-pub(crate) const RECENT_MS: u64 = 10_000;
+pub(super) const RECENT_MS: u64 = 10_000;
 
 /// What there is to tell.
 #[derive(Debug, Default)]
-pub(crate) struct Recent {
+pub(super) struct Recent {
     /// The origins that advanced lately: to which batch, and when.
     origins: BTreeMap<Origin, (u64, Millis)>,
     last: Option<Millis>,
@@ -29,14 +29,14 @@ pub(crate) struct Recent {
 
 impl Recent {
     /// Whether anything has advanced within so many milliseconds.
-    pub(crate) fn within(&self, ms: u64, now: Millis) -> bool {
+    pub(super) fn within(&self, ms: u64, now: Millis) -> bool {
         self.last.is_some_and(|last| now.since(last) <= ms)
     }
 }
 
 impl Cluster {
     /// This node has all batches of an origin up to this one.
-    pub(crate) fn advanced(&mut self, Dot { origin, seq }: Dot) {
+    pub(super) fn advanced(&mut self, Dot { origin, seq }: Dot) {
         self.own.set_max(origin, seq);
         self.recent.origins.insert(origin, (seq, self.now));
         // Aliases are few and never freed, and most origins that a node catches up with write no more.
@@ -47,11 +47,11 @@ impl Cluster {
         self.tick_soon();
     }
 
-    pub(crate) fn tick_soon(&mut self) {
+    pub(super) fn tick_soon(&mut self) {
         self.next_tick = self.next_tick.min(self.now.plus(TICK_MS));
     }
 
-    pub(crate) fn tick(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn tick(&mut self, fx: &mut Vec<Effect>) {
         self.next_tick = Millis::NEVER;
         self.recent.origins.retain(|_, (_, at)| self.now.since(*at) < RECENT_MS);
         if self.recent.within(TELL_MS, self.now) {
@@ -70,7 +70,7 @@ impl Cluster {
     }
 
     /// Tells a link what its peer may lack and has not heard of from us. Says whether there was any.
-    pub(crate) fn tell_news(&mut self, link: LinkId, fx: &mut Vec<Effect>) -> bool {
+    pub(super) fn tell_news(&mut self, link: LinkId, fx: &mut Vec<Effect>) -> bool {
         let Some(state) = self.links.get_mut(&link) else { return false };
         let mut news = News::default();
         for (&origin, &(seq, _)) in &self.recent.origins {
@@ -90,7 +90,7 @@ impl Cluster {
         any
     }
 
-    pub(crate) fn peer_news(&mut self, link: LinkId, news: News, fx: &mut Vec<Effect>) {
+    pub(super) fn peer_news(&mut self, link: LinkId, news: News, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get(&link) else { return };
         let mut vector = news.others;
         for (alias, seq) in news.aliased {
@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     /// Tells a link the aliases that are new to it.
-    pub(crate) fn tell_aliases(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    pub(super) fn tell_aliases(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         let first = std::mem::replace(&mut state.aliases_told, self.aliases.origins().len());
         if let Some(new @ [_, ..]) = self.aliases.origins().get(first..) {
@@ -111,7 +111,7 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn peer_aliases(
+    pub(super) fn peer_aliases(
         &mut self,
         link: LinkId,
         first: usize,

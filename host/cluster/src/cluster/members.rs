@@ -1,6 +1,6 @@
 //! Membership's place in the protocol. It speaks of nodes; the rest speaks of links.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Report};
 use bytes::Bytes;
 use numax_crdt::NodeId;
@@ -8,7 +8,7 @@ use numax_swim::{self as swim, MAX_ADDRESS, MAX_ADDRESSES, MAX_FACTS, MAX_NAME, 
 use numax_wire::Message;
 
 /// What a node says of itself, less what is too much for the others.
-pub(crate) fn profile(name: &str, mut addresses: Vec<String>, mut facts: Bytes) -> Profile {
+pub(super) fn profile(name: &str, mut addresses: Vec<String>, mut facts: Bytes) -> Profile {
     let name = name.get(..name.floor_char_boundary(MAX_NAME)).unwrap_or_default();
     addresses.retain(|address| address.len() <= MAX_ADDRESS);
     addresses.truncate(MAX_ADDRESSES);
@@ -18,7 +18,7 @@ pub(crate) fn profile(name: &str, mut addresses: Vec<String>, mut facts: Bytes) 
 
 impl Cluster {
     /// Tells all members this node's addresses and facts, if they are new.
-    pub(crate) fn describe(&mut self, addresses: Vec<String>, facts: Bytes, fx: &mut Vec<Effect>) {
+    pub(super) fn describe(&mut self, addresses: Vec<String>, facts: Bytes, fx: &mut Vec<Effect>) {
         let profile = profile(&self.identity.name, addresses, facts);
         if profile != *self.swim.profile() {
             self.tell_members(swim::Event::Profile(profile), fx);
@@ -26,7 +26,7 @@ impl Cluster {
     }
 
     /// Gives membership an event, and passes on what it wants done.
-    pub(crate) fn tell_members(&mut self, event: swim::Event, fx: &mut Vec<Effect>) {
+    pub(super) fn tell_members(&mut self, event: swim::Event, fx: &mut Vec<Effect>) {
         let mut effects = Vec::new();
         self.swim.step(self.now, event, &mut effects);
         for effect in effects {
@@ -51,7 +51,7 @@ impl Cluster {
     }
 
     /// The ready links with a node: one, unless an old one is not yet known to be gone, or two processes have its key.
-    pub(crate) fn links_with(&self, peer: NodeId) -> impl Iterator<Item = LinkId> {
+    pub(super) fn links_with(&self, peer: NodeId) -> impl Iterator<Item = LinkId> {
         self.links.iter().filter(move |(_, link)| link.peer == peer && link.ready()).map(|(id, _)| *id)
     }
 }

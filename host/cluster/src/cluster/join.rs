@@ -1,7 +1,7 @@
 //! Joining: modules of an empty node wait until it has what its first peer had, or until there was no peer for a
 //! while. Otherwise they would write defaults over existing data.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
 use crate::link::Link;
 use numax_crdt::VersionVector;
@@ -12,7 +12,7 @@ const AMONG_EMPTY_MS: u64 = 1_000;
 
 /// What modules wait for.
 #[derive(Debug)]
-pub(crate) struct Joining {
+pub(super) struct Joining {
     /// Whether they have to wait at all.
     waits: bool,
     started: Millis,
@@ -23,19 +23,19 @@ pub(crate) struct Joining {
 }
 
 impl Joining {
-    pub(crate) fn new(waits: bool, now: Millis) -> Self {
+    pub(super) fn new(waits: bool, now: Millis) -> Self {
         Self { waits, started: now, since: now, first: None }
     }
 
     /// That peer may be gone for good, with things that nobody else has.
-    pub(crate) fn lost(&mut self, link: LinkId) {
+    pub(super) fn lost(&mut self, link: LinkId) {
         self.first.take_if(|(first, _)| *first == link);
     }
 }
 
 impl Cluster {
     /// A peer and this node have compared what they have.
-    pub(crate) fn compared(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    pub(super) fn compared(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         state.compared = true;
         if let Some(joining) = &mut self.joining {
@@ -45,7 +45,7 @@ impl Cluster {
         self.go_on(fx);
     }
 
-    pub(crate) fn look_whether_joined(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn look_whether_joined(&mut self, fx: &mut Vec<Effect>) {
         let Some(joining) = &mut self.joining else { return };
         if self.links.values().any(Link::ready) {
             joining.since = self.now;

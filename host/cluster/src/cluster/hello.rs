@@ -1,13 +1,13 @@
 //! The handshake of a link: is the peer of this cluster, and is there a common protocol version?
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId};
 use crate::link::Link;
 use numax_crdt::NodeId;
 use numax_wire::{Hello, Message, WireError, negotiate};
 
 impl Cluster {
-    pub(crate) fn link_up(&mut self, link: LinkId, peer: NodeId, dialed: bool, fx: &mut Vec<Effect>) {
+    pub(super) fn link_up(&mut self, link: LinkId, peer: NodeId, dialed: bool, fx: &mut Vec<Effect>) {
         if self.links.contains_key(&link) {
             return;
         }
@@ -21,7 +21,7 @@ impl Cluster {
         fx.push(Effect::Send { link, message: Message::Hello(hello) });
     }
 
-    pub(crate) fn hello(&mut self, link: LinkId, hello: Hello, fx: &mut Vec<Effect>) {
+    pub(super) fn hello(&mut self, link: LinkId, hello: Hello, fx: &mut Vec<Effect>) {
         let Some(&Link { peer, dialed, .. }) = self.links.get(&link) else { return };
         match self.admit(&hello, peer) {
             Ok(protocol) => {

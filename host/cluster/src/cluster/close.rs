@@ -1,6 +1,6 @@
 //! Links that end by an error: who is told, and how long the peer is left alone.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Millis, Report};
 use numax_crdt::NodeId;
 use numax_wire::{Backoff, Message, WireError};
@@ -12,7 +12,7 @@ const AGAIN_MS: u64 = 60_000;
 
 /// The errors in a row with one peer.
 #[derive(Debug, Default)]
-pub(crate) struct Failures {
+pub(super) struct Failures {
     count: u32,
     /// Until when the peer is not dialled.
     until: Millis,
@@ -22,7 +22,7 @@ pub(crate) struct Failures {
 
 impl Cluster {
     /// The peer ends the link.
-    pub(crate) fn peer_error(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
+    pub(super) fn peer_error(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get(&link) else { return };
         self.failed(state.peer, error, false, fx);
         fx.push(Effect::Close { link, error: None });
@@ -30,7 +30,7 @@ impl Cluster {
     }
 
     /// Ends a link because of what its peer did.
-    pub(crate) fn refuse(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
+    pub(super) fn refuse(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get(&link) else { return };
         self.failed(state.peer, error.clone(), true, fx);
         close(link, error, fx);
@@ -38,19 +38,19 @@ impl Cluster {
     }
 
     /// Two processes with one key take turns on a link. Without a pause neither would keep it long enough to get anything.
-    pub(crate) fn give_way(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    pub(super) fn give_way(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(peer) = self.links.get(&link).map(|state| state.peer) else { return };
         let until = self.now.plus(self.rng.random_range(1_000..2_000));
         self.tell_members(numax_swim::Event::BackOff { peer, until }, fx);
         self.forget(link, fx);
     }
 
-    pub(crate) fn malformed(&mut self, link: LinkId, detail: String, fx: &mut Vec<Effect>) {
+    pub(super) fn malformed(&mut self, link: LinkId, detail: String, fx: &mut Vec<Effect>) {
         self.refuse(link, WireError::Malformed { detail }, fx);
     }
 
     /// Says goodbye to all.
-    pub(crate) fn stop(&mut self, why: &WireError, fx: &mut Vec<Effect>) {
+    pub(super) fn stop(&mut self, why: &WireError, fx: &mut Vec<Effect>) {
         self.tell_members(numax_swim::Event::Leave, fx);
         std::mem::take(&mut self.links).into_keys().for_each(|link| close(link, why.clone(), fx));
     }

@@ -1,7 +1,8 @@
 //! Who is there: neighbours are asked, and accused when they do not answer.
 
+use super::Swim;
 use crate::table::Taken;
-use crate::{Accuser, Effect, Member, Message, Millis, Swim};
+use crate::{Accuser, Effect, Member, Message, Millis};
 use numax_crdt::NodeId;
 
 /// How long a neighbour has to answer, in milliseconds: time to send a question three times over a bad line.
@@ -15,16 +16,16 @@ const WORST: u64 = 7;
 
 /// A neighbour that was asked, or dialled.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(super) struct Asked {
     /// The number of the question; none if it was dialled.
     id: Option<u64>,
     /// Until when it has to answer.
-    pub(crate) due: Millis,
+    pub(super) due: Millis,
 }
 
 impl Swim {
     /// Asks a neighbour whether it is there: by the link, or by dialling.
-    pub(crate) fn ask(&mut self, peer: NodeId, fx: &mut Vec<Effect>) {
+    pub(super) fn ask(&mut self, peer: NodeId, fx: &mut Vec<Effect>) {
         if self.asked.contains_key(&peer) {
             return;
         }
@@ -42,7 +43,7 @@ impl Swim {
         self.wake = self.wake.min(due);
     }
 
-    pub(crate) fn answered(&mut self, peer: NodeId, id: u64) {
+    pub(super) fn answered(&mut self, peer: NodeId, id: u64) {
         if self.asked.get(&peer).is_some_and(|asked| asked.id == Some(id)) {
             self.asked.remove(&peer);
             self.unwell = self.unwell.saturating_sub(1);
@@ -51,12 +52,12 @@ impl Swim {
     }
 
     /// Something says that the fault may be ours.
-    pub(crate) fn feel_worse(&mut self) {
+    pub(super) fn feel_worse(&mut self) {
         self.unwell = (self.unwell + 1).min(WORST);
     }
 
     /// Accuses neighbours that did not answer in time.
-    pub(crate) fn accuse_silent(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn accuse_silent(&mut self, fx: &mut Vec<Effect>) {
         let now = self.now;
         let silent = self.asked.extract_if(.., |_, asked| asked.due <= now).map(|(peer, _)| peer);
         let silent: Vec<NodeId> = silent.filter(|peer| self.neighbours.contains_key(peer)).collect();
@@ -71,7 +72,7 @@ impl Swim {
     }
 
     /// Once a second: asks the neighbour that was heard least lately, and looks after links that should be there.
-    pub(crate) fn watch(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn watch(&mut self, fx: &mut Vec<Effect>) {
         let silent = self.neighbours.keys().filter(|peer| !self.asked.contains_key(*peer));
         let silent = silent.filter_map(|peer| self.links.get(peer).map(|link| (link.heard, *peer))).min();
         // Also when all were heard just now: only answers restore our own health, and tell round trips.

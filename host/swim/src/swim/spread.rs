@@ -1,7 +1,8 @@
 //! How claims reach everybody: each link is told what is new, a little later, and what differs when digests do.
 
+use super::Swim;
 use crate::table::{digest, part, parts};
-use crate::{Accuser, Claim, Effect, Life, MAX_CLAIMS, Message, Millis, Says, Swim};
+use crate::{Accuser, Claim, Effect, Life, MAX_CLAIMS, Message, Millis, Says};
 use numax_crdt::NodeId;
 use std::collections::BTreeMap;
 
@@ -11,26 +12,26 @@ const GATHER_MS: u64 = 100;
 
 /// A connection with a node.
 #[derive(Debug)]
-pub(crate) struct Link {
+pub(super) struct Link {
     /// Of which members the peer is to be told, and whether their lives are new to it.
     owed: BTreeMap<NodeId, bool>,
     /// Whether we dialled. Who did knows why, and ends the link when that is over.
-    pub(crate) dialed: bool,
+    pub(super) dialed: bool,
     /// When something came last.
-    pub(crate) heard: Millis,
+    pub(super) heard: Millis,
     /// Since when it is with nobody who is a neighbour.
-    pub(crate) needless: Option<Millis>,
+    pub(super) needless: Option<Millis>,
 }
 
 impl Link {
-    pub(crate) fn new(now: Millis, dialed: bool) -> Self {
+    pub(super) fn new(now: Millis, dialed: bool) -> Self {
         Self { owed: BTreeMap::new(), dialed, heard: now, needless: None }
     }
 }
 
 impl Swim {
     /// Tells all linked nodes of a member, but for one that knows.
-    pub(crate) fn news(&mut self, node: NodeId, new_life: bool, knows: Option<NodeId>) {
+    pub(super) fn news(&mut self, node: NodeId, new_life: bool, knows: Option<NodeId>) {
         for (peer, link) in &mut self.links {
             if Some(*peer) == knows {
                 link.owed.remove(&node);
@@ -48,21 +49,21 @@ impl Swim {
     }
 
     /// This node has just told us all we know of a member.
-    pub(crate) fn spare(&mut self, peer: NodeId, node: NodeId) {
+    pub(super) fn spare(&mut self, peer: NodeId, node: NodeId) {
         if let Some(link) = self.links.get_mut(&peer) {
             link.owed.remove(&node);
         }
     }
 
     /// Tells one linked node of a member.
-    pub(crate) fn owe(&mut self, peer: NodeId, node: NodeId, new_life: bool) {
+    pub(super) fn owe(&mut self, peer: NodeId, node: NodeId, new_life: bool) {
         if let Some(link) = self.links.get_mut(&peer) {
             *link.owed.entry(node).or_default() |= new_life;
             self.gather();
         }
     }
 
-    pub(crate) fn flush_all(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn flush_all(&mut self, fx: &mut Vec<Effect>) {
         self.next_flush = Millis::NEVER;
         let owing = self.links.iter().filter(|(_, link)| !link.owed.is_empty());
         for peer in owing.map(|(peer, _)| *peer).collect::<Vec<_>>() {
@@ -91,17 +92,17 @@ impl Swim {
     }
 
     /// Says whom we take for living, so that the peer can tell us what differs.
-    pub(crate) fn compare(&self, peer: NodeId, parts: usize, answer: bool, fx: &mut Vec<Effect>) {
+    pub(super) fn compare(&self, peer: NodeId, parts: usize, answer: bool, fx: &mut Vec<Effect>) {
         let parts = digest(self.lives(), parts);
         fx.push(Effect::Send { peer, message: Message::Digest { parts, answer } });
     }
 
-    pub(crate) fn compare_all(&self, peer: NodeId, fx: &mut Vec<Effect>) {
+    pub(super) fn compare_all(&self, peer: NodeId, fx: &mut Vec<Effect>) {
         self.compare(peer, parts(self.table.count_living()), false, fx);
     }
 
     /// Answers a digest with those parts of our table that differ, and a first one with our own digest after that.
-    pub(crate) fn compared(&mut self, peer: NodeId, theirs: &[u64], answer: bool, fx: &mut Vec<Effect>) {
+    pub(super) fn compared(&mut self, peer: NodeId, theirs: &[u64], answer: bool, fx: &mut Vec<Effect>) {
         let ours = digest(self.lives(), theirs.len());
         if ours == theirs {
             return;

@@ -7,7 +7,7 @@
 //! A transfer starts over when no log reaches back to the batches that bring its pages to one vector, or when for a
 //! while no peer covers what the pages before do.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Millis, Report};
 use crate::link::{Asked, Link};
 use bytes::Bytes;
@@ -17,20 +17,20 @@ use rand::seq::SliceRandom;
 
 /// The transfer that this node receives.
 #[derive(Debug)]
-pub(crate) struct Transfer {
-    pub(crate) state: TransferState,
+pub(super) struct Transfer {
+    pub(super) state: TransferState,
     /// The replica has it; else it is only wanted.
     has_begun: bool,
     /// Whether it is the turn of state, and not of batches.
-    pub(crate) is_next: bool,
+    pub(super) is_next: bool,
     /// Where a page was asked for last.
-    pub(crate) sender: Option<LinkId>,
+    pub(super) sender: Option<LinkId>,
     /// Whose page the replica was given last.
     giver: Option<LinkId>,
     /// The peer whose rows differ from ours. While it is there no other is asked, who may have the same as we.
     differs: Option<LinkId>,
     /// The peer that has our vectors already.
-    pub(crate) informed: Option<LinkId>,
+    pub(super) informed: Option<LinkId>,
     /// The request under which a page is being taken, or the transfer finished.
     taking: Option<u64>,
     /// Since when attempts have failed, with no progress between. Time without anybody to ask begins no such count.
@@ -40,7 +40,7 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
-    pub(crate) fn new(state: TransferState, has_begun: bool) -> Self {
+    pub(super) fn new(state: TransferState, has_begun: bool) -> Self {
         Self {
             state,
             has_begun,
@@ -58,7 +58,7 @@ impl Transfer {
 
 impl Cluster {
     /// No log reaches back to what we lack.
-    pub(crate) fn begin_transfer(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn begin_transfer(&mut self, fx: &mut Vec<Effect>) {
         match &self.transfer {
             Some(transfer) if transfer.state.waits => self.abandon(fx),
             // What comes by the transfer is a part of what is lacking, and may lead to where the logs begin.
@@ -72,7 +72,7 @@ impl Cluster {
     }
 
     /// A peer has other rows under the same vector.
-    pub(crate) fn unite_with(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    pub(super) fn unite_with(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let request = self.next_request();
         let transfer = Transfer::new(TransferState::default(), true);
         self.transfer = Some(Transfer { differs: Some(link), taking: Some(request), ..transfer });
@@ -90,7 +90,7 @@ impl Cluster {
     }
 
     /// The replica says what transfer it has: it may have begun one, because it has lost rows, or abandoned one.
-    pub(crate) fn look_at_transfer(&mut self, state: Option<TransferState>) {
+    pub(super) fn look_at_transfer(&mut self, state: Option<TransferState>) {
         match (&self.transfer, state) {
             (Some(transfer), _) if transfer.taking.is_some() => {}
             (Some(transfer), Some(state)) if transfer.has_begun && transfer.state == state => {}
@@ -105,12 +105,12 @@ impl Cluster {
     }
 
     /// Nothing is lacking any more: a transfer of which no page is here has no point.
-    pub(crate) fn transfer_is_not_needed(&mut self) {
+    pub(super) fn transfer_is_not_needed(&mut self) {
         self.transfer.take_if(|transfer| !transfer.has_begun && transfer.taking.is_none());
     }
 
     /// Asks for the next page of state, if that is what has to be done.
-    pub(crate) fn ask_for_state(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn ask_for_state(&mut self, fx: &mut Vec<Effect>) {
         let request = self.next_request();
         let Some(transfer) = self.transfer.as_mut().filter(|transfer| transfer.taking.is_none()) else {
             return;
@@ -171,7 +171,7 @@ impl Cluster {
     }
 
     /// A peer has sent the page of its state that begins at `from`; none if it cannot.
-    pub(crate) fn state_page(
+    pub(super) fn state_page(
         &mut self,
         link: LinkId,
         from: &Bytes,
@@ -207,7 +207,7 @@ impl Cluster {
     }
 
     /// A page was taken, or a step towards the end was done; or not.
-    pub(crate) fn state_taken(
+    pub(super) fn state_taken(
         &mut self,
         request: u64,
         outcome: Result<Option<TransferState>, String>,
@@ -252,7 +252,7 @@ impl Cluster {
     }
 
     /// What we know has changed: logs may reach back far enough.
-    pub(crate) fn nobody_is_behind(&mut self) {
+    pub(super) fn nobody_is_behind(&mut self) {
         self.links.values_mut().for_each(|link| link.behind = false);
     }
 }

@@ -1,8 +1,12 @@
-//! The state machine: events to effects.
+//! The state machine: events to effects. Each module below adds one concern to it, and only they see its fields.
 
-use crate::spread::Link;
+mod dial;
+mod spread;
+mod watch;
+
+use self::spread::Link;
+use self::watch::Asked;
 use crate::table::{Table, Taken};
-use crate::watch::Asked;
 use crate::{Accuser, Claim, Effect, Event, Life, Member, Message, Millis, Profile, Report, Says, State};
 use numax_crdt::NodeId;
 use rand::rngs::ChaCha8Rng;
@@ -29,38 +33,38 @@ const AHEAD_MS: u64 = 1_000 * 365 * 86_400_000;
 /// Membership, as one node sees it.
 #[derive(Debug)]
 pub struct Swim {
-    pub(crate) node: NodeId,
+    node: NodeId,
     /// When this process began, by its own clock.
     began: u64,
-    pub(crate) life: Life,
-    pub(crate) profile: Arc<Profile>,
-    pub(crate) leaving: bool,
-    pub(crate) table: Table,
+    life: Life,
+    profile: Arc<Profile>,
+    leaving: bool,
+    table: Table,
     /// With whom there should be links, and since when.
-    pub(crate) neighbours: BTreeMap<NodeId, Millis>,
-    pub(crate) links: BTreeMap<NodeId, Link>,
-    pub(crate) asked: BTreeMap<NodeId, Asked>,
+    neighbours: BTreeMap<NodeId, Millis>,
+    links: BTreeMap<NodeId, Link>,
+    asked: BTreeMap<NodeId, Asked>,
     /// The last number of a question.
-    pub(crate) questions: u64,
+    questions: u64,
     /// Zero when we are well. Grows when neighbours do not answer, when we are accused, and when we stood still: then the
     /// fault may be ours, and others get more time.
-    pub(crate) unwell: u64,
+    unwell: u64,
     /// Addresses to try, and who was found there.
-    pub(crate) contacts: BTreeMap<String, Option<NodeId>>,
+    contacts: BTreeMap<String, Option<NodeId>>,
     /// Who is not dialled, and until when.
-    pub(crate) backed_off: BTreeMap<NodeId, Millis>,
+    backed_off: BTreeMap<NodeId, Millis>,
     /// Members came or went since neighbours were chosen.
     moved: bool,
     /// When we last outdid another process under our id.
     outdid: Option<Millis>,
     reported: BTreeMap<Report, Millis>,
-    pub(crate) rng: ChaCha8Rng,
-    pub(crate) now: Millis,
-    pub(crate) wake: Millis,
-    pub(crate) next_flush: Millis,
+    rng: ChaCha8Rng,
+    now: Millis,
+    wake: Millis,
+    next_flush: Millis,
     next_watch: Millis,
     next_compare: Millis,
-    pub(crate) next_seek: Millis,
+    next_seek: Millis,
 }
 
 impl Swim {
@@ -282,7 +286,7 @@ impl Swim {
     }
 
     /// Says so if the state of a member is not what it was.
-    pub(crate) fn changed(&mut self, node: NodeId, before: Option<State>, fx: &mut Vec<Effect>) {
+    fn changed(&mut self, node: NodeId, before: Option<State>, fx: &mut Vec<Effect>) {
         let Some(state) = self.table.get(node).map(Member::state) else { return };
         if before != Some(state) {
             self.moved |= before.is_some_and(State::lives) != state.lives();
@@ -342,7 +346,7 @@ impl Swim {
     }
 
     /// After about so many milliseconds: up to a fifth sooner or later, so that nodes do not fall into step.
-    pub(crate) fn about(&mut self, ms: u64) -> Millis {
+    fn about(&mut self, ms: u64) -> Millis {
         self.now.plus(ms - ms / 5 + self.rng.random_range(0..=2 * (ms / 5)))
     }
 }

@@ -1,11 +1,11 @@
 //! The receiving side of sync: digests, vectors and pages of others' logs.
 
-use crate::Cluster;
+use super::Cluster;
+use super::news::RECENT_MS;
+use super::push::Source;
 use crate::digest::{digest, in_parts, part};
-use crate::event::{Effect, LinkId};
-use crate::link::{Asked, Link, Pull};
-use crate::news::RECENT_MS;
-use crate::push::Source;
+use crate::event::{Effect, LinkId, Millis};
+use crate::link::{Asked, Link};
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_wire::{Answer, End, Message};
@@ -24,7 +24,7 @@ const MAX_ORIGINS: usize = 1_000_000;
 
 impl Cluster {
     /// Asks a peer whether it has the same as we.
-    pub(crate) fn ask_somebody(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn ask_somebody(&mut self, fx: &mut Vec<Effect>) {
         let able = |(_, link): &(&LinkId, &Link)| link.ready();
         // All links: behind two of one name there may be two copies of a node.
         let links: Vec<LinkId> = self.links.iter().filter(able).map(|(id, _)| *id).collect();
@@ -41,11 +41,11 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn send_digest(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    pub(super) fn send_digest(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         fx.push(Effect::Send { link, message: Message::Digest(digest(&self.own)) });
     }
 
-    pub(crate) fn peer_digest(&mut self, link: LinkId, theirs: &[u64], fx: &mut Vec<Effect>) {
+    pub(super) fn peer_digest(&mut self, link: LinkId, theirs: &[u64], fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         let first = !std::mem::replace(&mut state.answered, true);
         let ours = in_parts(&self.own, theirs.len());
@@ -69,7 +69,7 @@ impl Cluster {
         fx.push(Effect::Send { link, message: Message::Vector(vector) });
     }
 
-    pub(crate) fn peer_vector(&mut self, link: LinkId, vector: &VersionVector, fx: &mut Vec<Effect>) {
+    pub(super) fn peer_vector(&mut self, link: LinkId, vector: &VersionVector, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         state.known.merge(vector);
         if state.known.len() > MAX_ORIGINS {
@@ -80,7 +80,7 @@ impl Cluster {
     }
 
     /// Asks for whatever is lacking: for batches and for state in turn, while there is both to ask for.
-    pub(crate) fn go_on(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn go_on(&mut self, fx: &mut Vec<Effect>) {
         if self.transfer.as_ref().is_some_and(|transfer| transfer.is_next) {
             self.ask_for_state(fx);
             self.pull(fx);
@@ -93,10 +93,10 @@ impl Cluster {
 
     /// Asks peers that have what we lack for batches, unless these are on their way. If no log reaches back so far, state
     /// has to be transferred.
-    pub(crate) fn pull(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn pull(&mut self, fx: &mut Vec<Effect>) {
         let (mut busy, mut links) = (Vec::new(), Vec::new());
         for (id, link) in &self.links {
-            if link.pull.as_ref().is_some_and(|pull| pull.until.is_none_or(|until| until > self.now)) {
+            if link.pulling_until > self.now {
                 busy.push(*id);
             } else if !link.ahead.is_empty() || link.behind {
                 links.push(*id);
@@ -144,10 +144,9 @@ impl Cluster {
     /// Asks for a page of a peer's log.
     fn ask_for_batches(&mut self, link: LinkId, from: VersionVector, fx: &mut Vec<Effect>) {
         let id = self.next_request();
-        let until = Some(self.now.plus(self.config.pull_patience_ms));
         let Some(state) = self.links.get_mut(&link) else { return };
         state.asked = Some(Asked { id, heard: self.now, state_from: None });
-        state.pull = Some(Pull { until });
+        state.pulling_until = self.now.plus(self.config.pull_patience_ms);
         self.transfer.iter_mut().for_each(|transfer| transfer.is_next = true);
         let from = (!std::mem::take(&mut state.more)).then_some(from);
         if let Some(from) = &from {
@@ -163,7 +162,7 @@ impl Cluster {
     }
 
     /// A piece of an answer came.
-    pub(crate) fn piece(
+    pub(super) fn piece(
         &mut self,
         link: LinkId,
         id: u64,
@@ -183,7 +182,7 @@ impl Cluster {
         match (Answer::decode(answer), asked) {
             (Err(error), _) => self.refuse(link, error.into(), fx),
             (Ok(Answer::Batches { batches, end }), Some(Asked { state_from: None, .. })) => {
-                state.pull = Some(Pull { until: None });
+                state.pulling_until = Millis::NEVER;
                 if batches.is_empty() {
                     self.page_done(link, Some(end), false, fx);
                 } else {
@@ -200,10 +199,10 @@ impl Cluster {
 
     /// A page is applied, or brought nothing. One that brought nothing, and does not wait for the next, ends the matter for
     /// this round: asking again at once would bring the same.
-    pub(crate) fn page_done(&mut self, link: LinkId, page: Option<End>, gained: bool, fx: &mut Vec<Effect>) {
+    pub(super) fn page_done(&mut self, link: LinkId, page: Option<End>, gained: bool, fx: &mut Vec<Effect>) {
         let Some(end) = page else { return };
         if let Some(state) = self.links.get_mut(&link) {
-            state.pull = None;
+            state.pulling_until = self.now;
             match end {
                 End::Behind => state.behind = true,
                 _ if !gained && !state.more => state.ahead = VersionVector::default(),

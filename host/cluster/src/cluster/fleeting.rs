@@ -4,7 +4,7 @@
 //! to its other links, once. The trees of batches would be cheaper, but they are repaired by pulling what they lost, and
 //! here there is nothing to pull.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
 use bytes::Bytes;
 use numax_crdt::Origin;
@@ -17,7 +17,7 @@ const REMEMBER_MS: u64 = 60 * 60 * 1_000;
 
 /// What was published here and heard of others.
 #[derive(Debug)]
-pub(crate) struct Publishers {
+pub(super) struct Publishers {
     own: Origin,
     published: u64,
     /// The last number of each, and when it came. Links keep their order, so a smaller one is a copy, or too late.
@@ -25,11 +25,11 @@ pub(crate) struct Publishers {
 }
 
 impl Publishers {
-    pub(crate) fn new(own: Origin) -> Self {
+    pub(super) fn new(own: Origin) -> Self {
         Self { own, published: 0, heard: BTreeMap::new() }
     }
 
-    pub(crate) fn forget_silent(&mut self, now: Millis) {
+    pub(super) fn forget_silent(&mut self, now: Millis) {
         self.heard.retain(|_, (_, at)| now.since(*at) < REMEMBER_MS);
     }
 
@@ -46,7 +46,7 @@ impl Publishers {
 }
 
 impl Cluster {
-    pub(crate) fn publish(&mut self, topic: String, payload: Bytes, fx: &mut Vec<Effect>) {
+    pub(super) fn publish(&mut self, topic: String, payload: Bytes, fx: &mut Vec<Effect>) {
         if topic.len() > MAX_LABEL || payload.len() > MAX_PAYLOAD {
             return;
         }
@@ -56,7 +56,7 @@ impl Cluster {
         self.pass_on(&Fleeting { publisher, number, relay, topic, payload }, None, fx);
     }
 
-    pub(crate) fn fleeting(&mut self, link: LinkId, message: Fleeting, fx: &mut Vec<Effect>) {
+    pub(super) fn fleeting(&mut self, link: LinkId, message: Fleeting, fx: &mut Vec<Effect>) {
         if !self.publishers.is_new(&message, self.now) {
             return;
         }

@@ -1,6 +1,6 @@
 //! The sending side of sync: reads pages of log and state for peers, and sends them.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Report};
 use crate::link::Wanted;
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use rand::seq::SliceRandom;
 
 impl Cluster {
     /// A peer asks for a page.
-    pub(crate) fn asked(&mut self, link: LinkId, id: u64, wanted: Wanted, fx: &mut Vec<Effect>) {
+    pub(super) fn asked(&mut self, link: LinkId, id: u64, wanted: Wanted, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link).filter(|link| link.serving.last < id) else { return };
         state.serving.last = id;
         state.serving.waiting = Some((id, wanted));
@@ -51,7 +51,7 @@ impl Cluster {
     }
 
     /// A page of our log was read; none if it does not reach back so far.
-    pub(crate) fn log_read(&mut self, request: u64, page: Option<LogPage>, fx: &mut Vec<Effect>) {
+    pub(super) fn log_read(&mut self, request: u64, page: Option<LogPage>, fx: &mut Vec<Effect>) {
         let Some((link, id, _)) = self.reads.remove(&request) else { return };
         let (batches, next, end) = match page {
             None => (Vec::new(), None, End::Behind),
@@ -73,14 +73,14 @@ impl Cluster {
     }
 
     /// A page of our state was read.
-    pub(crate) fn state_read(&mut self, request: u64, page: Bytes, fx: &mut Vec<Effect>) {
+    pub(super) fn state_read(&mut self, request: u64, page: Bytes, fx: &mut Vec<Effect>) {
         let Some((link, id, _)) = self.reads.remove(&request) else { return };
         self.answer(link, id, &Answer::State(Some(page)), fx);
         self.serve_waiting(fx);
     }
 
     /// A page could not be read: the peer is not kept waiting.
-    pub(crate) fn not_read(&mut self, request: u64, reason: String, fx: &mut Vec<Effect>) {
+    pub(super) fn not_read(&mut self, request: u64, reason: String, fx: &mut Vec<Effect>) {
         let Some((link, id, nothing)) = self.reads.remove(&request) else { return };
         let peer = self.links.get(&link).map(|state| state.peer);
         fx.extend(peer.map(|peer| Effect::Report(Report::ReadFailed { peer, reason })));
@@ -106,7 +106,7 @@ impl Cluster {
     }
 
     /// Goes on with an answer as far as the transport has room: it would drop what is too much, and the answer with it.
-    pub(crate) fn send_pieces(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    pub(super) fn send_pieces(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         let piece = self.config.piece_bytes;
         while state.backlog <= self.config.backlog_bytes / 8

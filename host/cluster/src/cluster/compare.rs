@@ -3,7 +3,7 @@
 //! A digest reads all rows and is of use only while the peer has the same vector. So it is made when writes pause, and the
 //! more seldom the more rows there are. A running digest would cost every commit, and could not cover texts.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::digest::in_parts;
 use crate::event::{Effect, LinkId, Millis, Report};
 use numax_crdt::{Read, VersionVector};
@@ -14,11 +14,11 @@ const BYTES_PER_MS: u64 = 256;
 
 /// What this node knows of its own rows.
 #[derive(Debug, Default)]
-pub(crate) struct Comparison {
+pub(super) struct Comparison {
     /// When the vector was looked at last, and its digest then.
     looked: (Millis, u64),
     /// The request under which the rows are being read.
-    pub(crate) reading: Option<u64>,
+    pub(super) reading: Option<u64>,
     ours: Option<RowsDigest>,
     /// When they were read last, and how long they are left alone for that.
     read_at: Millis,
@@ -27,14 +27,14 @@ pub(crate) struct Comparison {
 
 impl Comparison {
     /// The rows may be others now, under the same vector.
-    pub(crate) fn forget(&mut self) {
+    pub(super) fn forget(&mut self) {
         (self.reading, self.ours) = (None, None);
     }
 }
 
 impl Cluster {
     /// Tells peers what the rows come to, if nothing was written for a while.
-    pub(crate) fn compare_rows(&mut self, fx: &mut Vec<Effect>) {
+    pub(super) fn compare_rows(&mut self, fx: &mut Vec<Effect>) {
         let (at, before) = self.comparison.looked;
         if self.now < at.plus(self.config.compare_after_ms) {
             return;
@@ -49,7 +49,7 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn peer_rows(&mut self, link: LinkId, theirs: RowsDigest, fx: &mut Vec<Effect>) {
+    pub(super) fn peer_rows(&mut self, link: LinkId, theirs: RowsDigest, fx: &mut Vec<Effect>) {
         // Half the pause, so that nodes fall into step: else each might always read at another vector.
         if theirs.vector == whole(&self.own)
             && let Some(ours) = self.own_rows(theirs.vector, self.comparison.pause_ms / 2, fx)
@@ -75,7 +75,7 @@ impl Cluster {
         ours
     }
 
-    pub(crate) fn rows_read(
+    pub(super) fn rows_read(
         &mut self,
         request: u64,
         vector: &VersionVector,

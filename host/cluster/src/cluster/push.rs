@@ -1,6 +1,6 @@
 //! New batches, out and in.
 
-use crate::Cluster;
+use super::Cluster;
 use crate::event::{Effect, LinkId, Report};
 use crate::routes::Arrival;
 use bytes::Bytes;
@@ -16,7 +16,7 @@ const FEW: usize = 32;
 
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(super) enum Source {
     Push,
     /// As the page that we wait for, with what comes after it.
     Page(End),
@@ -26,7 +26,7 @@ pub(crate) enum Source {
 
 /// Batches on their way into the log.
 #[derive(Debug)]
-pub(crate) struct Ingest {
+pub(super) struct Ingest {
     link: LinkId,
     bytes: usize,
     /// The last of them of each origin.
@@ -46,14 +46,14 @@ impl Cluster {
     }
 
     /// A peer grafts or prunes its link for these writers.
-    pub(crate) fn set_child(&mut self, link: LinkId, writers: &[NodeId], wanted: bool) {
+    pub(super) fn set_child(&mut self, link: LinkId, writers: &[NodeId], wanted: bool) {
         for writer in writers {
             self.routes.of(*writer, &mut self.rng).set_child(link, wanted);
         }
     }
 
     /// Sends batches that were just applied down their writers' trees.
-    pub(crate) fn push(&mut self, batches: &[(Dot, Bytes)], fx: &mut Vec<Effect>) {
+    pub(super) fn push(&mut self, batches: &[(Dot, Bytes)], fx: &mut Vec<Effect>) {
         let fanout = self.fanout();
         let mut chosen: BTreeMap<LinkId, Vec<&(Dot, Bytes)>> = BTreeMap::new();
         for batch @ (dot, _) in batches.iter().filter(|(dot, _)| !self.caught_up.covers(*dot)) {
@@ -102,7 +102,7 @@ impl Cluster {
 
     /// Hands batches to the replica and notes that the peer has them. They are handed over even if we have them: the
     /// replica compares them with what it has, which is how two payloads under one dot are found.
-    pub(crate) fn ingest(
+    pub(super) fn ingest(
         &mut self,
         link: LinkId,
         mut batches: Vec<Bytes>,
@@ -156,7 +156,7 @@ impl Cluster {
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
-    pub(crate) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
+    pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
         let Some(Ingest { link, bytes, last, needs, page }) = self.ingests.remove(&request) else { return };
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
             last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));

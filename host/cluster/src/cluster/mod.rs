@@ -1,17 +1,30 @@
-//! The state machine: events to effects.
+//! The state machine: events to effects. Each module below adds one concern to it, and only they see its fields.
 
-use crate::close::Failures;
-use crate::compare::Comparison;
+mod close;
+mod compare;
+mod fleeting;
+mod hello;
+mod join;
+mod members;
+mod missing;
+mod news;
+mod push;
+mod serve;
+mod state;
+mod sync;
+
+use self::close::Failures;
+use self::compare::Comparison;
+use self::fleeting::Publishers;
+use self::join::Joining;
+use self::members::profile;
+use self::missing::Missing;
+use self::news::Recent;
+use self::push::{Ingest, Source};
+use self::state::Transfer;
 use crate::event::{Effect, Event, LinkId, Millis, PeerView};
-use crate::fleeting::Publishers;
-use crate::join::Joining;
 use crate::link::{Link, Wanted};
-use crate::members::profile;
-use crate::missing::Missing;
-use crate::news::Recent;
-use crate::push::{Ingest, Source};
 use crate::routes::Routes;
-use crate::state::Transfer;
 use crate::{Config, Identity};
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, Read, Told, VersionVector};
@@ -31,38 +44,38 @@ const RETRY_AFTER_MS: u64 = 5_000;
 /// The protocol of one node.
 #[derive(Debug)]
 pub struct Cluster {
-    pub(crate) config: Config,
-    pub(crate) identity: Identity,
-    pub(crate) rng: ChaCha8Rng,
-    pub(crate) swim: Swim,
-    pub(crate) now: Millis,
+    config: Config,
+    identity: Identity,
+    rng: ChaCha8Rng,
+    swim: Swim,
+    now: Millis,
     /// This node's version vector, as of the end of the state transfer that it receives, if any.
-    pub(crate) own: VersionVector,
+    own: VersionVector,
     /// Batches that follow on `own` without a gap and were handed to the datastore, where they may wait for others.
-    pub(crate) received: VersionVector,
+    received: VersionVector,
     /// Batches that came in bulk. They are not pushed on: neighbours have them, or are pulling them too.
-    pub(crate) caught_up: VersionVector,
-    pub(crate) routes: Routes,
-    pub(crate) recent: Recent,
-    pub(crate) missing: Missing,
-    pub(crate) aliases: Aliases,
-    pub(crate) publishers: Publishers,
-    pub(crate) links: BTreeMap<LinkId, Link>,
+    caught_up: VersionVector,
+    routes: Routes,
+    recent: Recent,
+    missing: Missing,
+    aliases: Aliases,
+    publishers: Publishers,
+    links: BTreeMap<LinkId, Link>,
     next_round: Millis,
-    pub(crate) next_tick: Millis,
+    next_tick: Millis,
     /// Under which number the datastore was asked how far it is, for a round.
     looking: Option<u64>,
     /// The state transfer that this node receives.
-    pub(crate) transfer: Option<Transfer>,
+    transfer: Option<Transfer>,
     /// Batches that are on their way into the log, by request.
-    pub(crate) ingests: BTreeMap<u64, Ingest>,
+    ingests: BTreeMap<u64, Ingest>,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
-    pub(crate) reads: BTreeMap<u64, (LinkId, u64, Answer)>,
-    pub(crate) comparison: Comparison,
-    pub(crate) joining: Option<Joining>,
-    pub(crate) failures: BTreeMap<NodeId, Failures>,
+    reads: BTreeMap<u64, (LinkId, u64, Answer)>,
+    comparison: Comparison,
+    joining: Option<Joining>,
+    failures: BTreeMap<NodeId, Failures>,
     /// The last number given to a request, ours to peers included.
-    pub(crate) last_request: u64,
+    last_request: u64,
 }
 
 impl Cluster {
@@ -131,7 +144,8 @@ impl Cluster {
                 }
             }
             Event::Applied(batches) => {
-                batches.iter().for_each(|(dot, _)| self.advanced(*dot));
+                let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
+                runs.filter_map(<[_]>::last).for_each(|(dot, _)| self.advanced(*dot));
                 self.push(&batches, fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
@@ -252,7 +266,7 @@ impl Cluster {
     }
 
     /// Forgets a link, and goes on without it.
-    pub(crate) fn forget(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
+    fn forget(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
         let Some(gone) = self.links.remove(&link) else { return };
         if gone.ready() && self.links_with(gone.peer).next().is_none() {
             self.tell_members(swim::Event::LinkDown { peer: gone.peer }, fx);
@@ -262,7 +276,7 @@ impl Cluster {
         self.go_on(fx);
     }
 
-    pub(crate) fn next_request(&mut self) -> u64 {
+    fn next_request(&mut self) -> u64 {
         self.last_request += 1;
         self.last_request
     }
