@@ -3,8 +3,24 @@
 use std::{fmt, str::FromStr};
 
 /// A node's name: the SHA-256 of its public key (SPKI, DER). It never changes for a datastore.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct NodeId(pub [u8; 32]);
+
+/// The order of the bytes, without a call of `memcmp`: ids are the keys of most maps.
+impl Ord for NodeId {
+    #[inline]
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        let word = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes);
+        self.0.as_chunks().0.iter().map(word).cmp(other.0.as_chunks().0.iter().map(word))
+    }
+}
+
+impl PartialOrd for NodeId {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl NodeId {
     /// The first eight hexadecimal digits, for people and logs. Not unique by contract.

@@ -10,6 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Runs clusters of real nodes in a simulated world and checks that they keep their promises.
 #[derive(Parser)]
 #[command(name = "numax-sim", version)]

@@ -7,8 +7,11 @@ use numax_crdt::{Dot, Origin};
 /// Bytes of log for which one place of an origin is enough.
 const STEP: u64 = 1 << 20;
 
-/// For each origin the first of its batches in each step of the log in which it has any: number and position, ascending.
-/// Only of what was written since the log was opened.
+/// Of an origin's last batches so many have a place each: most pulls are for one that a push has just missed.
+const EXACT: usize = 16;
+
+/// For each origin its last batches, and the first in each step of the log in which it has any: number and position,
+/// ascending. Only of what was written since the log was opened.
 #[derive(Debug, Default)]
 pub(super) struct Index(BTreeMap<Origin, VecDeque<(u64, u64)>>);
 
@@ -18,8 +21,12 @@ impl Index {
         let places = self.0.entry(dot.origin).or_default();
         // A batch may be logged twice, if the first record was for a state transfer that was abandoned.
         while places.pop_back_if(|(seq, _)| *seq >= dot.seq).is_some() {}
-        if places.back().is_none_or(|(_, last)| last / STEP < at / STEP) {
-            places.push_back((dot.seq, at));
+        places.push_back((dot.seq, at));
+        let step = |place: usize| places.get(place).map(|(_, at)| at / STEP);
+        if let Some(old) = places.len().checked_sub(EXACT + 2)
+            && step(old) == step(old + 1)
+        {
+            places.remove(old + 1);
         }
     }
 
@@ -50,7 +57,8 @@ mod tests {
         for seq in 1..=100 {
             index.add(dot(seq), seq * STEP / 10);
         }
-        assert_eq!(index.0.values().map(VecDeque::len).sum::<usize>(), 11);
+        assert_eq!(index.0.values().map(VecDeque::len).sum::<usize>(), 9 + EXACT);
+        assert_eq!(index.find(dot(99)), Some(99 * STEP / 10));
         for seq in 1..=100 {
             let at = index.find(dot(seq)).unwrap();
             assert!(at <= seq * STEP / 10 && at + STEP > seq * STEP / 10, "{seq}");
