@@ -15,7 +15,7 @@ pub struct Target {
     pub name: &'static str,
     /// Takes any input, and says whether it was accepted. Panics when a promise is broken.
     pub run: fn(Bytes) -> bool,
-    /// Inputs that are accepted.
+    /// Makes inputs that are accepted, for the corpus.
     pub seeds: fn() -> Vec<Bytes>,
 }
 
@@ -26,6 +26,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "ready", run: net::ready, seeds: transport::ready_seeds },
     Target { name: "certificate", run: net::certificate, seeds: net::certificate_seeds },
     Target { name: "revocations", run: net::revocations, seeds: net::revocation_seeds },
+    Target { name: "join", run: net::join, seeds: net::join_seeds },
     Target { name: "address", run: transport::address, seeds: transport::address_seeds },
     Target { name: "message", run: protocol::message, seeds: protocol::message_seeds },
     Target { name: "step", run: protocol::step, seeds: protocol::step_seeds },
@@ -41,13 +42,17 @@ mod tests {
     #[test]
     fn seeds_are_accepted_and_what_failed_once_does_no_more() {
         for Target { name, run, seeds } in TARGETS {
-            assert!(!seeds().is_empty(), "{name} has no seeds");
-            for seed in seeds() {
-                assert!(run(seed.clone()), "{name} refuses its seed {seed:?}");
+            let corpus = format!("{}/corpus/{name}", env!("CARGO_MANIFEST_DIR"));
+            for number in 0..seeds().len().max(1) {
+                let file = format!("{corpus}/seed-{number}");
+                let seed = Bytes::from(std::fs::read(&file).unwrap_or_default());
+                assert!(
+                    !seed.is_empty() && run(seed.clone()),
+                    "{file} is missing or refused: see fuzz/README.md"
+                );
                 run(seed.slice(..seed.len() / 2));
             }
-            let found = std::fs::read_dir(format!("{}/corpus/{name}", env!("CARGO_MANIFEST_DIR")));
-            for file in found.into_iter().flatten().map(|entry| entry.unwrap().path()) {
+            for file in std::fs::read_dir(corpus).unwrap().map(|entry| entry.unwrap().path()) {
                 println!("{}", file.display());
                 run(std::fs::read(file).unwrap().into());
             }

@@ -1,5 +1,5 @@
-//! libFuzzer around the target that `NUMAX_FUZZ` names. Without that variable it writes the seeds of all targets below the
-//! current folder, and prints their names.
+//! libFuzzer around the target that `NUMAX_FUZZ` names. Without that variable it writes the seeds that are missing below
+//! the current folder, and prints the names of all targets.
 
 #![no_main]
 
@@ -18,7 +18,10 @@ fn write_seeds() -> std::io::Result<()> {
     for Target { name, seeds, .. } in TARGETS {
         std::fs::create_dir_all(name)?;
         for (number, seed) in seeds().iter().enumerate() {
-            std::fs::write(format!("{name}/seed-{number}"), seed)?;
+            let file = format!("{name}/seed-{number}");
+            if !std::fs::exists(&file)? {
+                std::fs::write(file, seed)?;
+            }
         }
         println!("{name}");
     }

@@ -53,20 +53,20 @@ pub fn run(options: &Options) -> Result<()> {
     build.args(["build", "--package", "numax-fuzz", "--features", "libfuzzer"]);
     shell::run(build.env(WRAPPING, "1").env("RUSTC_WORKSPACE_WRAPPER", std::env::current_exe()?))?;
     let learnt = shell::target_dir().join("fuzz");
-    std::fs::create_dir_all(&learnt)?;
     let fuzzer = || shell::program(shell::target_dir().join("debug/numax-fuzz"));
-    let all = shell::output(fuzzer().current_dir(&learnt))?;
+    let all = shell::output(fuzzer().current_dir(shell::root().join("fuzz/corpus")))?;
     let all: Vec<String> = all.lines().map(str::to_owned).collect();
     let mut failed = Vec::new();
     for target in if options.targets.is_empty() { &all } else { &options.targets } {
         ensure!(all.contains(target), "there is no target {target}; there are {}", all.join(", "));
         let found = format!("fuzz/corpus/{target}/");
-        std::fs::create_dir_all(shell::root().join(&found))?;
+        std::fs::create_dir_all(learnt.join(target))?;
         let run = fuzzer()
             .env("NUMAX_FUZZ", target)
             .args([format!("-max_total_time={}", options.seconds), format!("-artifact_prefix={found}")])
             .args(["-timeout=20", "-rss_limit_mb=1024"])
             .arg(learnt.join(target))
+            .arg(&found)
             .output()
             .context("the fuzzer does not start")?;
         let said = String::from_utf8_lossy(&run.stderr);

@@ -1,9 +1,14 @@
 //! The private decoders of what peers send, for the targets in `fuzz/`. Each says whether it accepted its input.
 
+use std::{
+    pin::pin,
+    task::{Context, Poll, Waker},
+};
+
 use bytes::{Bytes, BytesMut};
 use rustls::pki_types::CertificateDer;
 
-use crate::{Revocations, ca, identity::node_of_certificate, net, transport::tcp::record::Record};
+use crate::{Revocations, ca, identity::node_of_certificate, join, net, transport::tcp::record::Record};
 
 /// What is sent inside TLS over TCP.
 pub fn records(input: Bytes) -> bool {
@@ -29,6 +34,34 @@ pub fn certificate(input: Bytes) -> bool {
 pub fn revocations(input: Bytes) -> bool {
     let Some((key, lines)) = input.split_at_checked(65) else { return false };
     Revocations::default().news_in(&String::from_utf8_lossy(lines), key).1.is_ok()
+}
+
+/// A message of joining, read as either side does; or a token.
+pub fn join(input: Bytes) -> bool {
+    let received =
+        pin!(join::receive(&mut &input[..], input.len())).poll(&mut Context::from_waker(Waker::noop()));
+    let Poll::Ready(Ok(message)) = received else {
+        return String::from_utf8_lossy(&input).parse::<join::Token>().is_ok();
+    };
+    join::Welcome::read(&message).is_ok()
+        || message.split_once('\0').is_some_and(|(_, request)| ca::key_of_request(request).is_ok())
+}
+
+/// Inputs that [`join()`] accepts.
+pub fn join_seeds() -> Vec<Bytes> {
+    let made = || {
+        let (key, params) = (rcgen::KeyPair::generate().ok()?, rcgen::CertificateParams::default());
+        let (request, pem) =
+            (params.serialize_request(&key).ok()?.pem().ok()?, params.self_signed(&key).ok()?.pem());
+        let revoked = Revocations::signed(Default::default(), &key).ok()?;
+        let framed = |text: String| [&(text.len() as u32).to_be_bytes(), text.as_bytes()].concat().into();
+        Some(vec![
+            framed(format!("secret\0{request}")),
+            framed(format!("welcome\0{pem}\0{pem}\0{revoked}\0shop\0a:1\n")),
+            format!("{0}.{0}.ff", "1f".repeat(16)).into(),
+        ])
+    };
+    made().unwrap_or_default()
 }
 
 /// An input that [`certificate`] accepts.

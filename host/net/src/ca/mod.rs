@@ -149,12 +149,7 @@ impl Authority {
     /// The request is malformed, badly signed, for another kind of key than ECDSA P-256, a name is none, the node is
     /// revoked, or the authority itself has expired.
     pub fn sign(&self, request: &str, options: &IssueOptions) -> Result<Issued, IdentityError> {
-        let bad = |detail: String| IdentityError::BadRequest { detail };
-        let request = CertificateSigningRequestParams::from_pem(request).map_err(|e| bad(e.to_string()))?;
-        if request.public_key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
-            return Err(bad("its key is not ECDSA P-256".into()));
-        }
-        self.certify(&request.public_key, options)
+        self.certify(&key_of_request(request)?, options)
     }
 
     fn certify(&self, key: &impl PublicKeyData, options: &IssueOptions) -> Result<Issued, IdentityError> {
@@ -230,6 +225,16 @@ pub fn request(key: &NodeKey) -> Result<String, IdentityError> {
     params.distinguished_name.push(DnType::CommonName, key.id().to_string());
     let request = params.serialize_request(key.pair()).map_err(IdentityError::crypto)?;
     request.pem().map_err(IdentityError::crypto)
+}
+
+/// The public key that has signed a request.
+pub(crate) fn key_of_request(request: &str) -> Result<rcgen::PublicKey, IdentityError> {
+    let bad = |detail: String| IdentityError::BadRequest { detail };
+    let request = CertificateSigningRequestParams::from_pem(request).map_err(|e| bad(e.to_string()))?;
+    if request.public_key.algorithm() != &PKCS_ECDSA_P256_SHA256 {
+        return Err(bad("its key is not ECDSA P-256".into()));
+    }
+    Ok(request.public_key)
 }
 
 /// Issues a certificate for a datastore's own key and puts certificate and authority beside the key

@@ -52,21 +52,9 @@ pub async fn join(address: &PeerAddr, token: &Token, datastore: &Path) -> Result
     let nobody = |e| if token.has_expired() { JoinError::Expired } else { JoinError::Nobody(e) };
     let stream = connected.map_err(io::Error::from).flatten().map_err(nobody)?;
     let answer = timeout(EXCHANGE, ask(stream, token, &request)).await.map_err(io::Error::from)??;
-    let (name, revoked, contents @ [_, authority, _]) = match answer.split('\0').collect::<Vec<_>>()[..] {
-        ["welcome", certificate, authority, revoked, name, peers, ..] => {
-            (name, revoked, [peers, authority, certificate])
-        }
-        ["wrong"] => return Err(JoinError::Wrong),
-        ["used", node] => return Err(JoinError::Used(node.parse().map_err(|_| not_understood())?)),
-        ["expired"] => return Err(JoinError::Expired),
-        ["refused", why] => return Err(JoinError::Refused(why.to_owned())),
-        _ => return Err(not_understood().into()),
-    };
-    if !name.is_empty() {
-        name.parse::<ClusterName>().map_err(|_| not_understood())?.keep_in(datastore)?;
-    }
-    let key = ca::inspect_text(authority, &dir.join(AUTHORITY_FILE))?.public_key;
-    Revocations::default().news_in(revoked, &key).0.add_to(&dir, &key)?;
+    let Welcome { name, key, revoked, contents } = Welcome::read(&answer)?;
+    name.map(|name| name.keep_in(datastore)).transpose()?;
+    revoked.add_to(&dir, &key)?;
     // The certificate last: a datastore that has one has all the rest.
     for (file, text) in [PEERS_FILE, AUTHORITY_FILE, CERTIFICATE_FILE].into_iter().zip(contents) {
         if !text.is_empty() {
@@ -79,6 +67,34 @@ pub async fn join(address: &PeerAddr, token: &Token, datastore: &Path) -> Result
         cluster: ClusterName::of(datastore)?.unwrap_or_default(),
         peers: first_peers(datastore)?,
     })
+}
+
+/// The answer to a token that was accepted.
+pub(crate) struct Welcome<'a> {
+    name: Option<ClusterName>,
+    /// The authority's public key.
+    key: Vec<u8>,
+    revoked: Revocations,
+    /// Peers, authority and certificate, as their files have them.
+    contents: [&'a str; 3],
+}
+
+impl<'a> Welcome<'a> {
+    pub(crate) fn read(answer: &'a str) -> Result<Self, JoinError> {
+        let (name, revoked, contents @ [_, authority, _]) = match answer.split('\0').collect::<Vec<_>>()[..] {
+            ["welcome", certificate, authority, revoked, name, peers, ..] => {
+                (name, revoked, [peers, authority, certificate])
+            }
+            ["wrong"] => return Err(JoinError::Wrong),
+            ["used", node] => return Err(JoinError::Used(node.parse().map_err(|_| not_understood())?)),
+            ["expired"] => return Err(JoinError::Expired),
+            ["refused", why] => return Err(JoinError::Refused(why.to_owned())),
+            _ => return Err(not_understood().into()),
+        };
+        let name = (!name.is_empty()).then(|| name.parse()).transpose().map_err(|_| not_understood())?;
+        let key = ca::inspect_text(authority, Path::new(AUTHORITY_FILE))?.public_key;
+        Ok(Self { name, revoked: Revocations::default().news_in(revoked, &key).0, key, contents })
+    }
 }
 
 /// The addresses that a datastore got when it joined; none if it did not.

@@ -14,6 +14,7 @@ use std::{io, net::SocketAddr, time::Duration};
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+pub(crate) use guest::Welcome;
 pub use guest::{Joined, first_peers, join};
 pub use invitation::{Invitation, InviteOptions};
 pub use token::Token;
@@ -77,7 +78,7 @@ async fn send(stream: &mut (impl AsyncWrite + Unpin), texts: &[&str]) -> io::Res
     stream.flush().await
 }
 
-async fn receive(stream: &mut (impl AsyncRead + Unpin), limit: usize) -> io::Result<String> {
+pub(crate) async fn receive(stream: &mut (impl AsyncRead + Unpin), limit: usize) -> io::Result<String> {
     let length = usize::try_from(stream.read_u32().await?).ok().filter(|length| *length <= limit);
     let mut message = vec![0; length.ok_or_else(not_understood)?];
     stream.read_exact(&mut message).await?;
