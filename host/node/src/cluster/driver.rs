@@ -11,7 +11,7 @@ use numax_crdt::{Dot, Told};
 use numax_net::{NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
 use numax_runtime::{Bus, Message as Published};
-use numax_wire::{Class, Message, WireError};
+use numax_wire::{Message, WireError};
 use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -29,6 +29,9 @@ const APPLIED_AT_ONCE: usize = 256;
 /// How often the protocol hears what waits for its peers, while anything does.
 const BACKLOG_EVERY: Duration = Duration::from_millis(20);
 
+/// Bytes that may be sent before the queues are looked at. Far below all limits, and it spares a single push a timer.
+const BACKLOG_AFTER: usize = 16 * 1024;
+
 pub(super) struct Driver {
     pub(super) cluster: Cluster,
     pub(super) replica: Replica,
@@ -42,6 +45,8 @@ pub(super) struct Driver {
     started: Instant,
     /// Something waits to be sent, as far as is known.
     waits: bool,
+    /// Bytes that were sent since the protocol heard that.
+    sent: usize,
     backlog_told: Instant,
     said: Said,
 }
@@ -73,6 +78,7 @@ impl Driver {
             requests: Requests::new(),
             started: now,
             waits: false,
+            sent: 0,
             backlog_told: now,
             said: Said::default(),
         }
@@ -90,13 +96,17 @@ impl Driver {
         self.step(Event::Start { vector: self.replica.vector(), transfer, has_peers });
         let mut facts = self.bus.facts();
         facts.mark_changed();
+        let mut timer = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
         let why = loop {
             self.tell_backlog();
-            // Not left to the sleep below, which a busy node would begin anew before it ever ends.
-            if self.until_timer().is_zero() {
+            if self.cluster.wake() <= self.now() {
                 self.step(Event::Timer);
             }
-            let timer = self.until_timer();
+            // Seldom: setting a timer takes a lock, and may wake another thread.
+            let wake = self.wake().into();
+            if timer.deadline() != wake {
+                timer.as_mut().reset(wake);
+            }
             tokio::select! {
                 _ = &mut stopped => break WireError::Shutdown,
                 Some(Published { topic, payload, .. }) = self.published.recv() => {
@@ -127,8 +137,7 @@ impl Driver {
                     Err(RecvError::Lagged(_)) => {}
                     Ok(first) => self.applied(Some(first), &mut feed),
                 },
-                () = tokio::time::sleep(BACKLOG_EVERY), if self.waits => {}
-                () = tokio::time::sleep(timer) => {}
+                () = &mut timer => {}
             }
         };
         // What modules did last still leaves.
@@ -145,8 +154,9 @@ impl Driver {
         Millis(u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 
-    fn until_timer(&self) -> Duration {
-        Duration::from_millis(self.cluster.wake().since(self.now()))
+    fn wake(&self) -> Instant {
+        let protocol = self.started + Duration::from_millis(self.cluster.wake().0);
+        if self.waits { protocol.min(self.backlog_told + BACKLOG_EVERY) } else { protocol }
     }
 
     /// Tells the protocol how much waits for each link, which goes on with large answers then.
@@ -154,7 +164,7 @@ impl Driver {
         if !self.waits || self.backlog_told.elapsed() < BACKLOG_EVERY {
             return;
         }
-        self.backlog_told = Instant::now();
+        (self.backlog_told, self.sent) = (Instant::now(), 0);
         let waiting = self
             .net
             .links()
@@ -191,7 +201,7 @@ impl Driver {
             Event::Frame { link, message: Message::Members(message) } => {
                 self.members.received(*link, message)
             }
-            Event::LinkDown { link } => self.members.unlinked(*link),
+            Event::LinkDown { link } | Event::LinkRefused { link } => self.members.unlinked(*link),
             _ => {}
         }
         let mut effects = Vec::new();
@@ -220,10 +230,12 @@ impl Driver {
                 if let Message::Members(message) = &message {
                     self.members.sent(link, message);
                 }
-                let class = message.class();
-                let sent = self.net.send(link.0, class as u8, numax_wire::encode(&message));
+                let frame = numax_wire::encode(&message);
+                self.sent += frame.len();
+                // The protocol counts pieces as waiting until it hears otherwise.
+                self.waits |= self.sent >= BACKLOG_AFTER || matches!(message, Message::Piece { .. });
                 // What a full link did not take is lost; anti-entropy asks again when there is room.
-                self.waits |= class != Class::Control || sent == Err(SendError::Full);
+                self.waits |= self.net.send(link.0, message.class() as u8, frame) == Err(SendError::Full);
             }
             Effect::Close { link, error } => net::close(&self.net, link, error.as_ref()),
             Effect::Dial { peer, addresses } => net::dial(&self.net, peer, &addresses),
