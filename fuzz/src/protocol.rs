@@ -91,8 +91,13 @@ pub(crate) fn step_seeds() -> Vec<Bytes> {
 /// A node with two links and a datastore takes frames, each behind a byte that chooses the link and lets time pass. It comes
 /// to rest after each, and sends nothing that it would refuse.
 pub(crate) fn step(input: Bytes) -> bool {
-    let identity =
-        Identity { node: NodeId([1; 32]), cluster_id: [0; 32], name: String::new(), listen: None, began: 0 };
+    let identity = Identity {
+        node: NodeId([1; 32]),
+        cluster_id: [0; 32],
+        name: String::new(),
+        addresses: vec![],
+        began: 0,
+    };
     let (mut cluster, mut core) = (Cluster::new(Config::default(), identity, 1), datastore(1));
     let mut events =
         VecDeque::from([Event::Start { vector: core.vector(), transfer: None, has_peers: true }]);

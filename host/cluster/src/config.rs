@@ -13,7 +13,7 @@ pub struct Identity {
     /// A name for people.
     pub name: String,
     /// Where others can dial this node, if anywhere.
-    pub listen: Option<String>,
+    pub addresses: Vec<String>,
     /// When its process began, in milliseconds since 1970.
     pub began: u64,
 }

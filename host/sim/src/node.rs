@@ -284,7 +284,7 @@ impl Node {
             node: self.id,
             cluster_id: [7; 32],
             name: format!("node {}", self.id.short()),
-            listen: Some(self.address.clone()),
+            addresses: vec![self.address.clone()],
             began: self.wall(now),
         };
         self.life = Some(Life {

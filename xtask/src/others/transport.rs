@@ -31,9 +31,9 @@ pub fn udp_blocked() -> Result<()> {
     lan.agree(1..=3, 4).map(drop)
 }
 
-/// Both transports between hosts that know each other by IPv6 only.
+/// Both transports between hosts that know each other by IPv6 only; and a host without IPv6 reaches them all the same.
 pub fn ipv6() -> Result<()> {
-    let lan = Lan::new(3)?;
+    let lan = Lan::new(4)?;
     if let Err(error) = (1..=3)
         .try_for_each(|host| lan.run(host, &format!("ip addr add fd00::{host}/64 dev eth0 nodad")).map(drop))
     {
@@ -45,8 +45,14 @@ pub fn ipv6() -> Result<()> {
     share(&lan, 2)?;
     all.pop();
     lan.certify(3)?;
+    lan.run(3, &format!("ip route add default via {}", network::SWITCH))?;
     all.push(lan.node(3, &other("tcp"))?);
-    lan.agree([3], 2).map(drop)
+    lan.agree([3], 2)?;
+    // It does not listen, so it has to dial what host 3 says of itself.
+    lan.certify(4)?;
+    all.push(lan.spawn(4, "numax run app.wasm --peer 10.0.0.1:9000")?);
+    let is_linked = |peer: &serde_json::Value| peer["name"] == "host3" && peer["transport"] == "tcp";
+    lan.until("a link with host 3", [4], |host| Ok(lan.peers(host)?.iter().any(is_linked))).map(drop)
 }
 
 /// The one node whose address the others were given gets another while it runs.

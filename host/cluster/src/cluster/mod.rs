@@ -82,7 +82,7 @@ impl Cluster {
     /// A node that has not started. All its randomness comes from `seed`, which must differ between processes.
     #[must_use]
     pub fn new(config: Config, identity: Identity, seed: u64) -> Self {
-        let profile = profile(&identity.name, Vec::from_iter(identity.listen.clone()), Bytes::new());
+        let profile = profile(&identity.name, identity.addresses.clone(), Bytes::new());
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         Self {
             swim: Swim::new(identity.node, identity.began, profile, rng.random()),

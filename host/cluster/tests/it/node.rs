@@ -22,7 +22,7 @@ pub fn identity(node: u8) -> Identity {
         node: NodeId([node; 32]),
         cluster_id: CLUSTER,
         name: format!("n{node}"),
-        listen: None,
+        addresses: vec![],
         began: 1,
     }
 }

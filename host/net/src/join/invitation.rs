@@ -83,7 +83,7 @@ impl Invitation {
         let lifetime = options.lifetime.min(crate::ca::CA_VALIDITY);
         let draw = |_| (Token::draw(authority.id(), SystemTime::now() + lifetime), None);
         Ok(Self {
-            address: outward(bound, peers).unwrap_or(bound),
+            address: outward(bound, peers).first().copied().unwrap_or(bound),
             tokens: (0..options.nodes).map(draw).collect(),
             ends: Instant::now() + lifetime,
             tls: Arc::new(config).into(),

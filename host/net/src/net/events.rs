@@ -62,8 +62,8 @@ pub enum NetEvent {
         /// Who is there.
         peer: NodeId,
     },
-    /// Others reach this node at another address from now on.
-    Moved(PeerAddr),
+    /// Others reach this node at these addresses from now on.
+    Moved(Vec<PeerAddr>),
     /// Something an operator should know.
     Report(Report),
 }

@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc, time::SystemTime};
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use rand::{TryRng, rngs::SysRng};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{NetConfig, NetError, NetEvents, SendError, accept, dial, events, shared::Shared, upkeep};
@@ -135,15 +135,21 @@ impl NetHandle {
         self.shared.stopping.run_until_cancelled(dial::once(&self.shared, peer)).await?
     }
 
-    /// [`Self::dial`] without waiting for it.
-    pub fn try_peer(&self, peer: PeerAddr) {
-        let net = self.clone();
-        self.shared.spawn(async move { net.dial(&peer).await });
+    /// [`Self::dial`] at the addresses of one peer, without waiting for it. Each has a head start on the next, which
+    /// costs no handshake if there is a link by then.
+    pub fn try_peer(&self, addresses: impl IntoIterator<Item = PeerAddr>) {
+        for (turn, address) in (0..).zip(addresses) {
+            let net = self.clone();
+            self.shared.spawn(async move {
+                sleep(net.shared.config.transport.head_start * turn).await;
+                net.dial(&address).await
+            });
+        }
     }
 
     /// Where others reach this node: what it advertises, or where it listens, or for an address that stands for all of this
-    /// machine's the one by which it reaches others. [`super::NetEvent::Moved`] tells of a change.
-    pub fn reached_at(&self) -> Option<PeerAddr> {
+    /// machine's those by which it reaches others. [`super::NetEvent::Moved`] tells of a change.
+    pub fn reached_at(&self) -> Vec<PeerAddr> {
         self.shared.reached_at()
     }
 

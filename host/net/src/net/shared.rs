@@ -133,10 +133,13 @@ impl Shared {
         self.config.cluster.id_under(self.config.credentials.authority_id())
     }
 
-    pub(super) fn reached_at(&self) -> Option<PeerAddr> {
-        let listen = self.transport.local_addr()?;
+    pub(super) fn reached_at(&self) -> Vec<PeerAddr> {
+        let Some(listen) = self.transport.local_addr() else { return Vec::new() };
         let peers = self.links().into_iter().map(|link| link.addr.ip());
-        self.config.advertise.clone().or_else(|| outward(listen, peers).map(PeerAddr::from))
+        match &self.config.advertise {
+            Some(advertised) => vec![advertised.clone()],
+            None => outward(listen, peers).into_iter().map(PeerAddr::from).collect(),
+        }
     }
 
     /// Runs a task until the shutdown.

@@ -60,11 +60,13 @@ pub(super) async fn certificates(shared: Arc<Shared>) {
 }
 
 /// Tells the owner when the node is reached at another address than before.
-pub(super) async fn address(shared: Arc<Shared>, mut told: Option<PeerAddr>) {
+pub(super) async fn address(shared: Arc<Shared>, mut told: Vec<PeerAddr>) {
     loop {
         sleep(shared.config.timing.upkeep).await;
-        if let Some(now) = shared.reached_at().filter(|now| Some(now) != told.as_ref()) {
-            told = Some(now.clone());
+        let now = shared.reached_at();
+        // Their order follows the links, and is no news.
+        if now.iter().any(|address| !told.contains(address)) {
+            told.clone_from(&now);
             let _ = shared.events.signal(NetEvent::Moved(now)).await;
         }
     }

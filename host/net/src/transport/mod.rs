@@ -163,21 +163,28 @@ fn canonical(addr: SocketAddr) -> SocketAddr {
     SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }
 
-/// Where others reach a listener. For one on all addresses of the machine, that is the address from which the first of
-/// `others` is reached that there is a route to, or else that of the default route.
-pub(crate) fn outward(listen: SocketAddr, others: impl Iterator<Item = IpAddr>) -> Option<SocketAddr> {
+/// Where others reach a listener. For one on all addresses of the machine, that is in each family the address from which
+/// the first of `others` is reached that there is a route to, or else that of the default route. Loopback is the last resort.
+pub(crate) fn outward(listen: SocketAddr, others: impl Iterator<Item = IpAddr>) -> Vec<SocketAddr> {
     if !listen.ip().is_unspecified() {
-        return Some(listen);
+        return vec![listen];
     }
-    // Addresses for documentation, which only a default route leads to.
-    let anywhere = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];
-    let (near, far): (Vec<_>, Vec<_>) = others.partition(IpAddr::is_loopback);
-    far.into_iter().chain(anywhere).chain(near).filter(|to| to.is_ipv4() || listen.is_ipv6()).find_map(|to| {
+    let source = |to: IpAddr| {
         let any: IpAddr =
             if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         // Nothing is sent: connecting a datagram socket only asks the routing table.
         let socket = UdpSocket::bind((any, 0)).ok()?;
         socket.connect((to, 9)).ok()?;
-        Some(SocketAddr::new(socket.local_addr().ok()?.ip(), listen.port()))
-    })
+        match socket.local_addr().ok()?.ip() {
+            IpAddr::V6(ip) if listen.is_ipv4() || ip.is_unicast_link_local() => None,
+            ip => Some(SocketAddr::new(ip, listen.port())),
+        }
+    };
+    // Addresses for documentation, which only a default route leads to.
+    let anywhere = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];
+    let (near, far): (Vec<_>, Vec<_>) = others.partition(IpAddr::is_loopback);
+    let mut far = far.into_iter().chain(anywhere);
+    let Some(first) = far.find_map(source) else { return Vec::from_iter(near.into_iter().find_map(source)) };
+    let other_family = far.filter(|to| listen.is_ipv6() && to.is_ipv4() != first.is_ipv4()).find_map(source);
+    [first].into_iter().chain(other_family).collect()
 }

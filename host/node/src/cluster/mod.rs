@@ -56,10 +56,10 @@ impl ClusterHandle {
         let cluster_id = net.cluster_id();
         let listen = net.local_addr();
         let name = config.node_name.value.clone().unwrap_or_default();
-        let reached_at = net.reached_at().map(|address| address.to_string());
+        let addresses = net.reached_at().iter().map(ToString::to_string).collect();
         let began = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let began = u64::try_from(began.as_millis()).unwrap_or_default();
-        let identity = Identity { node: open.node, cluster_id, name, listen: reached_at, began };
+        let identity = Identity { node: open.node, cluster_id, name, addresses, began };
         let cluster = Cluster::new(
             Config { fanout: config.fanout.value, ..Config::default() },
             identity,

@@ -31,9 +31,10 @@ pub(super) fn event(event: NetEvent) -> Option<Event> {
         }
         NetEvent::Contacts(all) => Some(Event::Contacts(all.iter().map(ToString::to_string).collect())),
         NetEvent::Found { address, peer } => Some(Event::Found { address: address.to_string(), peer }),
-        NetEvent::Moved(address) => {
-            tracing::info!(%address, "other nodes reach this one at a new address");
-            Some(Event::Addresses(vec![address.to_string()]))
+        NetEvent::Moved(addresses) => {
+            let addresses: Vec<_> = addresses.iter().map(ToString::to_string).collect();
+            tracing::info!(at = addresses.join(" "), "other nodes reach this one at a new address");
+            Some(Event::Addresses(addresses))
         }
         NetEvent::Report(report) => {
             tracing::warn!("{report}");
@@ -44,9 +45,8 @@ pub(super) fn event(event: NetEvent) -> Option<Event> {
 
 /// Tries each address once. Members say where they are themselves, so some may be no addresses at all.
 pub(super) fn dial(net: &NetHandle, peer: Option<NodeId>, addresses: &[String]) {
-    for address in addresses.iter().filter_map(|address| address.parse::<PeerAddr>().ok()) {
-        net.try_peer(PeerAddr { node: peer.or(address.node), ..address });
-    }
+    let addresses = addresses.iter().filter_map(|address| address.parse::<PeerAddr>().ok());
+    net.try_peer(addresses.map(|address| PeerAddr { node: peer.or(address.node), ..address }));
 }
 
 /// Ends a link, with the protocol's reason if it has one.
