@@ -85,7 +85,11 @@ impl World<'_> {
     fn send(&mut self, node: usize, link: LinkId, message: &Message) {
         let frame = encode(message);
         self.stats.frames += 1;
+        let before = self.net.bytes;
         self.transmit(node, link, &frame);
+        if matches!(message, Message::Members(numax_swim::Message::Claims(_))) {
+            self.claim_bytes += self.net.bytes - before;
+        }
         let waits = matches!(message, Message::Piece { .. });
         if waits || self.net.backlog(self.now, node, link) > TOLD {
             self.tell_backlog(node, 0);

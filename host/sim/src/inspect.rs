@@ -47,16 +47,15 @@ impl World<'_> {
         let Some(core) = self.nodes.get(node).and_then(|node| Some(&node.life.as_ref()?.store.core)) else {
             return;
         };
-        let (vector, sick) = (core.rows_vector().clone(), core.health() != Health::Ok);
+        let (vector, sick) = (core.rows_vector(), core.health() != Health::Ok);
         self.trace.note((self.now, "commit", node, applied.len(), applied.last().map(|last| last.dot)));
         self.stats.applied += applied.len() as u64;
         let replaced = applied.iter().any(|applied| applied.dot.is_none());
+        let mut written = Vec::new();
         for applied in applied {
             let Some(dot) = applied.dot else {
-                // All rows were replaced: what was lost of the old ones is back.
                 self.stats.transfers += 1;
-                self.nodes.get_mut(node).into_iter().for_each(|machine| machine.storage.rotten = false);
-                self.oracle.transferred(node, &vector);
+                self.oracle.transferred(node, vector);
                 continue;
             };
             if replaced || !vector.covers(dot) {
@@ -67,14 +66,19 @@ impl World<'_> {
             }
             if let (false, Ok(header)) = (applied.remote, BatchHeader::peek(&applied.bytes)) {
                 self.oracle.wrote(node, dot, header.hlc, self.config.max_skew_ms.min(MAX_SKEW_MS));
-                self.inspect_origin(node, dot);
+                written.push(dot);
             }
         }
         if sick {
             // The log failed with this group, and what was not synced before may not be shown any more.
-            self.oracle.taken_back(node, &vector);
+            self.oracle.taken_back(node, vector);
         }
-        self.oracle.vector(node, &vector);
+        self.oracle.vector(node, vector);
+        written.into_iter().for_each(|dot| self.inspect_origin(node, dot));
+        if let Some(machine) = self.nodes.get_mut(node).filter(|_| replaced) {
+            // All rows were replaced: what was lost of the old ones is back.
+            machine.storage.rotten = false;
+        }
         if let Some(last) = applied.last().filter(|applied| !applied.remote && applied.dot.is_some()) {
             self.inspect_written(node, &last.bytes);
         }

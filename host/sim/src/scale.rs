@@ -48,6 +48,9 @@ pub struct Figures {
     pub idle: u64,
     /// Bytes beyond those for each increment that a node gets, from the first fault until the last is healed.
     pub increment: u64,
+    /// Bytes of claims about members in that time, also for each increment. They are not part of `increment`: a fault
+    /// costs them whether or not anybody writes.
+    pub claims: u64,
     /// How often a node received each batch in that time.
     pub copies: f64,
 }
@@ -60,6 +63,7 @@ impl Figures {
             healed_ms: self.healed_ms.max(other.healed_ms),
             idle: self.idle.max(other.idle),
             increment: self.increment.max(other.increment),
+            claims: self.claims.max(other.claims),
             copies: self.copies.max(other.copies),
         }
     }
@@ -67,8 +71,15 @@ impl Figures {
 
 impl std::fmt::Display for Figures {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (seconds, Self { idle, increment, copies, .. }) = (self.healed_ms as f64 / 1e3, self);
-        write!(f, "healed in {seconds:.1} s, idle {idle} B/s, an increment {increment} B, {copies:.2} copies")
+        let (seconds, Self { idle, increment, claims, copies, .. }) = (self.healed_ms as f64 / 1e3, self);
+        write!(
+            f,
+            "healed in {seconds:.1} s, idle {idle} B/s, an increment {increment} B, {copies:.2} copies"
+        )?;
+        if *claims < u64::MAX {
+            write!(f, "; and {claims} B of claims for each")?;
+        }
+        Ok(())
     }
 }
 
@@ -84,7 +95,13 @@ impl Scale {
     #[must_use]
     pub fn limits(self) -> Figures {
         let healed_ms = if self.fault == Fault::Rolling { 10_000 } else { 30_000 };
-        Figures { healed_ms, idle: 1_000, increment: if self.nodes <= 50 { 400 } else { 600 }, copies: 1.2 }
+        Figures {
+            healed_ms,
+            idle: 1_000,
+            increment: if self.nodes <= 50 { 400 } else { 600 },
+            claims: u64::MAX,
+            copies: 1.2,
+        }
     }
 
     /// Runs one seed.
@@ -108,15 +125,17 @@ impl Scale {
             World::new(&plan, CoreConfig::new(NodeId::default()), numax_cluster::Config::default());
         world.slow_jobs = false;
         world.run_until(SETTLED_MS);
-        let before = world.net.bytes;
+        let (before, claims) = (world.net.bytes, world.claim_bytes);
         world.run_until(SETTLED_MS + 120_000);
         let idle = (world.net.bytes - before) / 120 / nodes;
+        let idle_but_claims = idle - (world.claim_bytes - claims) / 120 / nodes;
         let keep_alive = world.net.keep_alive_bytes() / nodes;
 
         let mut run = Run { world, scale: self };
         // A writer's first batches find its tree.
         run.write_for(5_000 + 3 * self.period_ms);
         let (began, bytes, stats) = (run.world.now, run.world.net.bytes, run.world.stats.clone());
+        run.world.claim_bytes = 0;
         let healed_ms = match self.fault {
             Fault::Rolling => (0..self.nodes).map(|node| run.restart(node)).max().unwrap_or(0),
             Fault::Partition => run.partition(),
@@ -127,8 +146,10 @@ impl Scale {
         let figures = Figures {
             healed_ms,
             idle: idle + keep_alive,
-            increment: (world.net.bytes - bytes).saturating_sub(idle * nodes * (world.now - began) / 1_000)
+            increment: (world.net.bytes - bytes - world.claim_bytes)
+                .saturating_sub(idle_but_claims * nodes * (world.now - began) / 1_000)
                 / got,
+            claims: world.claim_bytes / got,
             copies: (world.stats.received - stats.received) as f64 / got as f64,
         };
         world.calm_down();

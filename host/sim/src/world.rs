@@ -39,6 +39,8 @@ pub(crate) struct World<'a> {
     /// Faults are over.
     pub(crate) quiet: bool,
     pub(crate) turns: u64,
+    /// Those of the network's bytes that told who is there.
+    pub(crate) claim_bytes: u64,
     /// Bytes of the most batches that one message brought.
     pub(crate) largest_ingest: usize,
     /// Jobs of datastores now and then take up to a second, so that much happens meanwhile.
@@ -66,6 +68,7 @@ impl<'a> World<'a> {
             stats: Stats::default(),
             quiet: false,
             turns: 0,
+            claim_bytes: 0,
             largest_ingest: 0,
             continued_twice: false,
             slow_jobs: true,
