@@ -71,18 +71,13 @@ impl Routes {
         self.links.len()
     }
 
-    /// Adds a link, and gives the writers for which it is pruned from the start, because they have a parent.
-    pub(crate) fn link_up(&mut self, link: LinkId, peer: NodeId) -> Vec<NodeId> {
+    /// Adds a link. Of the trees that there are it joins only that of this node: its peer has parents, or grafts one. When
+    /// halves of a cluster meet, all their new links would else bring every batch.
+    pub(crate) fn link_up(&mut self, link: LinkId, own: NodeId) {
         self.links.push(link);
-        let mut pruned = Vec::new();
-        for (writer, route) in &mut self.by_writer {
-            route.children.push(link);
-            if route.parent.is_some_and(|parent| !parent.late) && *writer != peer {
-                route.pruned.push(link);
-                pruned.push(*writer);
-            }
+        if let Some(route) = self.by_writer.get_mut(&own) {
+            route.set_child(link, true);
         }
-        pruned
     }
 
     pub(crate) fn link_down(&mut self, link: LinkId) {
@@ -102,19 +97,23 @@ impl Routes {
     /// A writer's batches are pulled by a link. Says whether that link is to be grafted: a parent may be late once, as
     /// any is when a packet is lost.
     pub(crate) fn pulled(&mut self, writer: NodeId, link: LinkId) -> bool {
-        let Some(route) = self.by_writer.get_mut(&writer) else { return false };
+        let Some(route) = self.by_writer.get_mut(&writer) else { return true };
         if route.parent.as_mut().is_some_and(|parent| !std::mem::replace(&mut parent.late, true)) {
             return false;
         }
-        route.pruned.extract_if(.., |other| *other == link).count() > 0
+        route.pruned.retain(|other| *other != link);
+        true
     }
 }
 
 impl Route {
-    /// A peer grafts or prunes its link.
+    /// A peer grafts or prunes its link. A graft comes last: before the others, it would only make an orphan of one of them.
     pub(crate) fn set_child(&mut self, link: LinkId, wanted: bool) {
-        self.children.retain(|other| *other != link);
-        self.children.extend(wanted.then_some(link));
+        if !wanted {
+            self.children.retain(|other| *other != link);
+        } else if !self.children.contains(&link) {
+            self.children.push(link);
+        }
     }
 
     /// A link with `peer` has pushed a batch.

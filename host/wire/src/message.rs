@@ -61,6 +61,16 @@ pub struct News {
     pub others: VersionVector,
 }
 
+impl News {
+    /// Adds an origin's last batch, under its alias if the peer knows one.
+    pub fn add(&mut self, origin: Origin, alias: Option<usize>, seq: u64) {
+        match alias {
+            Some(alias) => self.aliased.push((alias, seq)),
+            None => self.others.set(origin, seq),
+        }
+    }
+}
+
 /// Two nodes with equal `vector` and different `rows` have got different batches under one dot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RowsDigest {

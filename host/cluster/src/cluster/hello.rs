@@ -30,11 +30,7 @@ impl Cluster {
                     state.hello = Some(hello.clone());
                 }
                 fx.push(Effect::PeerReady { link, hello });
-                // Before the digest, which lets the peer begin to push.
-                let pruned = self.routes.link_up(link, peer);
-                if !pruned.is_empty() {
-                    fx.push(Effect::Send { link, message: Message::Prune(pruned) });
-                }
+                self.routes.link_up(link, self.identity.node);
                 self.tell_aliases(link, fx);
                 self.send_digest(link, fx);
                 self.tell_members(numax_swim::Event::LinkUp { peer, dialed }, fx);

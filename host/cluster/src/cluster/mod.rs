@@ -303,6 +303,8 @@ impl Cluster {
                 transfer.for_each(|transfer| (transfer.sender, transfer.informed) = (None, None));
             }
         }
+        let ready = self.links.iter().filter(|(_, link)| link.ready()).map(|(id, _)| *id);
+        ready.collect::<Vec<_>>().into_iter().for_each(|link| self.tell_aliases(link, fx));
         self.missing.adapt();
         self.publishers.forget_silent(self.now);
         self.ask_somebody(fx);

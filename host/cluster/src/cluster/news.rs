@@ -76,16 +76,12 @@ impl Cluster {
         for (&origin, &(seq, _)) in &self.recent.origins {
             if state.told.get(&origin) < seq && state.known.get(&origin) < seq {
                 state.told.set(origin, seq);
-                match self.aliases.get(&origin, state.aliases_known) {
-                    Some(alias) => news.aliased.push((alias, seq)),
-                    None => news.others.set(origin, seq),
-                }
+                news.add(origin, self.aliases.get(&origin, state.aliases_known), seq);
             }
         }
         let any = news != News::default();
         if any {
             fx.push(Effect::Send { link, message: Message::News(news) });
-            self.tell_aliases(link, fx);
         }
         any
     }
@@ -94,9 +90,8 @@ impl Cluster {
         let Some(state) = self.links.get(&link) else { return };
         let mut vector = news.others;
         for (alias, seq) in news.aliased {
-            let Some(origin) = state.aliases.get(alias) else {
-                return self.malformed(link, format!("news of alias {alias}, which was never told"), fx);
-            };
+            // Only the first news of a link has aliases that were not confirmed. If those were lost, so is this.
+            let Some(origin) = state.aliases.get(alias) else { return };
             vector.set_max(*origin, seq);
         }
         self.peer_vector(link, &vector, fx);

@@ -97,7 +97,6 @@ impl Cluster {
             message.push(self.aliases.pack(batch, state.aliases_known));
         }
         fx.push(Effect::Send { link, message: Message::Push(message) });
-        self.tell_aliases(link, fx);
     }
 
     /// Hands batches to the replica and notes that the peer has them. They are handed over even if we have them: the

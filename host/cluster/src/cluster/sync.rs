@@ -8,7 +8,7 @@ use crate::event::{Effect, LinkId, Millis};
 use crate::link::{Asked, Link};
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
-use numax_wire::{Answer, End, Message};
+use numax_wire::{Answer, End, Message, News};
 use rand::RngExt;
 use rand::seq::SliceRandom;
 
@@ -65,8 +65,13 @@ impl Cluster {
             .own
             .iter()
             .filter(|(origin, _)| differ.get(part(origin, theirs.len())).copied().unwrap_or_default());
-        let vector = of_those.map(|(origin, seq)| (*origin, seq)).collect();
-        fx.push(Effect::Send { link, message: Message::Vector(vector) });
+        // The aliases that were told with the hello are ahead of this on its stream.
+        let aliases = if first { state.aliases_told } else { state.aliases_known };
+        let mut news = News::default();
+        of_those.for_each(|(origin, seq)| news.add(*origin, self.aliases.get(origin, aliases), seq));
+        let message =
+            if news.aliased.is_empty() { Message::Vector(news.others) } else { Message::News(news) };
+        fx.push(Effect::Send { link, message });
     }
 
     pub(super) fn peer_vector(&mut self, link: LinkId, vector: &VersionVector, fx: &mut Vec<Effect>) {
@@ -153,6 +158,7 @@ impl Cluster {
             state.pulling.clone_from(from);
             let mut writers: Vec<NodeId> = from.iter().map(|(origin, _)| origin.node).collect();
             writers.dedup();
+            writers.truncate(numax_swim::MAX_MEMBERS);
             writers.retain(|writer| self.routes.pulled(*writer, link));
             if !writers.is_empty() {
                 fx.push(Effect::Send { link, message: Message::Graft(writers) });

@@ -46,9 +46,7 @@ fn the_later_link_is_pruned_and_never_both() {
         push(&mut node, link, seq);
     }
     assert_eq!(told(&mut node, &prune()), [3]);
-    node.ready(5, 5, &[]);
     node.ready(9, 9, &[]);
-    assert_eq!(told(&mut node, &prune()), [5], "a new link from the start, unless it is the writer's");
     for (link, seq) in [(2, 3), (9, 3), (2, 4)] {
         push(&mut node, link, seq);
     }
@@ -85,6 +83,23 @@ fn what_is_overdue_is_pulled_and_a_parent_that_is_late_twice_is_replaced() {
 }
 
 #[test]
+fn a_new_link_gets_what_is_written_here_and_the_rest_when_it_asks() {
+    let mut node = linked();
+    push(&mut node, 2, 1);
+    node.apply(&[batch(1, 1, 5)]);
+    node.step(Event::LinkDown { link: LinkId(4) });
+    node.ready(5, 5, &[]);
+    assert_eq!(pushed_to(&node.apply(&[batch(1, 2, 5)])), [2, 3, 5]);
+    assert_eq!(pushed_to(&push(&mut node, 2, 2)), [3]);
+    node.frame(5, graft());
+    assert_eq!(pushed_to(&push(&mut node, 2, 3)), [3, 5]);
+
+    let mut newcomer = linked();
+    assert!(pulled(&newcomer.frame(3, news(2))).is_some());
+    assert_eq!(told(&mut newcomer, &graft()), [3]);
+}
+
+#[test]
 fn an_orphan_does_not_wait() {
     let mut node = linked();
     push(&mut node, 2, 1);
@@ -99,6 +114,7 @@ fn aliases_are_used_once_confirmed_and_must_have_been_told() {
     let (mut sender, mut receiver) = (linked(), linked());
     let aliases = Message::Aliases { first: 0, origins: vec![origin(9)] };
     let first = sent(&sender.apply(&[batch(9, 1, 5)]))[0].1.clone();
+    sender.round();
     assert_eq!(told(&mut sender, &aliases), [2, 3, 4]);
     take(&mut receiver, 2, first);
     receiver.frame(2, aliases);

@@ -2,11 +2,15 @@
 
 use super::Swim;
 use crate::table::Taken;
-use crate::{Accuser, Effect, Member, Message, Millis};
+use crate::{Accuser, Effect, Member, Message, Millis, State};
 use numax_crdt::NodeId;
 
 /// How long a neighbour has to answer, in milliseconds: time to send a question three times over a bad line.
 const ANSWER_MS: u64 = 2_000;
+
+/// How much longer one has whom nobody accuses yet: for each member, and at most. Every false accusation goes to all, so
+/// what they cost a node grows with the cluster. The most is time to send the question once more.
+const GRACE_MS: (u64, u64) = (8, 1_500);
 
 /// How long it may take to get a link with a neighbour.
 const LINK_MS: u64 = 4_000;
@@ -38,7 +42,9 @@ impl Swim {
             self.dial(peer, fx);
             (None, LINK_MS)
         };
-        let due = self.now.plus(patience * (1 + self.unwell));
+        let accused = self.table.get(peer).is_some_and(|member| member.state() == State::Suspect);
+        let grace = if accused { 0 } else { (GRACE_MS.0 * self.table.count_living() as u64).min(GRACE_MS.1) };
+        let due = self.now.plus(patience * (1 + self.unwell) + grace);
         self.asked.insert(peer, Asked { id, due });
         self.wake = self.wake.min(due);
     }
