@@ -1,20 +1,23 @@
 //! Group `cluster`: what a batch costs a node among 200 members, beside the same among 5.
 //!
-//! Both clusters write equally often, all their nodes in turn. What a node needs while nobody writes is taken off, and so is
+//! In both clusters five nodes write in turn, equally often. What a node needs while nobody writes is taken off, and so is
 //! the cost of writing, which is that of a node without peers.
 
 use crate::load::Client;
 use crate::mesh::Mesh;
 use crate::product::{Product, Server};
 use crate::report::Figure;
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use std::time::{Duration, Instant};
 
 /// Between two batches. Two processors do not carry many more to 200 processes.
-const GAP: Duration = Duration::from_millis(100);
+const GAP: Duration = Duration::from_millis(200);
 
-/// Batches that are measured: one of each writer.
-const BATCHES: u32 = 200;
+/// Nodes that write. The first batches of each flood the cluster, which with 200 writers is too much for two processors.
+const WRITERS: usize = 5;
+
+/// Batches that are measured.
+const BATCHES: u32 = 150;
 
 pub fn run(product: &Product) -> Result<Vec<Figure>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -53,14 +56,25 @@ struct Cost {
 
 async fn measure(mesh: &Mesh) -> Result<Cost> {
     let cpu = || mesh.nodes.iter().map(Server::cpu_micros).sum::<Result<f64>>();
-    // A writer's first batches find its tree; meanwhile links end that only served for joining.
-    let first = 4 * mesh.nodes.len();
+    // A writer's first batches find its tree.
+    let first = 4 * WRITERS;
     write(mesh, first).await?;
     mesh.agree(first as u64).await?;
+    if mesh.nodes.len() > WRITERS {
+        // Until links have ended that only served for joining.
+        tokio::time::sleep(Duration::from_secs(60)).await;
+    }
 
     let (before, start) = (cpu()?, Instant::now());
     write(mesh, BATCHES as usize).await?;
     let (between, took) = (cpu()?, start.elapsed());
+    // On a full machine the nodes use as much with writes as without.
+    let available = took.as_secs_f64() * 1e6 * std::thread::available_parallelism()?.get() as f64;
+    ensure!(
+        took < 2 * BATCHES * GAP && between - before < 0.85 * available,
+        "this machine does not keep up with {} nodes: stop what else runs, or take one with more processors",
+        mesh.nodes.len()
+    );
     mesh.agree(first as u64 + u64::from(BATCHES)).await?;
     tokio::time::sleep(Duration::from_secs(3)).await;
     let calm = cpu()?;
@@ -74,7 +88,7 @@ async fn measure(mesh: &Mesh) -> Result<Cost> {
 }
 
 async fn write(mesh: &Mesh, batches: usize) -> Result<()> {
-    for node in mesh.nodes.iter().cycle().take(batches) {
+    for node in mesh.nodes.iter().take(WRITERS).cycle().take(batches) {
         let next = tokio::time::sleep(GAP);
         Client::connect(node.address).await?.get("/1", None).await?;
         next.await;
