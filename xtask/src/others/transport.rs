@@ -48,6 +48,8 @@ pub fn ipv6() -> Result<()> {
     lan.run(3, &format!("ip route add default via {}", network::SWITCH))?;
     all.push(lan.node(3, &other("tcp"))?);
     lan.agree([3], 2)?;
+    // Until host 3 has looked at its addresses again, now that it has a link over IPv6.
+    lan.says(3, "[fd00::3]:9000")?;
     // It does not listen, so it has to dial what host 3 says of itself.
     lan.certify(4)?;
     all.push(lan.spawn(4, "numax run app.wasm --peer 10.0.0.1:9000")?);
