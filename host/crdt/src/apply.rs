@@ -24,7 +24,7 @@ pub fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<OpKind>
     }
     let sub = subkey(op.kind, &op.row, &dot.origin);
     let old = rows.get(&sub)?;
-    let new = row::changed(rows, old.as_ref(), dot, op)?;
+    let new = row::changed(rows, old.as_deref().unwrap_or_default(), dot, op)?;
     replace(rows, op.kind, &sub, old, new, dot)
 }
 

@@ -3,6 +3,8 @@
 //! Varints are LEB128: seven bits a byte, low bits first, and only the shortest form is taken, so that a value has
 //! exactly one encoding and a re-encoded batch has the same bytes.
 
+use std::ops::Deref;
+
 use bytes::{Buf, Bytes};
 
 use crate::{
@@ -53,6 +55,7 @@ pub enum CodecError {
 }
 
 /// Appends an integer in the shortest form, one to ten bytes.
+#[inline]
 pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
         out.push((value & 0x7f) as u8 | 0x80);
@@ -73,10 +76,28 @@ pub fn put_origin(out: &mut Vec<u8>, origin: &Origin) {
     out.extend_from_slice(&origin.start.to_be_bytes());
 }
 
+/// What a [`Reader`] reads, and what its byte strings are.
+pub trait Input: Buf + Deref<Target = [u8]> + Sized {
+    /// Takes so many bytes off the front, if there are as many.
+    fn front(&mut self, len: usize) -> Option<Self>;
+}
+
+impl Input for Bytes {
+    fn front(&mut self, len: usize) -> Option<Self> {
+        (len <= self.len()).then(|| self.split_to(len))
+    }
+}
+
+impl Input for &[u8] {
+    fn front(&mut self, len: usize) -> Option<Self> {
+        self.split_off(..len)
+    }
+}
+
 /// Reads values off the front of some bytes. After an error its position is unspecified.
 #[derive(Debug, Clone)]
-pub struct Reader {
-    rest: Bytes,
+pub struct Reader<B = Bytes> {
+    rest: B,
 }
 
 impl Reader {
@@ -84,7 +105,16 @@ impl Reader {
     pub fn new(bytes: Bytes) -> Self {
         Self { rest: bytes }
     }
+}
 
+impl<'a> Reader<&'a [u8]> {
+    /// A reader that borrows: counting references would cost more than reading a small row.
+    pub fn borrowing(bytes: &'a [u8]) -> Self {
+        Self { rest: bytes }
+    }
+}
+
+impl<B: Input> Reader<B> {
     /// Bytes not read yet.
     pub fn remaining(&self) -> usize {
         self.rest.len()
@@ -94,11 +124,8 @@ impl Reader {
     ///
     /// # Errors
     /// [`CodecError::Truncated`], as for every other function here.
-    pub fn take(&mut self, len: usize, what: &'static str) -> Result<Bytes, CodecError> {
-        if len > self.rest.len() {
-            return Err(CodecError::Truncated { what });
-        }
-        Ok(self.rest.split_to(len))
+    pub fn take(&mut self, len: usize, what: &'static str) -> Result<B, CodecError> {
+        self.rest.front(len).ok_or(CodecError::Truncated { what })
     }
 
     /// The next `N` bytes.
@@ -131,16 +158,8 @@ impl Reader {
     ///
     /// # Errors
     /// Also when it does not fit 64 bits or is not in its shortest form.
+    #[inline]
     pub fn varint(&mut self, what: &'static str) -> Result<u64, CodecError> {
-        // Most numbers take one byte.
-        match self.rest.first() {
-            Some(byte) if *byte < 0x80 => {
-                let value = u64::from(*byte);
-                self.rest.advance(1);
-                return Ok(value);
-            }
-            _ => {}
-        }
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
             let byte = self.u8(what)?;
@@ -175,7 +194,7 @@ impl Reader {
     ///
     /// # Errors
     /// Also when they are more than `limit`.
-    pub fn bytes(&mut self, what: &'static str, limit: usize) -> Result<Bytes, CodecError> {
+    pub fn bytes(&mut self, what: &'static str, limit: usize) -> Result<B, CodecError> {
         let len = self.count(what, limit, 1)?;
         self.take(len, what)
     }

@@ -7,23 +7,26 @@
 //! Readers decode only the first, the visible one. There are several only after concurrent writes, until a later
 //! write or removal. A row without writes does not exist.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 
 use bytes::Bytes;
 
 use crate::{
-    codec::{CodecError, Reader, put_bytes, put_varint},
+    codec::{CodecError, Input, Reader, put_bytes, put_varint},
     hlc::Hlc,
     id::Dot,
     kind::Kind,
     op::Op,
-    rows::{ApplyError, Rows, RowsMut, damaged},
+    rows::{ApplyError, Rows, RowsMut, damaged, shared},
     vector::VersionVector,
 };
 
+/// Bytes that are enough for the integers of nearly every write.
+const USUAL_NUMBERS: usize = 20;
+
 /// A write as stored: its origin is a number that is local to the datastore.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stored {
+pub(crate) struct Stored<'a> {
     /// The origin's number.
     pub number: u32,
     /// The batch's number.
@@ -31,7 +34,7 @@ pub struct Stored {
     /// See [`Put::hlc`](crate::Put).
     pub hlc: Hlc,
     /// What was written.
-    pub value: Bytes,
+    pub value: &'a [u8],
 }
 
 /// A write with its batch's name, which means the same on every node.
@@ -53,8 +56,8 @@ impl Write {
     }
 }
 
-impl Stored {
-    fn read(reader: &mut Reader) -> Result<Self, CodecError> {
+impl<'a> Stored<'a> {
+    fn read(reader: &mut Reader<&'a [u8]>) -> Result<Self, CodecError> {
         Ok(Self {
             number: read_number(reader)?,
             seq: reader.varint("sequence number")?,
@@ -63,8 +66,12 @@ impl Stored {
         })
     }
 
-    fn is(&self, number: u32, seq: u64) -> bool {
-        (self.number, self.seq) == (number, seq)
+    fn put(&self, out: &mut Vec<u8>) {
+        out.reserve(USUAL_NUMBERS + self.value.len());
+        put_varint(out, self.number.into());
+        put_varint(out, self.seq);
+        put_varint(out, self.hlc.as_u64());
+        put_bytes(out, self.value);
     }
 
     fn dot(&self, rows: &dyn Rows) -> Result<Dot, ApplyError> {
@@ -73,97 +80,81 @@ impl Stored {
 }
 
 /// An origin's number in a row.
-pub(crate) fn read_number(reader: &mut Reader) -> Result<u32, CodecError> {
+pub(crate) fn read_number(reader: &mut Reader<impl Input>) -> Result<u32, CodecError> {
     const WHAT: &str = "origin number";
     u32::try_from(reader.varint(WHAT)?).map_err(|_| CodecError::Malformed { what: WHAT })
 }
 
 /// The write that a reader sees.
-///
-/// # Errors
-/// When the row is damaged, as for every read here.
-pub fn first(kind: Kind, row: &Bytes) -> Result<Stored, ApplyError> {
-    Stored::read(&mut Reader::new(row.clone())).map_err(damaged(kind))
+pub(crate) fn first(kind: Kind, row: &[u8]) -> Result<Stored<'_>, ApplyError> {
+    Stored::read(&mut Reader::borrowing(row)).map_err(damaged(kind))
+}
+
+/// The value that a reader sees. It shares the row's memory.
+pub(crate) fn value(kind: Kind, row: &Bytes) -> Result<Bytes, ApplyError> {
+    Ok(row.slice_ref(first(kind, row)?.value))
 }
 
 /// All writes, as they are stored.
-///
-/// # Errors
-/// See [`first`].
-pub fn stored(kind: Kind, row: &Bytes) -> Result<Vec<Stored>, ApplyError> {
-    let mut reader = Reader::new(row.clone());
-    // Nearly always there is one.
-    let mut writes = Vec::with_capacity(1);
-    while reader.remaining() > 0 {
-        writes.push(Stored::read(&mut reader).map_err(damaged(kind))?);
-    }
-    Ok(writes)
+fn stored(kind: Kind, row: &[u8]) -> impl Iterator<Item = Result<Stored<'_>, ApplyError>> {
+    let mut reader = Reader::borrowing(row);
+    std::iter::from_fn(move || {
+        (reader.remaining() > 0).then(|| Stored::read(&mut reader).map_err(damaged(kind)))
+    })
 }
 
 /// All writes with the names of their batches.
 ///
 /// # Errors
-/// Also when a row names an unknown origin.
+/// When the row is damaged, or names an unknown origin.
 pub fn writes(kind: Kind, rows: &dyn Rows, row: &Bytes) -> Result<Vec<Write>, ApplyError> {
-    let named = |write: Stored| Ok(Write { dot: write.dot(rows)?, hlc: write.hlc, value: write.value });
-    stored(kind, row)?.into_iter().map(named).collect()
+    let named = |write: Stored<'_>| {
+        Ok(Write { dot: write.dot(rows)?, hlc: write.hlc, value: row.slice_ref(write.value) })
+    };
+    stored(kind, row).map(|write| named(write?)).collect()
 }
 
 /// The row that holds these writes; none when there are none.
 pub fn encode(rows: &mut dyn RowsMut, mut writes: Vec<Write>) -> Option<Bytes> {
     writes.sort_unstable_by_key(|write| Reverse(write.rank()));
-    let mut stored = Vec::with_capacity(writes.len());
+    let mut out = Vec::new();
     for Write { dot, hlc, value } in writes {
-        stored.push(Stored { number: rows.intern(&dot.origin), seq: dot.seq, hlc, value });
+        Stored { number: rows.intern(&dot.origin), seq: dot.seq, hlc, value: &value }.put(&mut out);
     }
-    put_all(&stored)
-}
-
-fn put_all(writes: &[Stored]) -> Option<Bytes> {
-    let size = writes.iter().map(|write| 24 + write.value.len()).sum();
-    let mut out = Vec::with_capacity(size);
-    for write in writes {
-        put_varint(&mut out, write.number.into());
-        put_varint(&mut out, write.seq);
-        put_varint(&mut out, write.hlc.as_u64());
-        put_bytes(&mut out, &write.value);
-    }
-    (!writes.is_empty()).then(|| out.into())
+    (!out.is_empty()).then(|| shared(out))
 }
 
 /// A row after an operation of the batch `dot`.
 pub(crate) fn changed(
     rows: &mut dyn RowsMut,
-    old: Option<&Bytes>,
+    old: &[u8],
     dot: Dot,
     op: &Op,
 ) -> Result<Option<Bytes>, ApplyError> {
-    let mut writes = old.map_or(Ok(Vec::new()), |row| stored(op.kind, row))?;
-    for taken in &op.takes {
-        if !writes.is_empty()
-            && let Some(number) = rows.lookup(&taken.origin)
-        {
-            writes.retain(|write| !write.is(number, taken.seq));
-        }
-    }
-    if let Some(put) = &op.put {
-        let number = rows.intern(&dot.origin);
+    let mut new = op.put.as_ref().map(|put| Stored {
+        number: rows.intern(&dot.origin),
+        seq: dot.seq,
+        hlc: put.hlc,
+        value: &put.value,
+    });
+    let mut out = Vec::new();
+    for write in stored(op.kind, old) {
+        let write = write?;
+        let is = |dot: &Dot| dot.seq == write.seq && rows.lookup(&dot.origin) == Some(write.number);
         // A batch that is applied again adds no second write.
-        writes.retain(|write| !write.is(number, dot.seq));
-        let mut at = 0;
-        for write in &writes {
-            let is_greater = match write.hlc.cmp(&put.hlc) {
-                Ordering::Equal => write.dot(&*rows)? > dot,
-                order => order == Ordering::Greater,
-            };
-            if !is_greater {
-                break;
-            }
-            at += 1;
+        if op.takes.iter().any(is) || op.put.is_some() && is(&dot) {
+            continue;
         }
-        writes.insert(at, Stored { number, seq: dot.seq, hlc: put.hlc, value: put.value.clone() });
+        let rank = (write.hlc, write.dot(rows)?);
+        if let Some(new) = new.take_if(|new| (new.hlc, dot) > rank) {
+            new.put(&mut out);
+        }
+        write.put(&mut out);
     }
-    Ok(put_all(&writes))
+    if let Some(new) = new {
+        new.put(&mut out);
+    }
+    Ok((!out.is_empty()).then(|| shared(out)))
 }
 
 /// A write in a page of state: without content where the receiver has it.

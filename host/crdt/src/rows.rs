@@ -113,6 +113,17 @@ impl Range {
     }
 }
 
+/// A row's bytes, to be shared. A small one lies beside its reference count: reading it misses the processor's cache once
+/// and not twice, and such misses are most of what an operation costs.
+pub(crate) fn shared(row: Vec<u8>) -> Bytes {
+    let mut small = [0; 24];
+    let Some(front) = small.get_mut(..row.len()) else { return row.into() };
+    front.copy_from_slice(&row);
+    let mut bytes = Bytes::from_owner(small);
+    bytes.truncate(row.len());
+    bytes
+}
+
 /// The first name after another.
 pub fn next(name: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(name.len() + 1);

@@ -97,7 +97,9 @@ impl Changes {
     }
 
     pub(crate) fn into_list(self) -> Vec<Change> {
-        let mut list: Vec<Change> = self.first.into_iter().chain(self.more.into_values()).collect();
+        let mut list = Vec::with_capacity(self.len());
+        list.extend(self.first);
+        list.extend(self.more.into_values());
         for change in &mut list {
             if change.entries.len() > MAX_ENTRIES {
                 change.entries.clear();

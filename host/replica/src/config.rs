@@ -58,8 +58,6 @@ pub struct CoreConfig {
     pub max_skew_ms: u64,
     /// Bytes of remote batches that wait in memory for batches before them.
     pub pending_bytes: usize,
-    /// Bytes of recent batches that are kept in memory, to detect two different ones under one dot.
-    pub recent_bytes: usize,
     /// Bytes of log that the engine may lag behind. Beyond, commits wait: it bounds memory and the time to open.
     pub max_lag_bytes: u64,
     /// Bytes of log that are kept, or as many as the rows take if that is more. Peers that need older batches get a
@@ -98,7 +96,6 @@ impl CoreConfig {
             segment_bytes: 64 << 20,
             max_skew_ms: 60_000,
             pending_bytes: 16 << 20,
-            recent_bytes: 8 << 20,
             max_lag_bytes: 256 << 20,
             op_log_budget: 1 << 30,
             flush_interval: Duration::from_secs(1),

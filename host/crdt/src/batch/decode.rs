@@ -8,7 +8,7 @@ use super::{
     origins::{MIN_DOT, Origins},
 };
 use crate::{
-    codec::{CodecError, Reader},
+    codec::{CodecError, Input, Reader},
     hlc::Hlc,
     id::Dot,
     key::Key,
@@ -55,11 +55,11 @@ impl BatchHeader {
     /// # Errors
     /// When the head is malformed. The operations may still be; only [`Batch::decode`] tells.
     pub fn peek(bytes: &Bytes) -> Result<Self, CodecError> {
-        read_header(&mut Reader::new(bytes.clone())).map(|(header, _)| header)
+        read_header(&mut Reader::borrowing(bytes)).map(|(header, _)| header)
     }
 }
 
-fn read_header(reader: &mut Reader) -> Result<(BatchHeader, Origins), CodecError> {
+fn read_header(reader: &mut Reader<impl Input>) -> Result<(BatchHeader, Origins), CodecError> {
     limits::check("encoded batch", reader.remaining(), MAX_ENCODED_BATCH)?;
     let found = reader.u8("format version")?;
     if found != FORMAT_VERSION {
@@ -76,13 +76,17 @@ fn read_header(reader: &mut Reader) -> Result<(BatchHeader, Origins), CodecError
 }
 
 fn read_dots(
-    reader: &mut Reader,
+    reader: &mut Reader<impl Input>,
     origins: &mut Origins,
     what: &'static str,
     limit: usize,
 ) -> Result<Vec<Dot>, CodecError> {
     let count = reader.count(what, limit, MIN_DOT)?;
-    (0..count).map(|_| origins.dot(reader, what)).collect()
+    let mut dots = Vec::with_capacity(count);
+    for _ in 0..count {
+        dots.push(origins.dot(reader, what)?);
+    }
+    Ok(dots)
 }
 
 fn read_op(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    codec::{CodecError, Reader},
+    codec::{CodecError, Input, Reader},
     id::{Dot, Origin},
     limits::MAX_BATCH_ORIGINS,
 };
@@ -69,7 +69,7 @@ pub(super) struct Origins {
 
 impl Origins {
     /// The batch's own origin, and the table.
-    pub(super) fn read(reader: &mut Reader) -> Result<(Origin, Self), CodecError> {
+    pub(super) fn read(reader: &mut Reader<impl Input>) -> Result<(Origin, Self), CodecError> {
         const WHAT: &str = "batch origins";
         let count = reader.count(WHAT, MAX_BATCH_ORIGINS, MIN_ORIGIN)?;
         let mut table = Vec::with_capacity(count);
@@ -82,7 +82,11 @@ impl Origins {
         }
     }
 
-    pub(super) fn dot(&mut self, reader: &mut Reader, what: &'static str) -> Result<Dot, CodecError> {
+    pub(super) fn dot(
+        &mut self,
+        reader: &mut Reader<impl Input>,
+        what: &'static str,
+    ) -> Result<Dot, CodecError> {
         let index = usize::try_from(reader.varint(what)?).unwrap_or(usize::MAX);
         let seq = reader.varint(what)?;
         match self.table.get(index) {

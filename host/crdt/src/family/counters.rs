@@ -13,16 +13,15 @@ use crate::{
     kind::{Kind, OpKind},
     op::Put,
     row::{self, read_number},
-    rows::{ApplyError, Rows, RowsMut, damaged},
+    rows::{ApplyError, Rows, RowsMut, damaged, shared},
 };
 
 /// The subkey of an origin's row: the start, and the beginning of the node's name, which keeps two nodes apart that drew
 /// the same.
 pub fn subkey(origin: &Origin) -> [u8; 17] {
     let mut sub = [ENTRY; 17];
-    let node = origin.node.0.first_chunk::<8>().copied().unwrap_or_default();
-    let name = origin.start.to_be_bytes().into_iter().chain(node);
-    sub.iter_mut().skip(1).zip(name).for_each(|(to, from)| *to = from);
+    sub[1..9].copy_from_slice(&origin.start.to_be_bytes());
+    sub[9..].copy_from_slice(&origin.node.0[..8]);
     sub
 }
 
@@ -33,8 +32,8 @@ pub fn put(totals: &[u64]) -> Put {
     Put { hlc: Hlc::ZERO, value: value.into() }
 }
 
-fn totals<const N: usize>(value: &Bytes) -> Result<[u64; N], CodecError> {
-    let mut reader = Reader::new(value.clone());
+fn totals<const N: usize>(value: &[u8]) -> Result<[u64; N], CodecError> {
+    let mut reader = Reader::borrowing(value);
     let mut totals = [0; N];
     for total in &mut totals {
         *total = reader.varint("total")?;
@@ -43,7 +42,7 @@ fn totals<const N: usize>(value: &Bytes) -> Result<[u64; N], CodecError> {
 }
 
 /// `Ok` when a value is what a counter's operation writes.
-pub(crate) fn check(kind: Kind, value: &Bytes) -> Result<(), CodecError> {
+pub(crate) fn check(kind: Kind, value: &[u8]) -> Result<(), CodecError> {
     match kind {
         Kind::Counter => totals::<1>(value).map(drop),
         _ => totals::<2>(value).map(drop),
@@ -61,7 +60,7 @@ pub fn own<const N: usize>(
 ) -> Result<([u64; N], Option<Dot>), ApplyError> {
     let Some(row) = rows.get(&subkey(origin))? else { return Ok(([0; N], None)) };
     let write = row::first(kind, &row)?;
-    Ok((totals(&write.value).map_err(damaged(kind))?, Some(Dot { origin: *origin, seq: write.seq })))
+    Ok((totals(write.value).map_err(damaged(kind))?, Some(Dot { origin: *origin, seq: write.seq })))
 }
 
 /// The exact sums over all origins.
@@ -69,15 +68,15 @@ pub fn own<const N: usize>(
 /// # Errors
 /// See [`own`].
 pub fn sums<const N: usize>(rows: &dyn Rows, kind: Kind) -> Result<[u128; N], ApplyError> {
-    rows.get(HEAD)?.map_or(Ok([0; N]), |head| Ok(read_head(kind, head)?.1))
+    rows.get(HEAD)?.map_or(Ok([0; N]), |head| Ok(read_head(kind, &head)?.1))
 }
 
 /// The last batch that touched the counter, and the sums.
 pub(super) fn read_head<const N: usize>(
     kind: Kind,
-    head: Bytes,
+    head: &[u8],
 ) -> Result<((u32, u64), [u128; N]), ApplyError> {
-    let mut reader = Reader::new(head);
+    let mut reader = Reader::borrowing(head);
     let mut read = || {
         let last = (read_number(&mut reader)?, reader.varint("sequence number")?);
         let mut sums = [0; N];
@@ -100,7 +99,7 @@ pub(crate) fn follow<const N: usize>(
     last: Dot,
 ) -> Result<Option<OpKind>, ApplyError> {
     let counted = |row: Option<Bytes>| match row {
-        Some(row) => totals::<N>(&row::first(kind, &row)?.value).map_err(damaged(kind)),
+        Some(row) => totals::<N>(row::first(kind, &row)?.value).map_err(damaged(kind)),
         None => Ok([0; N]),
     };
     let (old, new) = (counted(old)?, counted(new)?);
@@ -112,7 +111,7 @@ pub(crate) fn follow<const N: usize>(
     put_varint(&mut head, rows.intern(&last.origin).into());
     put_varint(&mut head, last.seq);
     sums.iter().for_each(|sum| head.extend_from_slice(&sum.to_be_bytes()));
-    rows.put(HEAD, head.into())?;
+    rows.put(HEAD, shared(head))?;
     Ok(match (new.first() > old.first(), new == old) {
         (_, true) => None,
         (true, _) => Some(OpKind::Increment),

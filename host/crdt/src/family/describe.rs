@@ -71,15 +71,15 @@ pub fn describe(kind: Kind, rows: &dyn Rows, sub: &Bytes, row: &Bytes) -> Result
             Ok(RowFacts::Writes { name, writes: row::writes(kind, rows, row)? })
         }
         Kind::Counter => {
-            let (last, [up]) = counters::read_head(kind, row.clone())?;
+            let (last, [up]) = counters::read_head(kind, row)?;
             head(last, HeadFacts::Sums { up, down: 0 })
         }
         Kind::PnCounter => {
-            let (last, [up, down]) = counters::read_head(kind, row.clone())?;
+            let (last, [up, down]) = counters::read_head(kind, row)?;
             head(last, HeadFacts::Sums { up, down })
         }
         _ if sub == HEAD => {
-            let count = Count::read(kind, row.clone())?;
+            let count = Count::read(kind, row)?;
             head(count.last, HeadFacts::Count(count.live))
         }
         _ => Ok(RowFacts::Order),

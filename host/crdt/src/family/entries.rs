@@ -19,7 +19,7 @@ use crate::{
 /// # Errors
 /// When rows cannot be read or are damaged, as for every read here.
 pub fn get(rows: &dyn Rows, kind: Kind, name: &[u8]) -> Result<Option<Bytes>, ApplyError> {
-    rows.get(&named(kind, name))?.map(|row| Ok(row::first(kind, &row)?.value)).transpose()
+    rows.get(&named(kind, name))?.map(|row| row::value(kind, &row)).transpose()
 }
 
 /// Whether there is an entry with a name.
@@ -58,7 +58,7 @@ pub fn list(
     limit: usize,
 ) -> Result<Vec<(Bytes, Bytes)>, ApplyError> {
     let found = rows.scan(&range.within(&[ENTRY]), limit)?;
-    found.into_iter().map(|(sub, row)| Ok((sub.slice(1..), row::first(kind, &row)?.value))).collect()
+    found.into_iter().map(|(sub, row)| Ok((sub.slice(1..), row::value(kind, &row)?))).collect()
 }
 
 /// Updates the count of entries, and returns the change to notify watchers of.
@@ -81,11 +81,11 @@ pub(crate) fn change(
     old: Option<&Bytes>,
     new: Option<&Bytes>,
 ) -> Result<Option<OpKind>, ApplyError> {
-    let first = |row: Option<&Bytes>| row.map(|row| row::first(kind, row)).transpose();
-    Ok(match (old, new) {
+    let [old, new] = [old, new].map(|row| row.map(|row| row::first(kind, row)).transpose());
+    Ok(match (old?, new?) {
         // Adding an element again changes nothing for readers.
         (Some(_), Some(_)) if kind == Kind::Set => None,
-        _ => shown(kind, first(old)?, first(new)?),
+        (old, new) => shown(kind, old, new),
     })
 }
 

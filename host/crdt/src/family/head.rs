@@ -1,14 +1,12 @@
 //! The heads of values that have entries.
 
-use bytes::Bytes;
-
 use super::HEAD;
 use crate::{
     codec::{Reader, put_varint},
     id::Dot,
     kind::Kind,
     row::read_number,
-    rows::{ApplyError, Rows, RowsMut, damaged},
+    rows::{ApplyError, Rows, RowsMut, damaged, shared},
 };
 
 /// How many entries a value has.
@@ -23,8 +21,8 @@ pub(crate) struct Count {
 
 impl Count {
     /// What a head says.
-    pub(super) fn read(kind: Kind, head: Bytes) -> Result<Self, ApplyError> {
-        let mut reader = Reader::new(head);
+    pub(super) fn read(kind: Kind, head: &[u8]) -> Result<Self, ApplyError> {
+        let mut reader = Reader::borrowing(head);
         let mut read = || {
             let last = (read_number(&mut reader)?, reader.varint("sequence number")?);
             Ok(Self { last, live: reader.varint("count")?, moved: reader.varint("count")? })
@@ -36,7 +34,7 @@ impl Count {
 
     /// That of a value.
     pub(super) fn of(kind: Kind, rows: &dyn Rows) -> Result<Self, ApplyError> {
-        rows.get(HEAD)?.map_or(Ok(Self::default()), |head| Self::read(kind, head))
+        rows.get(HEAD)?.map_or(Ok(Self::default()), |head| Self::read(kind, &head))
     }
 
     /// Updates the head after a change by a batch. Without entries there is no head.
@@ -57,7 +55,7 @@ impl Count {
         for number in [count.last.1, count.live, count.moved] {
             put_varint(&mut head, number);
         }
-        Ok(rows.put(HEAD, head.into())?)
+        Ok(rows.put(HEAD, shared(head))?)
     }
 }
 

@@ -111,7 +111,7 @@ pub fn place(rows: &dyn Rows, id: &Position) -> Result<Position, ApplyError> {
 }
 
 fn place_in(row: &Bytes) -> Result<Position, ApplyError> {
-    let place = Position::parse(row::first(KIND, row)?.value);
+    let place = Position::parse(row::value(KIND, row)?);
     place.ok_or(CodecError::Malformed { what: "place" }).map_err(damaged(KIND))
 }
 
@@ -173,7 +173,7 @@ fn unmoved(
             let id = id.map_err(damaged(KIND))?;
             let is_moved = range.back && gone.as_ref() == Some(id.bytes());
             if !is_moved && !hidden(&id) && range.contains(&order(&id, &id)) {
-                let value = row::first(KIND, &row)?.value;
+                let value = row::value(KIND, &row)?;
                 out.push(Element { place: id.clone(), id, value });
             }
         }

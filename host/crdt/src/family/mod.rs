@@ -68,6 +68,6 @@ pub fn is_replicated(kind: Kind, sub: &[u8]) -> bool {
 pub fn exists(kind: Kind, head: &Bytes) -> Result<bool, ApplyError> {
     match kind {
         Kind::Heads | Kind::Counter | Kind::PnCounter | Kind::Register | Kind::Doc => Ok(true),
-        _ => Ok(head::Count::read(kind, head.clone())?.live > 0),
+        _ => Ok(head::Count::read(kind, head)?.live > 0),
     }
 }

@@ -48,7 +48,8 @@ pub(crate) struct Generation {
 
 enum Undo {
     Seq(Origin, u64),
-    Heads(Vec<Dot>),
+    HeadRemoved(Dot),
+    HeadAdded(Dot),
 }
 
 impl Generation {
@@ -101,9 +102,10 @@ impl Generation {
     /// Replaces the heads that a batch's writer had seen by the batch.
     pub(crate) fn follow_heads(&mut self, dot: Dot, seen: &[Dot]) {
         // The log may have a batch twice.
-        let left = self.heads.iter().filter(|head| **head != dot && !seen.contains(head)).copied();
-        let now = left.chain([dot]).collect();
-        self.undo.push(Undo::Heads(std::mem::replace(&mut self.heads, now)));
+        let removed = self.heads.extract_if(.., |head| *head == dot || seen.contains(head));
+        self.undo.extend(removed.map(Undo::HeadRemoved));
+        self.heads.push(dot);
+        self.undo.push(Undo::HeadAdded(dot));
     }
 
     /// Applies operations without adding their batch to the vector.
@@ -170,7 +172,8 @@ impl Generation {
         while self.undo.len() > len {
             match self.undo.pop() {
                 Some(Undo::Seq(origin, seq)) => self.vector.set(origin, seq),
-                Some(Undo::Heads(heads)) => self.heads = heads,
+                Some(Undo::HeadRemoved(dot)) => self.heads.push(dot),
+                Some(Undo::HeadAdded(dot)) => self.heads.retain(|head| *head != dot),
                 None => {}
             }
         }

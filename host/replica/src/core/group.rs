@@ -63,7 +63,7 @@ pub struct GroupOutcome {
 /// A group that is being built.
 pub(super) struct Group {
     pub frames: Frames,
-    pub applied: Vec<Applied>,
+    pub applied: Vec<Arc<Applied>>,
     /// Where the records of these batches begin.
     pub places: Vec<(Dot, u64)>,
     /// The texts that its batches edit; released without their edits unless the group is published.
@@ -271,7 +271,7 @@ impl Core {
         for batch in &group.applied {
             if let Some(dot) = batch.dot {
                 self.unadvertised.push_back((batch.position, dot));
-                self.recent.put(dot, batch.bytes.clone());
+                self.recent.put(dot, &batch.bytes);
             }
         }
         if let Some((begin, end)) = group.local {
@@ -280,7 +280,7 @@ impl Core {
         self.advertise();
         self.log.reuse(group.frames);
         group.holds.into_iter().for_each(Holds::publish);
-        group.applied.into_iter().map(Arc::new).collect()
+        group.applied
     }
 }
 

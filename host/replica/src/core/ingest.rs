@@ -1,6 +1,6 @@
 //! Applies batches from peers: each once, as a whole, after everything that it depends on.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use numax_crdt::{Batch, BatchHeader, Dot, Ingested, Kind, Op, RowName, family::entries};
@@ -36,9 +36,9 @@ impl Core {
         out: &mut Ingested,
     ) {
         let dot = header.dot();
-        let is_own = self.origin() == Some(dot.origin);
+        let is_own = dot.origin.node == self.config.node && self.origin() == Some(dot.origin);
         let known = self.knows().covers(dot);
-        if known && self.recent.get(&dot).is_some_and(|known| *known != bytes) || is_own && !known {
+        if known && self.recent.differs(dot, &bytes) || is_own && !known {
             self.met_a_double(dot, is_own);
         }
         if self.config.has_bug(Planted::Quarantine) && self.doubled.contains(&dot.origin) {
@@ -49,6 +49,8 @@ impl Core {
             out.duplicates += 1;
             return;
         }
+        // A copy, so that a batch that stays in memory does not keep the frame it came in alive.
+        let bytes = Bytes::copy_from_slice(&bytes);
         if let Some(missing) = header.missing(self.knows()).filter(|_| !known)
             && !self.config.has_bug(Planted::NoCausality)
         {
@@ -59,8 +61,8 @@ impl Core {
             return;
         }
         // A batch may release others, which may release more; each is applied before those that wait for it.
-        let mut ready = VecDeque::from([(dot, bytes)]);
-        while let Some((dot, bytes)) = ready.pop_front() {
+        let (mut first, mut ready) = (Some((dot, bytes)), VecDeque::new());
+        while let Some((dot, bytes)) = first.take().or_else(|| ready.pop_front()) {
             let before = self.before(group);
             match self.apply_remote(group, bytes, now_ms) {
                 Ok(()) => out.applied += 1,
@@ -84,8 +86,6 @@ impl Core {
 
     /// Applies a batch whose dependencies have all been applied.
     fn apply_remote(&mut self, group: &mut Group, bytes: Bytes, now_ms: u64) -> Result<(), CoreError> {
-        // A copy, so that a batch that stays in memory does not keep the frame it came in alive.
-        let bytes = Bytes::copy_from_slice(&bytes);
         let batch = Batch::decode(bytes.clone())?;
         let dot = batch.dot();
         if self.config.has_bug(Planted::Stranger) && batch.ops.iter().any(|op| op.kind == Kind::Set) {
@@ -117,7 +117,7 @@ impl Core {
             incoming.take(&batch, !lacks)?;
         }
         let changes = changes.into_list();
-        group.applied.push(Applied {
+        group.applied.push(Arc::new(Applied {
             position,
             dot: Some(dot),
             bytes,
@@ -125,7 +125,7 @@ impl Core {
             writer: None,
             changes,
             missed: false,
-        });
+        }));
         Ok(())
     }
 

@@ -1,5 +1,7 @@
 //! Commits the batches of this node's guests.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use numax_crdt::{
     ApplyError, Batch, Dot, Hlc, Kind, Op, Origin, Put, RowName, Rows,
@@ -53,7 +55,7 @@ impl Core {
         self.stage_local(batch.local);
         batch.holds.staged(&self.now.shared, &mut self.now.staging);
         group.holds.push(batch.holds);
-        group.applied.push(Applied {
+        group.applied.push(Arc::new(Applied {
             position,
             dot: Some(dot),
             bytes,
@@ -61,7 +63,7 @@ impl Core {
             writer: Some(batch.writer),
             changes: changes.into_list(),
             missed: false,
-        });
+        }));
         Ok(CommitTicket { position, dot: Some(dot) })
     }
 

@@ -89,7 +89,7 @@ impl Core {
         now.shared.shows(log.end());
         let mut core = Self {
             pending: Pending::new(config.pending_bytes),
-            recent: Recent::new(config.recent_bytes),
+            recent: Recent::default(),
             config,
             disk,
             generations,

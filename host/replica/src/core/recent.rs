@@ -1,66 +1,63 @@
-//! The batches applied last, kept in memory.
+//! Hashes of the batches applied last, to notice two different ones under one dot.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    hash::BuildHasher,
+};
 
-use bytes::Bytes;
+use foldhash::quality::FixedState;
 use numax_crdt::{Dot, Origin};
 
-/// What an entry costs besides its bytes.
-const ENTRY_COST: usize = 64;
+/// Batches that are remembered: 3 MiB. Older differences are found when nodes compare their rows.
+const KEPT: usize = 65_536;
 
-/// Recent batches, bounded by bytes: to notice two different ones under one dot. An origin's batches come in the order of
-/// their numbers, so each origin has a queue, and finding one is a subtraction.
-#[derive(Debug)]
+/// An origin's batches come in the order of their numbers, so each origin has a queue, and finding one is a subtraction.
+#[derive(Debug, Default)]
 pub(super) struct Recent {
-    origins: BTreeMap<Origin, usize>,
-    queues: Vec<Queue>,
-    /// Whose batches came, by the number of the queue: the first is the first to go.
-    order: VecDeque<usize>,
-    bytes: usize,
-    max_bytes: usize,
+    queues: BTreeMap<Origin, Queue>,
+    /// Whose batches came: the first is the first to go.
+    order: VecDeque<Origin>,
 }
 
 /// Batches of one origin with numbers from `first` on.
 #[derive(Debug, Default)]
 struct Queue {
     first: u64,
-    batches: VecDeque<Bytes>,
+    hashes: VecDeque<u64>,
+}
+
+fn hash(batch: &[u8]) -> u64 {
+    FixedState::default().hash_one(batch)
 }
 
 impl Recent {
-    pub(super) fn new(max_bytes: usize) -> Self {
-        Self { origins: BTreeMap::new(), queues: Vec::new(), order: VecDeque::new(), bytes: 0, max_bytes }
+    /// Whether another batch is remembered under this dot.
+    pub(super) fn differs(&self, dot: Dot, batch: &[u8]) -> bool {
+        let known = self
+            .queues
+            .get(&dot.origin)
+            .and_then(|queue| queue.hashes.get(usize::try_from(dot.seq.checked_sub(queue.first)?).ok()?));
+        known.is_some_and(|known| *known != hash(batch))
     }
 
-    pub(super) fn get(&self, dot: &Dot) -> Option<&Bytes> {
-        let queue = self.queues.get(*self.origins.get(&dot.origin)?)?;
-        queue.batches.get(usize::try_from(dot.seq.checked_sub(queue.first)?).ok()?)
-    }
-
-    /// Keeps a batch. After a gap, which a state transfer leaves, earlier ones of the origin are dropped.
-    pub(super) fn put(&mut self, dot: Dot, batch: Bytes) {
-        let number = *self.origins.entry(dot.origin).or_insert_with(|| {
-            self.queues.push(Queue::default());
-            self.queues.len() - 1
-        });
-        let Some(queue) = self.queues.get_mut(number) else { return };
-        if queue.first + queue.batches.len() as u64 != dot.seq {
-            let gone: usize = queue.batches.drain(..).map(|batch| batch.len() + ENTRY_COST).sum();
-            self.bytes = self.bytes.saturating_sub(gone);
-            queue.first = dot.seq;
-        }
-        self.bytes += batch.len() + ENTRY_COST;
-        queue.batches.push_back(batch);
-        self.order.push_back(number);
-        while self.bytes > self.max_bytes {
-            let Some(queue) = self.order.pop_front().and_then(|oldest| self.queues.get_mut(oldest)) else {
-                break;
-            };
-            if let Some(batch) = queue.batches.pop_front() {
-                queue.first += 1;
-                self.bytes = self.bytes.saturating_sub(batch.len() + ENTRY_COST);
+    /// Remembers a batch. After a gap, which a state transfer leaves, earlier ones of the origin are dropped.
+    pub(super) fn put(&mut self, dot: Dot, batch: &[u8]) {
+        if self.order.len() == KEPT
+            && let Some(oldest) = self.order.pop_front()
+            && let Some(queue) = self.queues.get_mut(&oldest)
+        {
+            queue.first += 1;
+            queue.hashes.pop_front();
+            if queue.hashes.is_empty() {
+                self.queues.remove(&oldest);
             }
         }
+        let queue = self.queues.entry(dot.origin).or_default();
+        if queue.first + queue.hashes.len() as u64 != dot.seq {
+            *queue = Queue { first: dot.seq, hashes: VecDeque::new() };
+        }
+        queue.hashes.push_back(hash(batch));
+        self.order.push_back(dot.origin);
     }
 }
 
@@ -68,27 +65,17 @@ impl Recent {
 mod tests {
     use super::*;
 
-    fn dot(origin: u64, seq: u64) -> Dot {
-        Dot { origin: Origin { start: origin, ..Origin::default() }, seq }
-    }
-
     #[test]
-    fn it_keeps_the_last_ones_of_all_origins_within_its_bytes() {
-        let mut recent = Recent::new(10 * (1 + ENTRY_COST));
-        for seq in 1..=20 {
-            recent.put(dot(1, seq), Bytes::from(vec![seq as u8]));
-        }
-        assert_eq!(recent.get(&dot(1, 10)), None);
-        assert_eq!(recent.get(&dot(1, 11)), Some(&Bytes::from(vec![11])));
-        recent.put(dot(2, 7), Bytes::from_static(b"x"));
-        assert_eq!(recent.get(&dot(2, 7)), Some(&Bytes::from_static(b"x")));
-        assert_eq!(
-            (recent.get(&dot(2, 6)), recent.get(&dot(2, 8)), recent.get(&dot(1, 11))),
-            (None, None, None)
-        );
-        assert_eq!(recent.get(&dot(1, 20)), Some(&Bytes::from(vec![20])));
-        recent.put(dot(1, 25), Bytes::from_static(b"later"));
-        assert_eq!((recent.get(&dot(1, 20)), recent.get(&dot(1, 22))), (None, None));
-        assert_eq!(recent.get(&dot(1, 25)), Some(&Bytes::from_static(b"later")));
+    fn the_last_batches_are_known_and_nothing_stays_of_older_ones() {
+        let dot = |start, seq| Dot { origin: Origin { start, ..Origin::default() }, seq };
+        let mut recent = Recent::default();
+        recent.put(dot(1, 1), b"before a gap");
+        recent.put(dot(1, 5), b"one");
+        assert!(recent.differs(dot(1, 5), b"other") && !recent.differs(dot(1, 5), b"one"));
+        assert!(!recent.differs(dot(1, 2), b"other") && !recent.differs(dot(1, 6), b"other"));
+        (1..=KEPT as u64 + 1).for_each(|seq| recent.put(dot(2, seq), &seq.to_be_bytes()));
+        assert!(!recent.differs(dot(2, 1), b"other") && recent.differs(dot(2, 2), b"other"));
+        assert!(!recent.differs(dot(2, 2), &2_u64.to_be_bytes()));
+        assert_eq!(recent.queues.len(), 1);
     }
 }

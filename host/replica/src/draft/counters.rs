@@ -1,5 +1,7 @@
 //! The counters of a draft.
 
+use std::collections::btree_map::Entry;
+
 use numax_crdt::{
     Key, Kind,
     family::counters::{self, g_value, pn_value},
@@ -75,8 +77,8 @@ impl Draft {
         let (totals, _) = self.committed(kind, key, |rows| {
             both(counters::own::<N>(rows, kind, &origin), counters::sums::<N>(rows, kind))
         })?;
-        let name = (kind, key.clone());
-        let old = self.counters.get(&name).copied();
+        let entry = self.counters.entry((kind, key.clone()));
+        let old = if let Entry::Occupied(old) = &entry { Some(*old.get()) } else { None };
         let (old_up, old_down) = old.unwrap_or_default();
         let new = old_up.checked_add(up).zip(old_down.checked_add(down)).ok_or_else(|| overflow(key))?;
         let fits = |(total, more): (&u64, u64)| total.checked_add(more).is_some();
@@ -86,9 +88,10 @@ impl Draft {
         if new == (0, 0) {
             return Ok(());
         }
-        let cost = Cost::counter(key.as_bytes());
-        self.usage.replace(old.map_or(Cost::default(), |_| cost), cost)?;
-        self.counters.insert(name, new);
+        if old.is_none() {
+            self.usage.replace(Cost::default(), Cost::counter(key.as_bytes()))?;
+        }
+        *entry.or_default() = new;
         Ok(())
     }
 }

@@ -81,12 +81,10 @@ impl NameBuffer {
 
     /// Calls `f` with the name of the row under a subkey. `f` must not ask for another name.
     pub(crate) fn with<T>(&self, sub: &[u8], f: impl FnOnce(&[u8]) -> T) -> T {
-        let mut name = self.name.take();
+        let mut name = self.name.borrow_mut();
         name.truncate(self.prefix_len);
         name.extend_from_slice(sub);
-        let result = f(&name);
-        self.name.replace(name);
-        result
+        f(&name)
     }
 }
 

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, ops::Bound};
 use bytes::Bytes;
 use numax_crdt::Range;
 use numax_store::directed;
+use smallvec::SmallVec;
 
 use super::map::HashMap;
 
@@ -16,7 +17,8 @@ pub(crate) type Cell = Option<Bytes>;
 /// ordered map.)
 #[derive(Debug, Default)]
 pub(crate) struct Overlay {
-    rows: HashMap<Bytes, Cell>,
+    /// Short names lie in the table itself, which saves each lookup a miss of the processor's cache.
+    rows: HashMap<SmallVec<[u8; 40]>, Cell>,
     names: BTreeSet<Bytes>,
 }
 
@@ -25,12 +27,12 @@ impl Overlay {
         self.rows.get(name)
     }
 
-    pub(crate) fn put(&mut self, name: Bytes, cell: Cell) {
-        if let Some(old) = self.rows.get_mut(&name) {
+    pub(crate) fn put(&mut self, name: &[u8], cell: Cell) {
+        if let Some(old) = self.rows.get_mut(name) {
             *old = cell;
         } else {
-            self.names.insert(name.clone());
-            self.rows.insert(name, cell);
+            self.names.insert(Bytes::copy_from_slice(name));
+            self.rows.insert(SmallVec::from_slice(name), cell);
         }
     }
 
@@ -40,13 +42,12 @@ impl Overlay {
 
     /// All rows in order of their names.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Bytes, &Cell)> {
-        self.names.iter().filter_map(|name| Some((name, self.rows.get(name)?)))
+        self.names.iter().filter_map(|name| Some((name, self.get(name)?)))
     }
 
     /// The rows of a range, in its direction.
     pub(crate) fn range(&self, range: &Range) -> impl Iterator<Item = (&Bytes, &Cell)> {
-        directed(self.names.range(bounds(range)), range.back)
-            .filter_map(|name| Some((name, self.rows.get(name)?)))
+        directed(self.names.range(bounds(range)), range.back).filter_map(|name| Some((name, self.get(name)?)))
     }
 }
 

@@ -224,6 +224,14 @@ impl Shared {
         }
     }
 
+    /// The same for the committer, under which no row changes. It is not cached: it is about to be replaced.
+    pub(crate) fn get_to_write(&self, row: &[u8]) -> Result<Cell, KvError> {
+        if let Some(cell) = self.state().get(row) {
+            return Ok(cell);
+        }
+        engine_get(&*self.engine(), row).inspect_err(|error| self.note(error))
+    }
+
     /// Takes a row that was read from the engine in an epoch, and returns what counts.
     fn admit(&self, row: &[u8], cell: Cell, epoch: u64) -> Cell {
         let mut state = self.state_mut();
@@ -312,7 +320,7 @@ mod tests {
         let config = CoreConfig { cache_rows: 100, cache_bytes: 1 << 20, ..CoreConfig::new(NodeId([1; 32])) };
         let shared = Shared::new(Arc::new(MemBackend::new()), &config, Origins::default());
         let row = Bytes::from(name::local(b"k"));
-        let put = |value: &'static str| shared.state_mut().active.put(row.clone(), Some(value.into()));
+        let put = |value: &'static str| shared.state_mut().active.put(&row, Some(value.into()));
         put("old");
         flush(&shared);
         // A reader reads "old" from the engine; before it comes back, the row is written and flushed, and pushed

@@ -1,7 +1,7 @@
 //! Rows that a group writes, before it is appended. Each request of the group can be undone alone, and all of them by
 //! dropping the staging area.
 
-use std::{cell::RefCell, collections::BTreeSet, hash::BuildHasher};
+use std::{cell::RefCell, collections::BTreeSet, convert::Infallible, hash::BuildHasher, ops::Range};
 
 use bytes::Bytes;
 use foldhash::fast::RandomState;
@@ -11,21 +11,21 @@ use numax_store::{KvError, Table};
 
 use super::{
     map::HashMap,
-    name::NameBuffer,
+    name::{NameBuffer, table_and_key},
     overlay::Cell,
     shared::{Shared, row_error},
     sum,
 };
 
-/// Rows above which the area gives its memory back with the group.
-const KEEP_ROWS: usize = 8192;
+/// Bytes of names above which the area gives its memory back with the group.
+const KEEP_BYTES: usize = 256 << 10;
 
 /// What a group has written so far, and what it has read: an operation reads each row that it writes.
 #[derive(Debug, Default)]
 pub(crate) struct Staging {
     rows: RefCell<Touched>,
-    /// What rows were before the request at hand wrote them.
-    undo: Vec<(usize, Cell, Option<Cell>)>,
+    /// What rows were before the request at hand wrote them; none for what is committed.
+    undo: Vec<(usize, Option<Cell>)>,
     /// Origins that get a number with this group.
     new_origins: Vec<Origin>,
     /// Numbers that were asked for in this group.
@@ -41,6 +41,8 @@ pub(crate) struct Staging {
 #[derive(Debug, Default)]
 struct Touched {
     rows: Vec<Row>,
+    /// Their names, one after the other: most are in memory already and need no allocation of their own.
+    names: Vec<u8>,
     /// Where each is, by its name.
     index: HashTable<usize>,
     hasher: RandomState,
@@ -48,83 +50,79 @@ struct Touched {
 
 #[derive(Debug)]
 struct Row {
-    name: Bytes,
+    /// Where in [`Touched::names`].
+    name: Range<usize>,
     cell: Cell,
     /// What is committed, once the group has written the row.
     committed: Option<Cell>,
 }
 
+impl Row {
+    fn name<'a>(&self, names: &'a [u8]) -> &'a [u8] {
+        names.get(self.name.clone()).unwrap_or_default()
+    }
+}
+
 impl Touched {
-    fn find(&self, hash: u64, name: &[u8]) -> Option<usize> {
-        let is = |at: &usize| self.rows.get(*at).is_some_and(|row| row.name == name);
-        self.index.find(hash, is).copied()
+    /// Where a row is; `committed` reads it if it was not touched yet.
+    fn touch<E>(&mut self, name: &[u8], committed: impl FnOnce() -> Result<Cell, E>) -> Result<usize, E> {
+        let Self { rows, names, index, hasher } = self;
+        let name_at = |at: &usize| rows.get(*at).map_or(&[][..], |row| row.name(names));
+        let hash = hasher.hash_one(name);
+        if let Some(at) = index.find(hash, |at| name_at(at) == name) {
+            return Ok(*at);
+        }
+        let cell = committed()?;
+        index.insert_unique(hash, rows.len(), |at| hasher.hash_one(name_at(at)));
+        rows.push(Row { name: names.len()..names.len() + name.len(), cell, committed: None });
+        names.extend_from_slice(name);
+        Ok(rows.len() - 1)
     }
 
-    /// Adds a row as it is committed; returns where.
-    fn add(&mut self, hash: u64, name: &[u8], cell: Cell) -> usize {
-        let Self { rows, index, hasher } = self;
-        let rehash = |at: &usize| rows.get(*at).map_or(0, |row| hasher.hash_one(&row.name[..]));
-        index.insert_unique(hash, rows.len(), rehash);
-        rows.push(Row { name: Bytes::copy_from_slice(name), cell, committed: None });
-        rows.len() - 1
+    /// Where a row is that need not be read: a new or a node-local one.
+    fn touch_unread(&mut self, name: &[u8]) -> usize {
+        let Ok(at) = self.touch(name, || Ok::<_, Infallible>(None));
+        at
     }
 
     fn clear(&mut self) {
-        if self.rows.capacity() > KEEP_ROWS {
-            (self.rows, self.index) = (Vec::new(), HashTable::new());
+        if self.names.len() > KEEP_BYTES {
+            *self = Self::default();
         }
         self.rows.clear();
+        self.names.clear();
         self.index.clear();
     }
 }
 
 impl Staging {
-    /// Writes a row; `committed` reads its committed content if the group has not touched it yet.
-    fn write(
-        &mut self,
-        name: &[u8],
-        cell: Cell,
-        committed: impl FnOnce() -> Result<Cell, KvError>,
-    ) -> Result<(), KvError> {
-        let touched = self.rows.get_mut();
-        let hash = touched.hasher.hash_one(name);
-        let at = match touched.find(hash, name) {
-            Some(at) => at,
-            None => touched.add(hash, name, committed()?),
-        };
-        if let Some(row) = touched.rows.get_mut(at) {
-            let before = std::mem::replace(&mut row.cell, cell);
-            let committed = row.committed.clone();
-            row.committed.get_or_insert_with(|| before.clone());
-            self.undo.push((at, before, committed));
+    fn write(&mut self, at: usize, cell: Cell) {
+        let Some(row) = self.rows.get_mut().rows.get_mut(at) else { return };
+        let mut before = Some(std::mem::replace(&mut row.cell, cell));
+        if row.committed.is_none() {
+            row.committed = before.take();
         }
-        Ok(())
+        self.undo.push((at, before));
     }
 
     /// Writes a row; reads it first if that has not happened yet.
     fn put(&mut self, shared: &Shared, name: &[u8], cell: Cell) -> Result<(), KvError> {
-        self.write(name, cell, || shared.get_blocking(name))
+        let at = self.rows.get_mut().touch(name, || shared.get_to_write(name))?;
+        self.write(at, cell);
+        Ok(())
     }
 
     /// Writes a row without reading it: a new or a node-local one.
     pub(crate) fn put_unread(&mut self, name: &[u8], cell: Cell) {
-        // Nothing is read, so nothing can fail.
-        let _ = self.write(name, cell, || Ok(None));
+        let at = self.rows.get_mut().touch_unread(name);
+        self.write(at, cell);
     }
 
     /// The staged row, or else the committed one; may block.
-    pub(crate) fn get(&self, shared: &Shared, name: &[u8]) -> Result<Cell, KvError> {
-        let hash = {
-            let touched = self.rows.borrow();
-            let hash = touched.hasher.hash_one(name);
-            if let Some(row) = touched.find(hash, name).and_then(|at| touched.rows.get(at)) {
-                return Ok(row.cell.clone());
-            }
-            hash
-        };
-        let cell = shared.get_blocking(name)?;
-        self.rows.borrow_mut().add(hash, name, cell.clone());
-        Ok(cell)
+    fn get(&self, shared: &Shared, name: &[u8]) -> Result<Cell, KvError> {
+        let mut touched = self.rows.borrow_mut();
+        let at = touched.touch(name, || shared.get_to_write(name))?;
+        Ok(touched.rows.get(at).and_then(|row| row.cell.clone()))
     }
 
     /// The number of an origin; gives it one when it has none.
@@ -160,9 +158,9 @@ impl Staging {
     /// Undoes what was written since the request began. Numbers of origins stay: they are names, and harm nobody.
     pub(crate) fn undo_request(&mut self) {
         let touched = self.rows.get_mut();
-        while let Some((at, cell, committed)) = self.undo.pop() {
+        while let Some((at, before)) = self.undo.pop() {
             if let Some(row) = touched.rows.get_mut(at) {
-                (row.cell, row.committed) = (cell, committed);
+                row.cell = before.or_else(|| row.committed.take()).flatten();
             }
         }
     }
@@ -170,23 +168,26 @@ impl Staging {
     /// Makes the rows visible to readers, of whom none can see more than what lies before `position` in the log, and
     /// leaves the area empty. Returns by how much the sum of all rows changes.
     pub(crate) fn publish(&mut self, shared: &Shared, position: u64) -> u64 {
+        let Touched { rows, names, .. } = self.rows.get_mut();
         let mut change = 0_u64;
+        // Before the lock is taken, for which readers wait.
+        for row in &*rows {
+            let (Some(old), Some((Table::Rows, key))) = (&row.committed, table_and_key(row.name(names)))
+            else {
+                continue;
+            };
+            change = change.wrapping_add(sum::change(key, old.as_deref(), row.cell.as_deref()));
+            if row.cell.as_ref().is_some_and(|cell| cell.len() > CROWDED_ROW) {
+                self.crowded.insert(Bytes::copy_from_slice(row.name(names)));
+            }
+        }
         let mut state = shared.state_mut();
         shared.shows(position);
         for origin in self.new_origins.drain(..) {
             state.origins.push(origin);
         }
-        for row in self.rows.get_mut().rows.drain(..) {
-            let Some(committed) = row.committed else { continue };
-            if row.name.first() == Some(&(Table::Rows as u8)) {
-                let (old, new) =
-                    (sum::of(&row.name, committed.as_ref()), sum::of(&row.name, row.cell.as_ref()));
-                change = change.wrapping_sub(old).wrapping_add(new);
-            }
-            if row.cell.as_ref().is_some_and(|cell| cell.len() > CROWDED_ROW) {
-                self.crowded.insert(row.name.clone());
-            }
-            state.active.put(row.name, row.cell);
+        for row in rows.iter_mut().filter(|row| row.committed.is_some()) {
+            state.active.put(row.name(names), row.cell.take());
         }
         drop(state);
         self.clear();
@@ -217,13 +218,7 @@ impl<'a> StagedRows<'a> {
 
     /// Takes a row for one that is not there and was not read: so nobody need look.
     pub(crate) fn expect_nothing(&mut self, sub: &[u8]) {
-        self.name.with(sub, |row| {
-            let touched = self.staging.rows.get_mut();
-            let hash = touched.hasher.hash_one(row);
-            if touched.find(hash, row).is_none() {
-                touched.add(hash, row, None);
-            }
-        });
+        self.name.with(sub, |row| self.staging.rows.get_mut().touch_unread(row));
     }
 
     fn write(&mut self, sub: &[u8], cell: Cell) -> Result<(), RowError> {

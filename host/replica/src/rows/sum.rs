@@ -3,18 +3,23 @@
 //! A row that an engine lost looks like one that was removed, and a state transfer would remove it everywhere. So
 //! each of the engine's batches carries this checksum, and it is verified before state is sent.
 
-use bytes::Bytes;
 use numax_store::{KvError, KvRead, Table, for_each_row};
 
-/// What a row adds to the sum: nothing where there is none. `name` is the row's whole name.
-pub(crate) fn of(name: &[u8], content: Option<&Bytes>) -> u64 {
-    content.map_or(0, |content| of_key(name.get(1..).unwrap_or_default(), content))
+/// By how much the sum changes with a row's content. `key` is its key within the table.
+pub(crate) fn change(key: &[u8], old: Option<&[u8]>, new: Option<&[u8]>) -> u64 {
+    let key = crc32c::crc32c(key);
+    let [old, new] = [old, new].map(|content| content.map_or(0, |content| mixed(key, content)));
+    new.wrapping_sub(old)
 }
 
-/// The same by the row's key within its table.
+/// What a row adds to the sum.
 pub(crate) fn of_key(key: &[u8], content: &[u8]) -> u64 {
+    change(key, None, Some(content))
+}
+
+fn mixed(key: u32, content: &[u8]) -> u64 {
     // Both sums are of 32 bits. Mixing them (by the finalizer of splitmix64) keeps rows from cancelling each other out.
-    let mut mixed = u64::from(crc32c::crc32c(key)) << 32 | u64::from(crc32c::crc32c(content));
+    let mut mixed = u64::from(key) << 32 | u64::from(crc32c::crc32c(content));
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^ (mixed >> 31)
