@@ -29,7 +29,10 @@ impl Core {
         // What a failed sync left in the file may not be there after a restart.
         let end = if self.log.broken().is_some() { self.log.synced() } else { self.committed() };
         match self.local_since {
-            Some((begin, _)) if !self.config.has_bug(Planted::EarlyLeave) => end.min(begin),
+            // What is synced leaves: with local writes that never pause, no sync covers the last of them.
+            Some((begin, _)) if !self.config.has_bug(Planted::EarlyLeave) => {
+                end.min(begin.max(self.log.synced()))
+            }
             _ => end,
         }
     }

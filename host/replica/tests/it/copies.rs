@@ -255,6 +255,24 @@ fn turns_never_leave_by_half() {
     }
 }
 
+#[test]
+fn batches_leave_although_local_writes_never_pause() {
+    let mut node = Node::with(config(1, Durability::default()));
+    let turn = |draft: &mut Draft| {
+        draft.counter_increment(&key("n"), 1).unwrap();
+        draft.kv_set(b"sent", bytes("1")).unwrap();
+    };
+    let mut synced = node.commit(turn);
+    for _ in 0..3 {
+        let sync = node.core.begin_sync().unwrap();
+        let meanwhile = node.commit(turn);
+        node.core.finish_sync(&sync.run());
+        assert_eq!(node.core.leaves(), synced.position);
+        assert_eq!(node.core.vector(), vector(&[synced.dot.unwrap()]));
+        synced = meanwhile;
+    }
+}
+
 /// A process that opens a datastore, counts, and ends in order.
 fn once(config: &ReplicaConfig) -> Option<numax_crdt::Origin> {
     let replica = Replica::open(config.clone()).unwrap();
