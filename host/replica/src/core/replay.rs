@@ -95,7 +95,9 @@ impl<'a> Replay<'a> {
         }
         self.now.stage_heads()?;
         self.now.publish(end);
-        if self.writes && self.now.shared.state().active.len() >= WRITE_AT {
+        // Few rows can be large.
+        let lags = end - self.notes.position > self.config.max_lag_bytes;
+        if self.writes && (lags || self.now.shared.state().active.len() >= WRITE_AT) {
             self.write(end)?;
         }
         Ok(())

@@ -103,11 +103,12 @@ impl SaveJob {
             // Restored rows that were not flushed yet: opening a copy of them would restart the log.
             return Err(KvError::Closed);
         }
-        if let Some(checked) = &self.checked
-            && sum::of_all(&*self.rows)? != notes.sum
-        {
-            *checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
-            return Err(KvError::Corrupt { detail: ROWS_LOST.to_string() });
+        if let Some(checked) = &self.checked {
+            let sum = sum::of_all(&*self.rows);
+            if matches!(sum, Err(KvError::Corrupt { .. })) || sum? != notes.sum {
+                *checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
+                return Err(KvError::Corrupt { detail: ROWS_LOST.to_string() });
+            }
         }
         self.generations.save(&*self.rows)
     }

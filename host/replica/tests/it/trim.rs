@@ -165,3 +165,28 @@ fn a_checkpoint_that_failed_is_not_tried_again_at_once() {
     assert!(node.core.tidy(NOW + 1_000).is_none());
     assert!(node.core.tidy(NOW + 3_600_000).is_some());
 }
+
+#[test]
+fn a_row_that_a_checkpoint_cannot_read_is_asked_for() {
+    let mut node = small(1);
+    for _ in 0..300 {
+        node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    }
+    node.core.flush(true).unwrap();
+    let (row, _) = node.rows.engine().scan(Table::Rows, ALL_KEYS, true, 1).unwrap().remove(0);
+    node.rows.engine().hurt(&numax_store::mem::Damage::Row(Table::Rows, row));
+    tidy(&mut node);
+    assert!(node.core.transfer_state().is_some(), "else the log is never trimmed again");
+}
+
+#[test]
+fn few_large_rows_are_rebuilt_in_bounded_memory() {
+    let mut node = Node::with(CoreConfig { max_lag_bytes: 50_000, ..config(1, Durability::Fsync) });
+    for n in 0..42 {
+        node.commit(|draft| draft.register_set(&key(&format!("{n}")), vec![n; 10_000].into()).unwrap());
+    }
+    let rebuilt =
+        Node::open(node.config.clone(), node.disk.snapshot(), numax_store::MemGenerations::new()).unwrap();
+    assert!(rebuilt.core.unflushed_rows() <= 6, "{} rows are in memory", rebuilt.core.unflushed_rows());
+    assert_eq!(rebuilt.hash(), node.hash());
+}
