@@ -10,7 +10,7 @@
 
 use bytes::Bytes;
 use numax_crdt::{
-    CodecError, Dot, Hlc, Key, Kind, Op, Origin, Put, Range, RowName, VersionVector,
+    CodecError, Dot, Hlc, Key, Kind, LimitError, Op, Origin, Put, Range, RowName, VersionVector,
     codec::{Reader, put_bytes, put_varint},
     family::{counters, is_replicated},
     row::RemoteWrite,
@@ -21,6 +21,10 @@ use crate::rows::name::{self, end_of_rows, first_row};
 
 /// The version of the format.
 const VERSION: u8 = 1;
+
+/// Bytes of all names of a page, written out: a few bytes can repeat a name of a megabyte. A sender ends a page at four times
+/// its vector at the latest, which is half of this.
+const MAX_NAMES: usize = 64 << 20;
 
 /// What an engine takes can be sent.
 const _: () = assert!(numax_store::MAX_ROW == numax_crdt::limits::MAX_ROW);
@@ -118,11 +122,18 @@ impl Page {
             return Err(malformed());
         }
         let mut rows: Vec<(Bytes, Content)> = Vec::new();
+        let mut names = 0;
         for _ in 0..reader.count(WHAT, usize::MAX, 3)? {
             let before = rows.last().map_or(&from, |(name, _)| name);
             let shared = usize::try_from(reader.varint(WHAT)?).unwrap_or(usize::MAX);
             let start = before.get(..shared).ok_or_else(malformed)?;
             let name = Bytes::from([start, &reader.bytes(WHAT, usize::MAX)?].concat());
+            names += name.len();
+            if names > MAX_NAMES {
+                return Err(
+                    LimitError { what: "names in a page of state", size: names, limit: MAX_NAMES }.into()
+                );
+            }
             let (kind, key, sub) = name::parse(&name).ok_or_else(malformed)?;
             let is_next = rows.last().is_none_or(|(before, _)| *before < name);
             if !range.contains(&name) || !is_next || !is_replicated(kind, sub) {
@@ -219,6 +230,16 @@ mod tests {
         let bytes = page().encode();
         assert_eq!(hex(&bytes), want.replace(' ', ""));
         assert_eq!(Page::decode(bytes), Ok(page()));
+    }
+
+    #[test]
+    fn a_small_page_cannot_fill_the_memory_with_names() {
+        let long = [name::value_prefix(Kind::Set, b"s"), vec![1; 1_000_000]].concat();
+        let rows =
+            (0..70).map(|n| ([&long[..], &[n]].concat().into(), Content::Writes(Vec::new()))).collect();
+        let bytes = Page { rows, to: None, ..page() }.encode();
+        assert!(bytes.len() < 1_100_000);
+        assert!(matches!(Page::decode(bytes), Err(CodecError::Limit(_))));
     }
 
     #[test]
