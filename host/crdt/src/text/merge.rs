@@ -32,7 +32,10 @@ pub(super) fn union(client: u64, a: Vec<Item>, b: Vec<Item>) -> Vec<Item> {
         return out;
     }
     let mut out = Vec::with_capacity(a.len().max(b.len()));
-    let (mut a, mut b) = (a.into_iter(), b.into_iter());
+    let borders =
+        |items: &[Item]| -> Vec<u32> { items.iter().flat_map(|item| [item.clock, item.end()]).collect() };
+    let (of_a, of_b) = (borders(&a), borders(&b));
+    let (mut a, mut b) = (cut(client, a, &of_b).into_iter(), cut(client, b, &of_a).into_iter());
     let (mut x, mut y) = (a.next(), b.next());
     loop {
         match (x.take(), y.take()) {
@@ -44,18 +47,10 @@ pub(super) fn union(client: u64, a: Vec<Item>, b: Vec<Item>) -> Vec<Item> {
                 push(client, &mut out, other);
                 (x, y) = (Some(one), b.next());
             }
-            (Some(mut one), Some(mut other)) => {
-                let start = one.clock.max(other.clock);
-                for (early, late) in [(&mut one, start), (&mut other, start)] {
-                    if early.clock < late {
-                        let rest = early.split_off(client, late);
-                        push(client, &mut out, std::mem::replace(early, rest));
-                    }
-                }
-                let end = one.end().min(other.end());
-                x = (one.end() > end).then(|| one.split_off(client, end)).or_else(|| a.next());
-                y = (other.end() > end).then(|| other.split_off(client, end)).or_else(|| b.next());
+            // Each is cut where the other begins and ends, so these are the same units.
+            (Some(one), Some(other)) => {
                 join(client, &mut out, one, other);
+                (x, y) = (a.next(), b.next());
             }
             (Some(one), None) => {
                 push(client, &mut out, one);
@@ -68,6 +63,28 @@ pub(super) fn union(client: u64, a: Vec<Item>, b: Vec<Item>) -> Vec<Item> {
             (None, None) => return out,
         }
     }
+}
+
+/// The same units, with an item beginning at each of these ascending clocks.
+///
+/// Cutting copies what is behind the cut, so it goes backwards: else a long item with many holes would take its length times
+/// their number.
+fn cut(client: u64, items: Vec<Item>, clocks: &[u32]) -> Vec<Item> {
+    let (mut out, mut clocks) = (Vec::with_capacity(items.len()), clocks.iter().rev().peekable());
+    for mut item in items.into_iter().rev() {
+        let whole = item.len;
+        while let Some(&at) = clocks.next_if(|at| **at > item.clock) {
+            if at < item.end() {
+                out.push(item.split_off(client, at));
+            }
+        }
+        if let Some(units) = item.units.as_mut().filter(|_| item.len < whole) {
+            units.shrink_to_fit();
+        }
+        out.push(item);
+    }
+    out.reverse();
+    out
 }
 
 /// Adds the union of two items for the same units.
@@ -113,30 +130,14 @@ pub(super) fn without(client: u64, items: Vec<Item>, deleted: &Ranges) -> Vec<It
         return items;
     }
     let mut out = Vec::with_capacity(items.len());
+    let borders: Vec<u32> = deleted.iter().flat_map(|(start, end)| [start, end]).collect();
     let mut deleted = deleted.iter().peekable();
-    for mut item in items {
-        loop {
-            while deleted.next_if(|(_, end)| *end <= item.clock).is_some() {}
-            match deleted.peek().copied() {
-                Some((start, _)) if start > item.clock && start < item.end() => {
-                    let rest = item.split_off(client, start);
-                    push(client, &mut out, std::mem::replace(&mut item, rest));
-                }
-                Some((start, end)) if start <= item.clock => {
-                    let rest = (end < item.end()).then(|| item.split_off(client, end));
-                    item.units = None;
-                    push(client, &mut out, item);
-                    match rest {
-                        Some(rest) => item = rest,
-                        None => break,
-                    }
-                }
-                _ => {
-                    push(client, &mut out, item);
-                    break;
-                }
-            }
+    for mut item in cut(client, items, &borders) {
+        while deleted.next_if(|(_, end)| *end <= item.clock).is_some() {}
+        if deleted.peek().is_some_and(|(start, _)| *start <= item.clock) {
+            item.units = None;
         }
+        push(client, &mut out, item);
     }
     out
 }
@@ -163,4 +164,22 @@ pub(super) fn after(client: u64, items: &[Item], from: u32) -> Vec<Item> {
         *first = first.split_off(client, from);
     }
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_item_with_many_holes_takes_no_more_memory_than_its_units() {
+        let long =
+            || vec![Item { clock: 0, len: 10_000, origin: None, right: None, units: Some(vec![7; 10_000]) }];
+        let holes =
+            Ranges::collect((0..1_000).map(|hole| (10 * hole + 5, 10 * hole + 6)).collect::<Vec<_>>());
+        let holed = without(1, long(), &holes);
+        for items in [union(1, long(), holed.clone()), holed] {
+            let room: usize = items.iter().flat_map(|item| &item.units).map(Vec::capacity).sum();
+            assert_eq!((items.len(), room), (2_001, 9_000));
+        }
+    }
 }

@@ -13,6 +13,9 @@ use super::{
     ranges::Ranges,
 };
 
+/// Deleted units up to which the order is made. Each takes memory for that, and an update of 25 bytes can name billions.
+const MAX_DELETED: u64 = 1 << 22;
+
 /// A Yjs document with one text.
 pub(super) struct Yjs {
     doc: Doc,
@@ -79,6 +82,10 @@ impl Yjs {
     /// unknown.)
     pub(super) fn order(&self) -> Option<Order> {
         let mut state = self.state().ok()?;
+        let deleted = state.items.values().flatten().filter(|item| item.units.is_none());
+        if deleted.map(|item| u64::from(item.len)).sum::<u64>() > MAX_DELETED {
+            return None;
+        }
         let deletes = std::mem::take(&mut state.deletes);
         for item in state.items.values_mut().flatten() {
             let len = item.len as usize;
@@ -145,4 +152,21 @@ fn cut(first: ItemId, len: u32, deleted: Option<&Ranges>) -> Vec<Run> {
     }
     add(at, end, false);
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_order_is_made_of_millions_of_units_that_were_never_there() {
+        let has_order = |units: [u8; 4]| {
+            // One item of so many deleted units at the text's start, and its deletion.
+            let update = [b"\x01\x01\x07\0\x01\x01\x04text", &units[..], &[1, 7, 1, 0], &units].concat();
+            let yjs = Yjs::new(1);
+            yjs.take(&State::read_document(&update).unwrap()).unwrap();
+            yjs.order().is_some()
+        };
+        assert!(has_order([0x80, 0x80, 0x80, 1]) && !has_order([0x80, 0x80, 0x80, 4]));
+    }
 }
