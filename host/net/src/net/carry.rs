@@ -87,7 +87,12 @@ async fn carry(
         writers.spawn(write(class, outgoing, Arc::clone(connection), link.ending.clone()));
     }
     let mut readers = JoinSet::new();
-    readers.spawn(read_all(link.id, Arc::clone(connection), shared.events.clone()));
+    readers.spawn(read_all(
+        link.id,
+        Arc::clone(connection),
+        shared.events.clone(),
+        shared.config.timing.half_frame,
+    ));
 
     tokio::select! {
         biased;
@@ -166,7 +171,12 @@ async fn write(
 }
 
 /// Reads every stream that the peer opens, one per class; returns why the link has to end.
-async fn read_all(link: u64, connection: Arc<dyn Connection>, events: EventSender) -> Closed {
+async fn read_all(
+    link: u64,
+    connection: Arc<dyn Connection>,
+    events: EventSender,
+    patience: Duration,
+) -> Closed {
     let malformed = |what: String| Closed::here(CloseCode::MALFORMED, what);
     let mut seen = BTreeSet::new();
     let mut streams = JoinSet::new();
@@ -176,7 +186,7 @@ async fn read_all(link: u64, connection: Arc<dyn Connection>, events: EventSende
                 Ok((class, _)) if class >= CLASSES => return malformed(format!("it opened a stream of class {class}, which is none")),
                 Ok((class, _)) if !seen.insert(class) => return malformed(format!("it opened a second stream of class {class}")),
                 Ok((class, stream)) => {
-                    streams.spawn(read(link, class, stream, Arc::clone(&connection), events.clone()));
+                    streams.spawn(read(link, class, stream, Arc::clone(&connection), events.clone(), patience));
                 }
                 Err(closed) => {
                     while streams.join_next().await.is_some() {}
@@ -199,11 +209,18 @@ async fn read(
     mut stream: Box<dyn RecvStream>,
     connection: Arc<dyn Connection>,
     events: EventSender,
+    patience: Duration,
 ) -> Result<(), Closed> {
     let malformed = |what: String| Closed::here(CloseCode::MALFORMED, what);
     let mut decoder = FrameDecoder::default();
     loop {
-        match stream.read().await {
+        let read = match decoder.finish() {
+            Ok(()) => stream.read().await,
+            Err(_) => timeout(patience, stream.read())
+                .await
+                .map_err(|_| malformed("it fell silent inside a frame".into()))?,
+        };
+        match read {
             Ok(Some(piece)) => decoder.push(piece),
             Ok(None) => return decoder.finish().map_err(|e| malformed(e.to_string())),
             Err(_) => {

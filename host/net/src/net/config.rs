@@ -57,6 +57,9 @@ pub struct Timing {
     pub upkeep: Duration,
     /// How long an ending link may take to deliver what is queued. 2 s.
     pub drain: Duration,
+    /// How long a stream may be silent inside a frame, whose beginning takes memory. 5 minutes: on a slow line data waits
+    /// behind all else.
+    pub half_frame: Duration,
     /// A failure that goes on is reported once, and again after this long. 60 s.
     pub report_again: Duration,
 }
@@ -67,6 +70,7 @@ impl Default for Timing {
             handshake: Duration::from_secs(5),
             upkeep: Duration::from_secs(1),
             drain: Duration::from_secs(2),
+            half_frame: Duration::from_secs(300),
             report_again: Duration::from_secs(60),
         }
     }

@@ -247,6 +247,26 @@ async fn garbage_ends_a_link_and_says_so() {
 }
 
 #[tokio::test]
+async fn half_a_frame_ends_a_link_and_silence_between_frames_does_not() {
+    let cluster = Cluster::new();
+    let timing = Timing { half_frame: Duration::from_millis(100), ..Timing::default() };
+    let mut server = Node::start(NetConfig { timing, ..cluster.config("server") });
+    cluster.credentials("slow");
+    let slow = cluster.datastore("slow");
+    let (_endpoint, connection) = Rogue::with(&slow, &slow).dial(server.addr()).await;
+    let connection = connection.unwrap();
+    let (mut ready, mut ops) = (connection.open_uni().await.unwrap(), connection.open_uni().await.unwrap());
+    ready.write_all(READY).await.unwrap();
+    ops.write_all(&[1]).await.unwrap();
+    server.up().await;
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    ops.write_all(&[0, 0, 0, 1, 42, 0, 0, 0, 2, 43]).await.unwrap();
+    assert_eq!(server.frame().await, (1, vec![42].into()));
+    let (_, reason) = server.down().await;
+    assert!(reason.to_string().contains("silent inside a frame"), "{reason}");
+}
+
+#[tokio::test]
 async fn too_many_unfinished_handshakes() {
     let cluster = Cluster::new();
     let transport = TransportSettings { half_open: 4, ..TransportSettings::default() };
