@@ -1,18 +1,19 @@
 //! Digests of version vectors, by which two nodes find out where they differ without sending whole vectors.
 
-use numax_crdt::{Origin, VersionVector};
+use numax_crdt::{Origin, VersionVector, mix};
 
 /// Up to so many origins a vector is sent as a whole when it differs at all.
 const FEW: usize = 1_024;
 
-/// Into how many parts a larger vector is divided. 8 KiB a second; and of 10,000 origins some ten are sent for each that
-/// differs.
+/// Into how many parts a larger vector is divided at most. Each part costs 8 bytes a second, and its origins are sent when
+/// one of them differs: so their number grows with the root of the origins'.
 const PARTS: usize = 1_024;
 
 /// The digests of a vector, one for each of its parts.
 #[must_use]
 pub fn digest(vector: &VersionVector) -> Vec<u64> {
-    in_parts(vector, if vector.len() < FEW { 1 } else { PARTS })
+    let parts = (2 * vector.len().isqrt()).next_power_of_two().min(PARTS);
+    in_parts(vector, if vector.len() < FEW { 1 } else { parts })
 }
 
 /// The same for a number of parts that somebody else chose: a power of two.
@@ -37,13 +38,6 @@ fn name(origin: &Origin) -> u64 {
     words.fold(origin.start, |all, word| mix(all ^ word))
 }
 
-/// Stirs the bits of a number (the last step of splitmix64). Part of the protocol, as all of this file.
-fn mix(mut bits: u64) -> u64 {
-    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    bits ^ (bits >> 31)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -57,7 +51,7 @@ mod tests {
     fn digests_are_the_same_on_all_nodes_and_for_ever() {
         assert_eq!(digest(&vector(0)), [0]);
         assert_eq!(digest(&vector(2)), [0x3d36_6439_d088_fce6]);
-        assert_eq!(digest(&vector(5_000)).len(), PARTS);
+        assert_eq!([1_024, 5_000, 300_000].map(|origins| digest(&vector(origins)).len()), [64, 256, PARTS]);
     }
 
     #[test]
@@ -66,7 +60,7 @@ mod tests {
         let mut after = before.clone();
         let changed = Origin { node: NodeId([3; 32]), start: 77 };
         after.set_max(changed, 1_000);
-        let (a, b) = (digest(&before), digest(&after));
+        let (a, b) = (in_parts(&before, PARTS), in_parts(&after, PARTS));
         let differ: Vec<usize> = (0..PARTS).filter(|part| a[*part] != b[*part]).collect();
         assert_eq!(differ, [part(&changed, PARTS)]);
         let mut sizes = vec![0; PARTS];

@@ -219,6 +219,15 @@ impl<B: Input> Reader<B> {
     }
 }
 
+/// Stirs the bits of a number (the last step of splitmix64). Digests, checksums and the rings of members are made with it,
+/// so it never changes.
+#[must_use]
+pub fn mix(mut bits: u64) -> u64 {
+    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    bits ^ (bits >> 31)
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -20,14 +20,14 @@ pub enum Ask {
     Unite,
 }
 
-/// What the protocol reads. Nobody waits for that, or it for others.
+/// What the protocol reads. Reads run beside the committer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Read {
     /// A page of the log; answered by [`Told::Log`].
     Log {
         /// Leave out what this covers.
         after: VersionVector,
-        /// Where to begin; none for the log's start.
+        /// Where to begin; none for the first batch that `after` lacks.
         cursor: Option<u64>,
         /// About how many bytes of batches to read; at least one batch.
         max_bytes: usize,

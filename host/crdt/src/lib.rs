@@ -38,7 +38,7 @@ pub mod vector;
 
 pub use apply::apply;
 pub use batch::{Batch, BatchHeader};
-pub use codec::CodecError;
+pub use codec::{CodecError, mix};
 pub use exchange::{Ask, Ingested, LogPage, PageRequest, Read, Told, TransferState};
 pub use family::{RowFacts, describe::HeadFacts};
 pub use hlc::{Hlc, HlcClock, SkewReport};

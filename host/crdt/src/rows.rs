@@ -177,6 +177,14 @@ pub enum ApplyError {
     },
 }
 
+impl ApplyError {
+    /// Whether a row was read and makes no sense.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Row(RowError::UnknownOrigin(_)))
+    }
+}
+
 /// Marks a codec error in a row of `kind`.
 pub(crate) fn damaged(kind: Kind) -> impl Fn(CodecError) -> ApplyError {
     move |source| ApplyError::Damaged { kind, source }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use numax_crdt::NodeId;
 use numax_net::{ClusterName, NodeKey};
+use numax_os::files::Space;
 use numax_replica::{CoreConfig, Durability, OpenError, Replica, ReplicaConfig};
 use numax_runtime::Deterministic;
 use numax_store::Engine;
@@ -37,6 +38,8 @@ pub(crate) struct Datastore {
 pub(crate) struct Open {
     pub replica: Replica,
     pub node: NodeId,
+    /// Bytes of log that it keeps.
+    pub log_budget: u64,
 }
 
 impl Datastore {
@@ -114,13 +117,21 @@ impl Datastore {
         let (engine, durability, cache_rows) = (self.engine, self.durability, self.cache_rows);
         let op_log_budget = self.op_log_budget;
         let deterministic = self.deterministic.clone();
-        // The log goes in segments, so a budget holds some of them.
-        let segment_bytes = (op_log_budget / 8).clamp(64 << 10, 64 << 20);
         let opening = tokio::task::spawn_blocking(move || {
             let node = match &deterministic {
                 None => {
                     let key = NodeKey::load_or_create(&path)?;
-                    cluster.map(|name| name.keep_in(&path)).transpose()?;
+                    if let Some(name) = cluster {
+                        let was_used = ClusterName::of(&path)?.is_none()
+                            && matches!(numax_replica::engine_of(&path), Ok(Some(_)));
+                        name.keep_in(&path)?;
+                        if was_used {
+                            tracing::warn!(
+                                "{} was used without a cluster's name; what it holds is now shared with all of {name}",
+                                path.display()
+                            );
+                        }
+                    }
                     key.id()
                 }
                 Some(world) => world.node_id(),
@@ -130,16 +141,31 @@ impl Datastore {
                 Some(engine) => engine,
                 None => numax_replica::engine_of(&path).map_err(failed)?.unwrap_or_default(),
             };
+            // A log that has filled its disk leaves no room for the checkpoint without which it cannot be trimmed.
+            let op_log_budget =
+                Space::of(&path).map_or(op_log_budget, |disk| op_log_budget.min(disk.total / 8));
+            // The log goes in segments, so a budget holds some of them.
+            let segment_bytes = (op_log_budget / 8).clamp(64 << 10, 64 << 20);
             let core = CoreConfig::new(node);
             let random = deterministic.as_ref().map_or(core.random.clone(), Deterministic::random);
+            // Else the limit in bytes would undo a larger number of rows.
+            let cache_bytes = core.cache_bytes.max(cache_rows.saturating_mul(1 << 10));
             let config = ReplicaConfig {
                 engine,
-                core: CoreConfig { durability, cache_rows, op_log_budget, segment_bytes, random, ..core },
+                core: CoreConfig {
+                    durability,
+                    cache_rows,
+                    cache_bytes,
+                    op_log_budget,
+                    segment_bytes,
+                    random,
+                    ..core
+                },
                 given: deterministic.as_ref().map(Deterministic::given),
                 ..ReplicaConfig::new(&path, node)
             };
             let replica = Replica::open(config).map_err(failed)?;
-            Ok(Open { replica, node })
+            Ok(Open { replica, node, log_budget: op_log_budget })
         });
         match opening.await {
             Ok(opened) => opened,

@@ -20,6 +20,23 @@ use tokio::sync::mpsc::Sender;
 use crate::config::ModuleConfig;
 use crate::modules::{ModuleError, Modules, State, Status};
 
+fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
+    use numax_replica::Trouble::{DiskFull, EngineFails, RowsDamaged};
+    let (what, next) = match trouble {
+        DiskFull => {
+            ("its disk is nearly full: it takes no writes", "free some space, and it goes on by itself")
+        }
+        RowsDamaged => (
+            "rows are damaged, and are asked of peers",
+            "if this lasts, a restart rebuilds them from its log",
+        ),
+        EngineFails => {
+            ("rows cannot be written to its engine", "its log says why; if this lasts, start it again")
+        }
+    };
+    Trouble { what: what.to_owned(), next: next.to_owned() }
+}
+
 #[async_trait::async_trait]
 impl RuntimeIntrospection for Modules {
     fn node(&self) -> NodeFacts {
@@ -45,6 +62,7 @@ impl RuntimeIntrospection for Modules {
                 next: "mend that, and start the node again".to_owned(),
             });
         }
+        troubles.extend(open.and_then(|open| open.replica.trouble()).map(of_datastore));
         let lives =
             |peer: &numax_runtime::PeerView| matches!(peer.state, PeerState::Alive | PeerState::Suspect);
         if !config.peers.value.is_empty() && !node.peers().iter().any(lives) {
@@ -52,6 +70,16 @@ impl RuntimeIntrospection for Modules {
             troubles.push(Trouble {
                 what: "none of its peers is connected".to_owned(),
                 next: format!("see that {} can be reached over UDP or TCP", peers.join(", ")),
+            });
+        }
+        let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
+        if dead > 0 {
+            troubles.push(Trouble {
+                what: format!(
+                    "{dead} of its cluster's members {} not answer",
+                    if dead == 1 { "does" } else { "do" }
+                ),
+                next: "`numax peers` says which".to_owned(),
             });
         }
         if let Some(days) = node.net().and_then(|net| days_left(net.certificate_ends())) {
@@ -84,7 +112,7 @@ impl RuntimeIntrospection for Modules {
             datastore: std::path::absolute(node.datastore()).unwrap_or_default(),
             engine: open.map(|open| open.replica.engine().name()),
             durability: config.durability.value.to_string(),
-            log_budget: config.op_log_budget.value.0,
+            log_budget: open.map_or(config.op_log_budget.value.0, |open| open.log_budget),
             disk_free: disk.ok().map(|disk| disk.free),
         }
     }

@@ -32,7 +32,7 @@ mod texts;
 
 pub use self::core::{
     Ask, Clocks, CommitTicket, Core, GroupOutcome, Health, Ingested, LogPage, PageRequest, Read, Request,
-    Response, Told, TransferState,
+    Response, Told, TransferState, Trouble,
 };
 pub use applied::{Applied, Change};
 pub use config::{CoreConfig, Durability, Given, ReplicaConfig};

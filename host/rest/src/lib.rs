@@ -1,4 +1,4 @@
-//! Tools for stopped datastores. The command line prints their results; a node does not need them.
+//! Tools for datastores. Opening one needs none of them; a running node answers `keys` and `get` through [`look`].
 //!
 //! - [`store`]: a datastore, opened without changing it; [`look`], [`value`], [`inspect`](mod@inspect): what is in it;
 //! - [`diff`](mod@diff): two of them beside each other;

@@ -90,7 +90,9 @@ impl Storage {
         };
         let mut batch = WriteBatch::new();
         batch.delete(Table::Rows, key.clone());
-        let lost = engine.commit(batch).is_ok() && engine.sync().is_ok();
+        let lost = engine.commit(batch).is_ok();
+        // It is gone also if this is the sync that is to fail.
+        let _ = engine.sync();
         self.rotten |= lost;
         self.rebuilt &= !lost;
     }

@@ -9,11 +9,10 @@
 //! | lost un-synced writes, torn batches, holes | [`MemDisk::crash`](crate::MemDisk::crash), [`MemBackend::crash`](crate::mem::MemBackend::crash) with what [`Survives`] |
 //! | a full disk | [`FaultPlan::space_left`] |
 //! | an I/O error of a sync | [`FaultPlan::fail_sync`] |
-//! | a slow sync | [`Faults::hold_syncs`] |
 //! | a bit that is stored wrong | [`FaultPlan::flip_append`] |
 //! | a bit that flips at rest | [`MemDisk::flip_bit`](crate::MemDisk::flip_bit), [`MemBackend::damage`](crate::mem::MemBackend::damage) |
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::rng::Rng;
 
@@ -46,24 +45,13 @@ pub enum Survives {
 
 /// Counts operations and lets the planned ones fail. Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub struct Faults(Arc<Shared>);
-
-#[derive(Debug, Default)]
-struct Shared {
-    state: Mutex<State>,
-    /// Syncs go on, or power is lost.
-    released: Condvar,
-}
+pub struct Faults(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     plan: FaultPlan,
     operations: u64,
     dead: bool,
-    /// Syncs wait.
-    held: bool,
-    /// Syncs that wait now.
-    waiting: usize,
 }
 
 /// Why an operation must fail.
@@ -101,24 +89,6 @@ impl Faults {
     /// Cuts the power now.
     pub fn cut_power(&self) {
         self.state().dead = true;
-        self.0.released.notify_all();
-    }
-
-    /// Lets every sync wait from now on, until [`release_syncs`](Self::release_syncs) or the end of the power: a slow
-    /// disk, for tests with threads. What runs on one thread would wait for itself.
-    pub fn hold_syncs(&self) {
-        self.state().held = true;
-    }
-
-    /// Lets syncs go on that wait.
-    pub fn release_syncs(&self) {
-        self.state().held = false;
-        self.0.released.notify_all();
-    }
-
-    /// How many syncs wait now.
-    pub fn waiting_syncs(&self) -> usize {
-        self.state().waiting
     }
 
     /// Begins an operation that changes something.
@@ -131,7 +101,6 @@ impl Faults {
         state.operations += 1;
         if state.plan.crash_at.is_some_and(|at| number >= at) {
             state.dead = true;
-            self.0.released.notify_all();
             return Err(Fault::PowerGoes);
         }
         Ok(())
@@ -144,17 +113,6 @@ impl Faults {
         let fit = bytes.min(usize::try_from(*left).unwrap_or(usize::MAX));
         *left -= fit as u64;
         fit
-    }
-
-    /// Waits as long as syncs are held. Nothing else of the disk may be locked meanwhile.
-    pub(crate) fn wait_for_sync(&self) {
-        let mut state = self.state();
-        if state.held && !state.dead {
-            state.waiting += 1;
-            let waits = |state: &mut State| state.held && !state.dead;
-            state = self.0.released.wait_while(state, waits).unwrap_or_else(PoisonError::into_inner);
-            state.waiting -= 1;
-        }
     }
 
     /// The bit of these bytes to get wrong with this append, if it is the one.
@@ -176,6 +134,6 @@ impl Faults {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -233,7 +233,6 @@ impl KvBackend for MemBackend {
     }
 
     fn sync(&self) -> Result<(), KvError> {
-        self.faults.wait_for_sync();
         let mut state = self.writable()?;
         self.faults.begin().map_err(|_| KvError::Closed)?;
         if self.faults.sync_fails() {

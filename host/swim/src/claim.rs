@@ -17,7 +17,7 @@ pub const MAX_ADDRESSES: usize = 4;
 /// Bytes of a member's facts. Every node holds those of all others, and gets them some seven times when they change.
 pub const MAX_FACTS: usize = 512;
 
-/// Accusers that count. A fourth makes nobody surer.
+/// Accusers that count. A fifth makes nobody surer.
 pub const MAX_ACCUSERS: usize = 4;
 
 /// Which life of a node something is said of. What is said of a greater one replaces what was said before.

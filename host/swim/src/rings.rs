@@ -6,7 +6,7 @@
 //!
 //! Two members that do not listen can have no link, so each of them is a neighbour of the nearest ones that do.
 
-use numax_crdt::NodeId;
+use numax_crdt::{NodeId, mix};
 use std::collections::BTreeSet;
 
 /// Up to so many nodes each is everybody's neighbour.
@@ -45,13 +45,6 @@ fn place(node: NodeId, ring: u32) -> u64 {
 /// A number for a node. Ids are hashes, so eight bytes of one will do.
 pub(crate) fn name(node: NodeId) -> u64 {
     node.0.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
-}
-
-/// Stirs the bits of a number (the last step of splitmix64). Part of the protocol: all nodes must find the same rings.
-pub(crate) fn mix(mut bits: u64) -> u64 {
-    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    bits ^ (bits >> 31)
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The members that a node knows, and what it believes of them.
 
-use crate::rings::{mix, name};
+use crate::rings::name;
 use crate::{Accuser, Claim, Life, MAX_ACCUSERS, MAX_PARTS, Millis, Profile, Says};
-use numax_crdt::NodeId;
+use numax_crdt::{NodeId, mix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ const NEWS_MS: u64 = 5_000;
 /// How long a member that is gone is remembered, and dialled now and then.
 const REMEMBER_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// A refuted accuser believes for as long the first time but one, then twice as long, and so on.
+/// After its second refuted accusation a node does not accuse that member for so long; after each further one about twice as long.
 const BELIEVE_MS: u64 = 4_000;
 
 /// What is believed of a member.

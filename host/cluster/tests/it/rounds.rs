@@ -48,7 +48,7 @@ fn of_many_origins_only_those_are_told_that_may_differ() {
     node.aside.clear();
     node.frame(2, Message::Digest(digest(&theirs)));
     let [(2, Message::News(told))] = &sent(&node.aside)[..] else { panic!("{:?}", node.aside) };
-    assert!(told.aliased.len() + told.others.len() < 60 && told.aliased.contains(&(77, 3)));
+    assert!(told.aliased.len() + told.others.len() < 100 && told.aliased.contains(&(77, 3)));
     // The request names nothing but what is lacking.
     let news = [(Origin { start: 77, ..origin(7) }, 4)].into_iter().collect();
     let effects = node.frame(2, Message::Vector(news));

@@ -117,7 +117,7 @@ impl Sum {
                     self.down += u128::from(reader.varint("total").map_err(damaged(self.kind))?);
                 }
             }
-            // Where a list's element stands is none.
+            // A row that holds the place of a list's moved element is no entry.
             RowFacts::Writes { name, .. }
                 if self.kind != Kind::List || crate::Position::parse(name.clone()).is_some() =>
             {

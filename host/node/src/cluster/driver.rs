@@ -126,6 +126,7 @@ impl Driver {
                 Some((request, mut outcome)) = self.requests.next() => {
                     // What was applied comes before the answer to those who brought it.
                     self.applied(None, &mut feed);
+                    // The answer may be older than batches that the protocol has heard of since.
                     if let Ok(Told::Progress { vector, .. }) = &mut outcome {
                         *vector = self.replica.vector();
                     }

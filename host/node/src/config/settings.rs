@@ -196,7 +196,7 @@ settings! {
         ["storage", "interval", "NX_STORAGE_INTERVAL", "--storage-interval", "DURATION"];
     /// Rows kept in memory
     cache_rows: usize = "65536", ["storage", "cache_rows", "NX_CACHE_ROWS", "--cache-rows", "N"];
-    /// Bytes of log kept for nodes that lack them; beyond, they get the whole state
+    /// Bytes of log kept for nodes that lack them, an eighth of the disk at most; beyond, they get the whole state
     op_log_budget: ByteSize = "1GiB", ["storage", "op_log_budget", "NX_OP_LOG_BUDGET", "--op-log-budget", "SIZE"];
     /// Folder of snapshots, or s3://BUCKET/PREFIX; without it `snapshots` in the datastore's folder
     snapshot_dir: Option<Location>, ["storage", "snapshot_dir", "NX_SNAPSHOT_DIR", "--snapshot-dir", "PLACE"];

@@ -72,6 +72,7 @@ impl Core {
                         CoreError::Batch(_) => malformed(out, &error),
                         _ => out.rejected += 1,
                     }
+                    self.note_damage(&error);
                     tracing::debug!(%dot, %error, "a batch from a peer cannot be applied");
                     continue;
                 }
@@ -81,6 +82,18 @@ impl Core {
                 let woken = self.pending.wake(dot, knows);
                 ready.extend(woken.into_iter().map(|(header, bytes)| (header.dot(), bytes)));
             }
+        }
+    }
+
+    /// Takes note if a batch has failed on a damaged row. All that builds on it waits until the rows are replaced.
+    fn note_damage(&mut self, error: &CoreError) {
+        if matches!(error, CoreError::Apply(error) if error.is_damage()) && self.now.shared.is_first_damage()
+        {
+            tracing::error!("{error}");
+        }
+        let is_damaged = self.now.shared.has_damage() && self.is_distrusted();
+        if let Some(incoming) = &mut self.incoming {
+            incoming.alone |= is_damaged && incoming.has_begun() && matches!(error, CoreError::Apply(_));
         }
     }
 
@@ -97,12 +110,15 @@ impl Core {
         let report = self.clock.observe(batch.hlc, now_ms, self.config.max_skew_ms);
         self.clocks.remote(dot.origin.node, report);
         // The current rows may lack what a state transfer brings.
-        let lacks = self.incoming.is_some()
-            && (self.now.vector.get(&dot.origin) + 1 != dot.seq
-                || batch.heads.iter().any(|head| !self.now.vector.covers(*head)));
+        let lacks = self.incoming.as_ref().is_some_and(|incoming| {
+            incoming.alone
+                || self.now.vector.get(&dot.origin) + 1 != dot.seq
+                || batch.heads.iter().any(|head| !self.now.vector.covers(*head))
+        });
         let source = if lacks { Source::Transfer } else { Source::Peer };
         let position = group.push(Some((dot, &bytes)), source, &[])?;
         let mut changes = Changes::default();
+        // It has waited, and meanwhile another batch came under its dot, from a process whose memory was cloned.
         if self.knows().covers(dot) {
             self.now.apply_ops(dot, &batch.ops, None, &mut changes)?;
             return Ok(());

@@ -194,9 +194,11 @@ impl Machine {
             Event::Done(Done::Flush(job, outcome)) => {
                 self.flush.runs = false;
                 let durably = job.is_durable();
+                let has_failed = self.core.flush_failure().is_some();
                 match self.core.finish_flush(&job, outcome) {
                     Ok(()) if durably => self.engine_synced = Some(now),
                     Ok(()) => {}
+                    Err(_) if has_failed => self.flush.rests = now + RETRY_AFTER,
                     Err(error) => {
                         tracing::error!(
                             error,
@@ -215,7 +217,11 @@ impl Machine {
                 }
                 effects.told = Some(told);
             }
-            Event::Done(Done::Save(result)) => self.core.finish_save(result),
+            Event::Done(Done::Save(result)) => {
+                self.core.finish_save(result);
+                // The next flush trims the log, or asks for rows that were found lost.
+                self.unflushed = true;
+            }
             Event::Hurry => (self.unflushed, self.urgent) = (true, true),
         }
         self.plan(now, &mut effects);

@@ -72,6 +72,17 @@ pub enum Health {
     ReadOnly(String),
 }
 
+/// What is wrong with a datastore that may pass without a restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trouble {
+    /// Batches are refused for want of space.
+    DiskFull,
+    /// Rows are lost or damaged, and are asked of peers.
+    RowsDamaged,
+    /// Rows cannot be written to the engine.
+    EngineFails,
+}
+
 /// A committed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CommitTicket {
@@ -157,6 +168,17 @@ impl Core {
     /// How the datastore is.
     pub fn health(&self) -> Health {
         self.log.broken().map_or(Health::Ok, |reason| Health::ReadOnly(reason.to_string()))
+    }
+
+    /// What is wrong with its rows, if anything.
+    pub(crate) fn trouble(&self) -> Option<Trouble> {
+        let fails = self.flush_failure().map(|_| Trouble::EngineFails);
+        if self.is_distrusted() { Some(Trouble::RowsDamaged) } else { fails }
+    }
+
+    /// Its disk.
+    pub(crate) fn disk(&self) -> Arc<dyn Disk> {
+        self.disk.clone()
     }
 
     /// Which clocks are known to be wrong, and by how much.

@@ -47,6 +47,10 @@ pub(super) struct Incoming {
     /// All rows are there whose names come before this one.
     until: Bytes,
     pub rule: Rule,
+    /// What `until` was when that was last looked at, and the log's end when it was first seen so.
+    progress: Option<(Bytes, u64)>,
+    /// A batch has met a damaged one of the old rows: from now on batches go to these alone, or its pages would wait for ever.
+    pub alone: bool,
     /// Whether the next page may be abridged: not the first, and not in place of one whose hash did not match.
     abridged: bool,
     /// The vector of the old rows when it began.
@@ -65,6 +69,8 @@ impl Incoming {
             flushed: Flushed::default(),
             until: first_row(),
             rule,
+            progress: None,
+            alone: false,
             abridged: false,
             knows: VersionVector::new(),
             page: None,
@@ -87,6 +93,17 @@ impl Incoming {
 
     fn waits(&self) -> bool {
         self.page.as_ref().is_some_and(|page| !self.rows.vector.covers_vector(&page.vector))
+    }
+
+    /// Whether a page was merged.
+    pub(super) fn has_begun(&self) -> bool {
+        self.until > first_row()
+    }
+
+    /// Bytes by which the log has grown since rows were last seen to come.
+    pub(super) fn log_since_progress(&mut self, log_end: u64) -> u64 {
+        self.progress.take_if(|(until, _)| *until != self.until);
+        log_end.saturating_sub(self.progress.get_or_insert_with(|| (self.until.clone(), log_end)).1)
     }
 
     /// How far it is, for the engine's notes.
@@ -218,7 +235,7 @@ impl Core {
     /// The progress of the state transfer that this node receives, if any.
     pub fn transfer_state(&self) -> Option<TransferState> {
         let incoming = self.incoming.as_ref()?;
-        let has_begun = incoming.until > first_row();
+        let has_begun = incoming.has_begun();
         let needs = match (incoming.rule, has_begun) {
             _ if self.config.has_bug(Planted::AnySender) => VersionVector::new(),
             (Rule::Replace, false) | (Rule::Unite, _) => self.unlogged(),

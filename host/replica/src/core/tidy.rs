@@ -42,7 +42,7 @@ pub(super) struct Saved {
 impl Saved {
     /// After a state transfer: its rows are neither in the checkpoint nor in the log.
     pub(super) fn forget(&mut self) {
-        (self.position, self.looked) = (None, true);
+        (self.position, self.looked, self.rests) = (None, true, 0);
     }
 
     /// Rows for a long read, which must not keep the datastore from closing.
@@ -103,14 +103,16 @@ impl SaveJob {
             // Restored rows that were not flushed yet: opening a copy of them would restart the log.
             return Err(KvError::Closed);
         }
-        if let Some(checked) = &self.checked {
-            let sum = sum::of_all(&*self.rows);
-            if matches!(sum, Err(KvError::Corrupt { .. })) || sum? != notes.sum {
-                *checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
-                return Err(KvError::Corrupt { detail: ROWS_LOST.to_string() });
-            }
+        let Some(checked) = &self.checked else { return self.generations.save(&*self.rows) };
+        let saved = sum::of_all(&*self.rows).and_then(|sum| match sum == notes.sum {
+            // This reads node-local rows too, which are in no checksum.
+            true => self.generations.save(&*self.rows),
+            false => Err(KvError::Corrupt { detail: ROWS_LOST.to_string() }),
+        });
+        if matches!(saved, Err(KvError::Corrupt { .. })) {
+            *checked.lock().unwrap_or_else(PoisonError::into_inner) = Checked::Lost;
         }
-        self.generations.save(&*self.rows)
+        saved
     }
 }
 
@@ -126,8 +128,8 @@ impl Core {
     /// be trimmed.
     pub fn tidy(&mut self, now_ms: u64) -> Option<SaveJob> {
         self.giving.tidy(now_ms);
-        if self.giving.has_lost_rows()
-            && self.incoming.is_none()
+        let is_lost = self.giving.has_lost_rows() && self.incoming.is_none();
+        if (is_lost || self.now.shared.has_damage() && !self.is_distrusted())
             && let Err(error) = self.distrust()
         {
             tracing::warn!(%error, "a state transfer cannot be started");
@@ -138,13 +140,12 @@ impl Core {
             return None;
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
-        if self.incoming.is_some() {
+        if let Some(incoming) = &mut self.incoming {
             // A transfer needs the batches that came since it began. One that does not progress must not fill the
             // disk, unless it replaces lost rows, which need the log anyway.
-            if !self.is_distrusted()
-                && bytes > budget.saturating_add(self.config.segment_bytes).saturating_mul(2)
-            {
-                tracing::warn!("the state transfer takes too long; it will start over");
+            let grown = incoming.log_since_progress(self.log.end());
+            if !self.is_distrusted() && grown > budget.saturating_add(self.config.segment_bytes) {
+                tracing::warn!("the state transfer does not progress; it will start over");
                 self.abandon_transfer();
             }
             return None;
@@ -155,13 +156,17 @@ impl Core {
                 tracing::warn!(%error, "the saved copy of the rows cannot be read; another one is made");
                 None
             });
+            if self.saved.position.is_some() {
+                self.saved.rests = 0;
+            }
         }
         let until = self.flushed.durable.min(self.saved.position.unwrap_or(0));
         if let Err(error) = self.log.trim(until, budget, self.config.has_bug(Planted::BareTrim)) {
             tracing::warn!(%error, "the log cannot be trimmed");
             return None;
         }
-        let is_enough = self.log.bytes() <= budget.saturating_add(self.config.segment_bytes);
+        let is_enough = self.log.bytes() <= budget.saturating_add(self.config.segment_bytes)
+            || self.saved.position >= Some(self.log.end());
         if is_enough && self.can_rebuild() || self.saved.saving || now_ms < self.saved.rests {
             return None;
         }
@@ -183,7 +188,7 @@ impl Core {
         self.saved.saving = false;
         match result {
             // The rows may have been replaced meanwhile: check again whether the log continues from the checkpoint.
-            Ok(()) => (self.saved.looked, self.saved.rests) = (false, 0),
+            Ok(()) => self.saved.looked = false,
             Err(KvError::Closed) => {}
             Err(error) => {
                 tracing::warn!(%error, "no checkpoint of the rows can be made, and the log is not trimmed without one")

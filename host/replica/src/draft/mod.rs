@@ -183,9 +183,7 @@ impl Draft {
     ) -> Result<T, DraftError> {
         self.access(|access| {
             read(&View::new(access, kind, key)).inspect_err(|error| {
-                let is_damage =
-                    matches!(error, ApplyError::Damaged { .. } | ApplyError::Row(RowError::UnknownOrigin(_)));
-                if is_damage && self.reader.shared.is_first_damage() {
+                if error.is_damage() && self.reader.shared.is_first_damage() {
                     tracing::error!(
                         family = kind.config_name(),
                         key = named(key),

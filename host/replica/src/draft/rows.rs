@@ -4,7 +4,6 @@ use bytes::Bytes;
 use numax_crdt::{
     ApplyError, Dot, Key, Kind, Range, Rows,
     family::{entries, lists},
-    limits::MAX_BATCH_OPS,
 };
 
 use super::{Cost, Draft, DraftError, Page, RowWrite, Takes, Writes, both, each, page};
@@ -110,7 +109,7 @@ impl Draft {
     /// How many entries the turn sees.
     pub(super) fn row_count(&self, kind: Kind, key: &Key) -> Result<u64, DraftError> {
         self.may_name(key)?;
-        // Where a list's element stands is none.
+        // A row that holds the place of a list's moved element is no entry.
         let is_entry = |name: &Bytes| kind != Kind::List || lists::element_of(name).len() == name.len();
         let writes = || self.writes(kind, key).iter().filter(|(name, _)| is_entry(name));
         let (size, there) = self.committed(kind, key, |rows| {
@@ -152,39 +151,6 @@ impl Draft {
         }
         if writes.is_empty() {
             self.values.remove(&value);
-        }
-        Ok(())
-    }
-
-    /// Removes every entry that is seen. A call that fails has removed nothing.
-    pub(super) fn row_clear(&mut self, kind: Kind, key: &Key) -> Result<(), DraftError> {
-        let (mut names, mut rest) = (Vec::new(), Range::default());
-        loop {
-            let part = self.row_entries(kind, key, &rest, MAX_BATCH_OPS)?;
-            names.extend(part.items.into_iter().map(|(name, _)| name));
-            match part.next {
-                Some(next) if names.len() <= MAX_BATCH_OPS => rest = rest.behind(&next),
-                _ => break,
-            }
-        }
-        let dots = self.committed(kind, key, |rows| each(&names, |name| entries::dots(rows, kind, name)))?;
-        let writes = self.writes(kind, key);
-        let (mut old, mut new, mut removals) =
-            (Cost::default(), Cost::default(), Vec::with_capacity(names.len()));
-        for (name, dots) in names.into_iter().zip(dots) {
-            let cost = |write: &RowWrite| Cost::row(key.as_bytes(), &name, write);
-            let removal = (!dots.is_empty()).then_some(RowWrite { takes: Takes::Seen(dots), put: None });
-            old = old.plus(writes.get(&name).map_or(Cost::default(), cost));
-            new = new.plus(removal.as_ref().map_or(Cost::default(), cost));
-            removals.push((name, removal));
-        }
-        self.usage.replace(old, new)?;
-        let writes = self.values.entry((kind, key.clone())).or_default();
-        for (name, removal) in removals {
-            match removal {
-                Some(removal) => _ = writes.insert(name, removal),
-                None => _ = writes.remove(&name),
-            }
         }
         Ok(())
     }

@@ -22,6 +22,12 @@ const UNIT: usize = 16;
 /// too large is refused as a whole.
 const MAX_UNITS: u32 = 1 << 12;
 
+/// Texts that one turn may hold.
+const MAX_HELD: usize = 1_000;
+/// Bytes of memory that an empty document takes, and how many times its bytes in storage another takes beside them.
+const EMPTY: u64 = 4 << 10;
+const UNFOLDED: u64 = 20;
+
 /// A text that the turn holds.
 #[derive(Debug)]
 pub(super) struct HeldText {
@@ -112,6 +118,16 @@ impl Draft {
         })
     }
 
+    /// Whether the turn holds a text: then [`take`](Self::take) may take long.
+    pub fn holds_texts(&self) -> bool {
+        !self.texts.is_empty()
+    }
+
+    /// About how many bytes of memory those take.
+    pub fn texts_memory(&self) -> u64 {
+        self.texts.values().flat_map(|held| &held.open).map(|open| EMPTY + UNFOLDED * open.stored).sum()
+    }
+
     /// Takes a text that was waited for.
     pub fn admit(&mut self, Permit(hold): Permit) {
         let held = HeldText { open: None, cost: Cost::default(), broken: None, hold };
@@ -140,7 +156,7 @@ impl Draft {
                     ops.push((key, written.write_update().into(), writer));
                     holds.push(held.hold, open);
                 }
-                // No update is a refused one: a turn must not commit without what it wrote.
+                // The committer refuses an empty update, and so the turn: it must not commit without what it wrote.
                 _ => ops.push((key, Bytes::new(), writer)),
             }
         }
@@ -239,6 +255,11 @@ impl Draft {
     fn text_held(&mut self, key: &Key) -> Result<(&mut Open, Cost), DraftError> {
         allowed(key.as_bytes())?;
         if !self.texts.contains_key(key) {
+            if self.texts.len() >= MAX_HELD {
+                return Err(DraftError::Invalid(format!(
+                    "more than {MAX_HELD} texts in one turn; commit in between"
+                )));
+            }
             match self.reader.shared.texts.acquire(self.turn, key) {
                 Acquired::Held(hold) => self.admit(Permit(hold)),
                 Acquired::Busy(busy) => return Err(DraftError::Busy(busy)),

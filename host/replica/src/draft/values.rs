@@ -115,14 +115,6 @@ impl Draft {
         self.row_count(Kind::Map, key)
     }
 
-    /// Removes every field that is seen.
-    ///
-    /// # Errors
-    /// [`DraftError::Invalid`] when they are more than a batch may hold.
-    pub fn map_clear(&mut self, key: &Key) -> Result<(), DraftError> {
-        self.row_clear(Kind::Map, key)
-    }
-
     /// Adds an element. One that is there is added anew: the new addition survives a removal that has not seen it.
     ///
     /// # Errors
@@ -170,14 +162,6 @@ impl Draft {
     /// See [`DraftError`].
     pub fn set_size(&mut self, key: &Key) -> Result<u64, DraftError> {
         self.row_count(Kind::Set, key)
-    }
-
-    /// Removes every element that is seen.
-    ///
-    /// # Errors
-    /// [`DraftError::Invalid`] when they are more than a batch may hold.
-    pub fn set_clear(&mut self, key: &Key) -> Result<(), DraftError> {
-        self.row_clear(Kind::Set, key)
     }
 
     /// Keys of a kind that have a value and lie in a range. Those of the system are left out.

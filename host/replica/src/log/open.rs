@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use numax_crdt::VersionVector;
-use numax_store::{Disk, DiskFile};
+use numax_store::{Disk, DiskError, DiskFile};
 
 use super::{
     DIR,
@@ -60,8 +60,14 @@ pub(crate) fn open(
     }
     // What a killed process had written is made durable, with its name, before anything builds on it. After an
     // orderly stop the rows include the whole log.
+    let mut unproven = None;
     if last.end != synced {
-        last.file = write_anew(&disk, &last)?;
+        match write_anew(&disk, &last) {
+            Ok(file) => last.file = file,
+            // Reads go on on a full disk. Nothing builds on a log that takes no writes.
+            Err(LogError::Disk(error @ DiskError::NoSpace { .. })) => unproven = Some(error),
+            Err(error) => return Err(error.into()),
+        }
     }
     for part in found.iter().filter(|part| part.end > from) {
         if let Some((at, detail)) = replay_segment(part, from, &mut replay)? {
@@ -88,7 +94,11 @@ pub(crate) fn open(
         end = at;
     }
     let before = found.into_iter().map(|part| Arc::new(part.segment)).collect();
-    Ok(finish(disk, before, last.segment, last.file, segment_bytes, Some(end)))
+    let mut log = finish(disk, before, last.segment, last.file, segment_bytes, Some(end));
+    if let Some(error) = unproven {
+        log.give_up(&format!("after a crash the end of the log has to be copied: {error}"));
+    }
+    Ok(log)
 }
 
 /// Restarts the log at a position, with the vector of the rows there, unless that was done before. For rows that did

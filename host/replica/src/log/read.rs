@@ -117,10 +117,9 @@ impl LogReader {
         self.unlogged.write().unwrap_or_else(PoisonError::into_inner).clone_from(unlogged);
     }
 
-    /// The start and vector of the first segment.
-    pub(crate) fn first(&self) -> Option<(u64, VersionVector)> {
-        let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
-        segments.first().map(|first| (first.start, first.vector.clone()))
+    /// The first segment.
+    pub(super) fn first(&self) -> Option<Arc<Segment>> {
+        self.segments.read().unwrap_or_else(PoisonError::into_inner).first().cloned()
     }
 
     /// The first two segments, if there are two.
@@ -221,7 +220,7 @@ impl LogReader {
 
     /// All batches from a position on (none: from the first that is there), and where to go on.
     pub(crate) fn batches_from(&self, cursor: Option<u64>, max_bytes: usize) -> Result<LogPage, LogError> {
-        let first = || self.first().map_or(0, |(start, _)| start);
+        let first = || self.first().map_or(0, |first| first.start);
         let from = cursor.unwrap_or_else(first);
         self.page(from, &VersionVector::new(), max_bytes)
     }

@@ -8,12 +8,12 @@ use crate::error::LogError;
 impl Log {
     /// The first position that is still there.
     pub(crate) fn first(&self) -> u64 {
-        self.reader.first().map_or(self.start, |(start, _)| start)
+        self.reader.first().map_or(self.start, |first| first.start)
     }
 
     /// What was known before the first record that is still there.
     pub(crate) fn first_vector(&self) -> VersionVector {
-        self.reader.first().map(|(_, vector)| vector).unwrap_or_default()
+        self.reader.first().map(|first| first.vector.clone()).unwrap_or_default()
     }
 
     /// Bytes of the log.

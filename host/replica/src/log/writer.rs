@@ -207,7 +207,8 @@ impl Log {
         let len = self.written - self.start;
         let need = len + bytes.len() as u64;
         if need > self.reserved {
-            self.reserved = need + RESERVE;
+            // What a closed segment has not used is never given back.
+            self.reserved = (need + RESERVE).min(self.segment_bytes).max(need);
             // Only a hint: without it syncs are slower, and a full disk shows at the append.
             let _ = self.file.reserve(self.reserved);
         }

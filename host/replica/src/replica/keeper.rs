@@ -58,6 +58,7 @@ impl Inner {
             }
             grows
         });
+        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = core.trouble();
         // Nobody may be listening.
         leaving.into_iter().for_each(|notice| drop(self.applied.send(notice)));
     }

@@ -32,7 +32,7 @@ use crate::{
     applied::Applied,
     config::ReplicaConfig,
     core::{
-        self, Ask, Clocks, CommitTicket, Core, Health, Ingested, LogPage, Request, Response, Told,
+        self, Ask, Clocks, CommitTicket, Core, Health, Ingested, LogPage, Request, Response, Told, Trouble,
         machine::{Event, Machine, Task},
     },
     draft::{LocalBatch, WriterId},
@@ -71,6 +71,9 @@ struct Inner {
     reader: Reader,
     config: ReplicaConfig,
     queue: Queue,
+    disk: Arc<dyn Disk>,
+    /// Apart from the machine, whose lock is held for as long as a write takes.
+    trouble: Mutex<Option<Trouble>>,
     durable: watch::Sender<Durable>,
     applied: broadcast::Sender<Arc<Applied>>,
     /// Copies the rows, now and then.
@@ -138,6 +141,8 @@ impl Replica {
         let inner = Arc::new(Inner {
             reader: core.reader(),
             queue: Queue::new(config.queue_bytes),
+            disk: core.disk(),
+            trouble: Mutex::default(),
             changed: Condvar::new(),
             started: Instant::now(),
             syncs,
@@ -188,6 +193,12 @@ impl Replica {
     /// How the datastore is.
     pub fn health(&self) -> Health {
         self.inner.durable.borrow().failed.clone().map_or(Health::Ok, Health::ReadOnly)
+    }
+
+    /// What else is wrong with it, if anything.
+    pub fn trouble(&self) -> Option<Trouble> {
+        let full = self.inner.disk.check_room().err().map(|_| Trouble::DiskFull);
+        full.or(*self.inner.trouble.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Which clocks are known to be wrong, and by how much. Blocks for a moment.

@@ -52,15 +52,20 @@ impl Replica {
             _ => 0,
         };
         if matches!(ask, Ask::TakePage(_)) {
-            let unchecked = {
-                let core = &mut self.inner.machine().core;
-                core.page_moves(self.inner.now());
-                core.unchecked()
-            };
-            if let Ok(Some(rows)) = unchecked {
-                // Here, because the committer must not block so long. It reads the result.
-                let _ = tokio::task::spawn_blocking(move || rows.check()).await;
-            }
+            // The committer must not wait for the checksum of all rows, nor the caller's thread for the committer's lock.
+            // The committer reads the result.
+            let inner = self.inner.clone();
+            let check = tokio::task::spawn_blocking(move || {
+                let unchecked = {
+                    let core = &mut inner.machine().core;
+                    core.page_moves(inner.now());
+                    core.unchecked()
+                };
+                if let Ok(Some(rows)) = unchecked {
+                    let _ = rows.check();
+                }
+            });
+            let _ = check.await;
         }
         match self.inner.queue.submit(Request::Peer(ask), bytes).await? {
             Response::Told(told) => Ok(told),

@@ -171,8 +171,8 @@ impl Shared {
     fn note(&self, error: &KvError) {
         if matches!(error, KvError::Corrupt { .. }) && self.is_first_damage() {
             tracing::error!(
-                "{error}; stop the node: `numax repair` rebuilds the rows from the log, or says what else helps (said \
-                 of the first damaged row only)"
+                "{error}; all rows are asked of peers. A restart rebuilds them from the log, and `numax repair` says what \
+                 else helps (said of the first damaged row only)"
             );
         }
     }
@@ -180,6 +180,11 @@ impl Shared {
     /// Whether no damaged row was met before.
     pub(crate) fn is_first_damage(&self) -> bool {
         !self.damage_is_known.swap(true, Ordering::Relaxed)
+    }
+
+    /// Whether one was met among these rows.
+    pub(crate) fn has_damage(&self) -> bool {
+        self.damage_is_known.load(Ordering::Relaxed)
     }
 
     /// Rolls back to the rows of an earlier log position.
@@ -196,6 +201,7 @@ impl Shared {
         let mut state = self.state_mut();
         self.replace_state(&mut state, next);
         self.generation.fetch_add(1, Ordering::AcqRel);
+        self.damage_is_known.store(false, Ordering::Relaxed);
         self.replace_engine(next.engine())
     }
 

@@ -18,11 +18,8 @@ pub(crate) fn of_key(key: &[u8], content: &[u8]) -> u64 {
 }
 
 fn mixed(key: u32, content: &[u8]) -> u64 {
-    // Both sums are of 32 bits. Mixing them (by the finalizer of splitmix64) keeps rows from cancelling each other out.
-    let mut mixed = u64::from(key) << 32 | u64::from(crc32c::crc32c(content));
-    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
+    // Both sums are of 32 bits. Mixing them keeps rows from cancelling each other out.
+    numax_crdt::mix(u64::from(key) << 32 | u64::from(crc32c::crc32c(content)))
 }
 
 /// The sum of all rows of an engine. Blocks, long.

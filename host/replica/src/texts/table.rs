@@ -138,6 +138,10 @@ impl Texts {
 
     /// Puts a document back to memory, without anything that is not committed. The newer one is kept.
     pub(crate) fn keep(&self, key: &Key, open: Open) {
+        if open.version == Version(0) && open.document.size() == 0 {
+            // Looking at texts that are not there would push out those that are.
+            return;
+        }
         let mut dropped = Vec::new();
         let mut table = self.table();
         table.tick += 1;

@@ -141,7 +141,9 @@ fn keys_are_listed_while_they_have_a_value() {
     let mut draft = node.draft();
     draft.register_clear(&key("a/3")).unwrap();
     draft.register_set(&key("a/4"), bytes("own")).unwrap();
-    draft.set_clear(&key("a/big")).unwrap();
+    for element in node.elements("a/big") {
+        draft.set_remove(&key("a/big"), element.as_ref()).unwrap();
+    }
     let page = draft.keys(Kind::Register, &begins("a/"), 10).unwrap();
     assert_eq!(page.items, [bytes("a/1"), bytes("a/4")]);
     let page = draft.keys(Kind::Register, &Range::default(), 2).unwrap();
@@ -156,7 +158,7 @@ fn keys_are_listed_while_they_have_a_value() {
 }
 
 #[test]
-fn clearing_removes_what_is_seen_and_nothing_else() {
+fn removing_everything_takes_one_operation_for_each_committed_entry() {
     let mut node = Node::new(1);
     node.commit(|draft| {
         for n in 0..600 {
@@ -168,9 +170,11 @@ fn clearing_removes_what_is_seen_and_nothing_else() {
     let ops = ops(&mut node, |draft| {
         draft.set_add(&key("s"), bytes("own")).unwrap();
         draft.set_remove(&key("s"), b"0").unwrap();
-        draft.set_clear(&key("s")).unwrap();
         draft.map_set(&key("m"), b"own", bytes("v")).unwrap();
-        draft.map_clear(&key("m")).unwrap();
+        for name in (0..600).map(|n| n.to_string()).chain(["own".to_owned()]) {
+            draft.set_remove(&key("s"), name.as_bytes()).unwrap();
+            draft.map_remove(&key("m"), name.as_bytes()).unwrap();
+        }
         assert_eq!(draft.set_size(&key("s")).unwrap(), 0);
         assert_eq!(draft.map_size(&key("m")).unwrap(), 0);
         assert!(draft.map_entries(&key("m"), &Range::default(), 5).unwrap().items.is_empty());
@@ -247,4 +251,12 @@ fn counters_are_checked_at_the_call() {
     draft.pn_counter_decrement(&key("p"), u64::MAX).unwrap();
     invalid(draft.pn_counter_decrement(&key("p"), 1));
     assert_eq!(draft.pn_counter_value(&key("p")).unwrap(), i64::MIN, "beyond the type it reads as the limit");
+}
+
+#[test]
+fn a_turn_holds_a_thousand_texts_and_says_what_they_take() {
+    let mut draft = Node::new(1).draft();
+    (0..1_000).for_each(|n| draft.text_clear(&key(&n.to_string())).unwrap());
+    assert!(draft.texts_memory() > 1 << 20);
+    assert!(draft.text_clear(&key("one more")).unwrap_err().to_string().contains("commit in between"));
 }

@@ -5,10 +5,14 @@ use std::{path::Path, time::Duration};
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
-use numax_replica::{CommitError, Draft, Engine, OpenError, Replica, ReplicaConfig};
+use numax_replica::{CommitError, Draft, Engine, Health, OpenError, Replica, ReplicaConfig, Trouble};
+use numax_store::{FaultPlan, Survives};
 use tempfile::TempDir;
 
-use crate::{common::key, small_disk::SmallDisk};
+use crate::{
+    common::{Node, key},
+    small_disk::SmallDisk,
+};
 
 const MIB: u64 = 1 << 20;
 
@@ -99,6 +103,7 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
             "{engine}: {refused} ({written})"
         );
         assert!(refused.to_string().contains("goes on by itself"), "{refused}");
+        assert_eq!(replica.trouble(), Some(Trouble::DiskFull));
         check(&replica, written, "when writes are refused");
         disk.fill(0);
         std::thread::sleep(Duration::from_millis(300));
@@ -114,6 +119,13 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
         let _ = run(replica.shutdown());
         drop(replica);
         let replica = match Replica::open(config(&dir, engine)) {
+            Ok(replica) if replica.health() != Health::Ok => {
+                check(&replica, written, "started without room for a copy of the log's end");
+                let _ = run(replica.shutdown());
+                drop(replica);
+                disk.free();
+                Replica::open(config(&dir, engine)).unwrap()
+            }
             Ok(replica) => {
                 check(&replica, written, "started on a full disk");
                 // An engine gives back what it does not need when it is opened.
@@ -155,4 +167,33 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
 
 fn check_after(replica: &Replica, written: u32, engine: Engine) {
     check(replica, written + 1, engine.name());
+}
+
+#[test]
+fn after_a_kill_a_disk_without_room_for_the_end_of_the_log_is_read() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.register_set(&key("r"), value(1)).unwrap());
+    let (disk, rows) = (node.disk.crash(Survives::Everything), node.rows.crash(Survives::Everything));
+    disk.faults().set_plan(FaultPlan { space_left: Some(1_000), ..FaultPlan::default() });
+    let mut node = Node::open(node.config, disk, rows).unwrap();
+    assert_eq!(node.register("r"), Some(value(1)));
+    let refused = node.try_commit(|draft| draft.register_set(&key("r"), Bytes::new()).unwrap());
+    assert!(matches!(refused, Err(CommitError::ReadOnly(_))), "{refused:?}");
+    node.disk.faults().set_plan(FaultPlan::default());
+    let mut node = node.crash(Survives::SyncedOnly).unwrap();
+    node.commit(|draft| draft.register_set(&key("later"), Bytes::new()).unwrap());
+    assert_eq!(node.register("r"), Some(value(1)));
+}
+
+#[test]
+fn closed_segments_take_no_more_room_than_they_need() {
+    let Some(disk) = SmallDisk::new(160) else { return };
+    let mut config = config(&disk.path().join("data"), Engine::Redb);
+    config.core.segment_bytes = 100_000;
+    let replica = Replica::open(config).unwrap();
+    let free = || numax_os::files::Space::of(disk.path()).unwrap().free;
+    let before = free();
+    (0..50).for_each(|_| write(&replica, 0).unwrap());
+    assert!(before.saturating_sub(free()) < 8 * MIB, "{before} bytes were free, now {}", free());
+    run(replica.shutdown()).unwrap();
 }

@@ -293,3 +293,33 @@ fn lost_rows_have_no_digest_and_are_asked_for() {
     node.core.tidy(NOW);
     assert!(node.core.transfer_state().is_some());
 }
+
+#[test]
+fn a_damaged_row_that_batches_of_peers_meet_is_replaced() {
+    let set =
+        |node: &mut Node, value| node.commit(|draft| draft.register_set(&key("bad"), bytes(value)).unwrap());
+    // Found by a batch, or by a reader before any batch has met it.
+    for by_reader in [false, true] {
+        let (mut node, mut peer) = (Node::new(1), Node::new(2));
+        for n in 0..20 {
+            peer.commit(|draft| draft.register_set(&key(&format!("{n}")), bytes("v")).unwrap());
+        }
+        set(&mut peer, "first");
+        node.pull(&mut peer).unwrap();
+        node.core.close().unwrap();
+        change(&node, "bad", Some(b"\x80"));
+        let mut node = node.crash(Survives::SyncedOnly).unwrap();
+        match by_reader {
+            true => assert!(node.draft().register_get(&key("bad")).is_err()),
+            false => assert_eq!(node.ingest(vec![set(&mut peer, "second").bytes.clone()]).rejected, 1),
+        }
+        node.core.tidy(NOW);
+        assert!(node.core.transfer_state().is_some());
+        node.take_page(&mut peer, 300);
+        // A batch that was rejected is pulled again.
+        node.ingest(vec![set(&mut peer, "last").bytes.clone()]);
+        node.take_state(&mut peer, 300);
+        node.core.tidy(NOW);
+        assert_eq!((node.register("bad"), node.core.transfer_state()), (Some(bytes("last")), None));
+    }
+}

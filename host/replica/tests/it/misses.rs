@@ -41,7 +41,9 @@ fn turn(draft: &mut Draft, n: usize, misses: &mut usize) -> Vec<Bytes> {
         patient(draft, misses, |d| d.set_add(&name, element.clone()));
     }
     if n % 10 == 9 {
-        patient(draft, misses, |d| d.set_clear(&name));
+        for element in patient(draft, misses, |d| d.set_elements(&name, &Range::default(), 1000)).items {
+            patient(draft, misses, |d| d.set_remove(&name, &element));
+        }
     }
     let (all, insert) =
         (Range::default(), |d: &mut Draft, place: &Place| d.list_insert(&name, place, text.clone()));

@@ -8,10 +8,12 @@ use std::{
 
 use bytes::Bytes;
 use numax_crdt::{Kind, VersionVector};
-use numax_replica::{Ask, CommitError, Core, Draft, Health, PageRequest, Request, StateError};
+use numax_replica::{
+    Ask, CommitError, Core, CoreConfig, Draft, Durability, Health, PageRequest, Request, StateError,
+};
 use numax_store::{Generations, KvBackend, KvError, KvRead, MemGenerations, Survives};
 
-use crate::common::{NOW, Node, bytes, exchange, key};
+use crate::common::{NOW, Node, bytes, config, exchange, key};
 
 fn write(node: &mut Node, from: u64, to: u64) {
     for n in from..to {
@@ -250,6 +252,29 @@ fn an_abandoned_transfer_leaves_nothing() {
     assert_eq!((new.hash(), new.core.vector(), new.core.transfer_state()), (hash, vector, None));
     // All of it can still come, by batches as well.
     exchange(&mut [&mut old, &mut new]);
+}
+
+#[test]
+fn a_transfer_keeps_any_log_for_as_long_as_it_progresses() {
+    let mut old = Node::new(1);
+    let mut new = Node::with(CoreConfig {
+        segment_bytes: 2_000,
+        op_log_budget: 10_000,
+        ..config(2, Durability::Fsync)
+    });
+    write(&mut old, 0, 100);
+    let goes_on = |old: &mut Node, new: &mut Node| {
+        old.commit(|draft| draft.register_set(&key("z"), vec![1; 8_000].into()).unwrap());
+        new.pull(old).unwrap();
+        new.core.flush(true).unwrap();
+        new.core.tidy(NOW);
+        new.core.transfer_state().is_some()
+    };
+    for _ in 0..6 {
+        new.take_page(&mut old, 300).unwrap();
+        assert!(goes_on(&mut old, &mut new));
+    }
+    assert!(goes_on(&mut old, &mut new) && !goes_on(&mut old, &mut new));
 }
 
 #[test]

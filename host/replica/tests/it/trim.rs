@@ -168,15 +168,18 @@ fn a_checkpoint_that_failed_is_not_tried_again_at_once() {
 
 #[test]
 fn a_row_that_a_checkpoint_cannot_read_is_asked_for() {
-    let mut node = small(1);
-    for _ in 0..300 {
-        node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    for table in [Table::Rows, Table::Local] {
+        let mut node = small(1);
+        node.try_commit(|draft| draft.kv_set(b"local", bytes("v")).unwrap()).unwrap();
+        for _ in 0..300 {
+            node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+        }
+        node.core.flush(true).unwrap();
+        let (row, _) = node.rows.engine().scan(table, ALL_KEYS, true, 1).unwrap().remove(0);
+        node.rows.engine().hurt(&numax_store::mem::Damage::Row(table, row));
+        tidy(&mut node);
+        assert!(node.core.transfer_state().is_some(), "else the log is never trimmed again");
     }
-    node.core.flush(true).unwrap();
-    let (row, _) = node.rows.engine().scan(Table::Rows, ALL_KEYS, true, 1).unwrap().remove(0);
-    node.rows.engine().hurt(&numax_store::mem::Damage::Row(Table::Rows, row));
-    tidy(&mut node);
-    assert!(node.core.transfer_state().is_some(), "else the log is never trimmed again");
 }
 
 #[test]

@@ -42,9 +42,9 @@ impl Family for Map {
             }
             "clear" => {
                 for (field, _) in self.read(draft, &key)? {
+                    with_rows(draft, |draft| draft.map_remove(&key, &field))?;
                     did(field, Deed::Remove);
                 }
-                with_rows(draft, |draft| draft.map_clear(&key))?;
                 match with_rows(draft, |draft| draft.map_size(&key))? {
                     0 => {}
                     size => {

@@ -33,9 +33,9 @@ impl Family for Set {
             }
             "clear" => {
                 for (element, _) in self.read(draft, &key)? {
+                    with_rows(draft, |draft| draft.set_remove(&key, &element))?;
                     deeds.did(Kind::Set, &key, element, Deed::Remove);
                 }
-                with_rows(draft, |draft| draft.set_clear(&key))?;
                 match with_rows(draft, |draft| draft.set_size(&key))? {
                     0 => {}
                     size => {

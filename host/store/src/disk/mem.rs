@@ -291,7 +291,6 @@ impl Disk for MemDisk {
     }
 
     fn sync_dir(&self, dir: &str) -> Result<(), DiskError> {
-        self.faults.wait_for_sync();
         let mut state = self.begin()?;
         if self.faults.sync_fails() {
             return Err(sync_failed(dir));
@@ -358,7 +357,6 @@ impl DiskFile for MemFile {
     }
 
     fn sync(&self) -> Result<(), DiskError> {
-        self.disk.faults.wait_for_sync();
         let mut state = self.disk.begin()?;
         let fails = self.disk.faults.sync_fails();
         self.with(&mut state, |file| {

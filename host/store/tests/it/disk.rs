@@ -234,29 +234,6 @@ fn one_bit_of_the_planned_append_is_stored_wrong() {
 }
 
 #[test]
-fn a_held_sync_waits_until_it_is_released_or_power_goes() {
-    for power_goes in [false, true] {
-        let disk = twenty();
-        let file = disk.open_append("f").unwrap();
-        disk.faults().hold_syncs();
-        std::thread::scope(|scope| {
-            let sync = scope.spawn(|| file.sync());
-            while disk.faults().waiting_syncs() == 0 {
-                std::thread::yield_now();
-            }
-            assert_eq!(read(&*file).len(), 20, "reads and appends go on meanwhile");
-            file.append(b"k").unwrap();
-            if power_goes {
-                disk.faults().cut_power()
-            } else {
-                disk.faults().release_syncs()
-            }
-            assert_eq!(sync.join().unwrap().is_err(), power_goes);
-        });
-    }
-}
-
-#[test]
 fn a_snapshot_is_an_old_copy_that_lives_on_its_own() {
     let disk = twenty();
     let old = disk.snapshot();

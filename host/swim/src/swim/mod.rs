@@ -134,11 +134,6 @@ impl Swim {
         self.table.living().map(|(node, _)| node).eq(self.links.keys().copied())
     }
 
-    /// With whom there should be links.
-    pub fn neighbours(&self) -> impl Iterator<Item = NodeId> {
-        self.neighbours.keys().copied()
-    }
-
     /// Takes an event at a time that never goes back, and appends what is to be done.
     pub fn step(&mut self, now: Millis, event: Event, fx: &mut Vec<Effect>) {
         self.now = self.now.max(now);
