@@ -38,7 +38,12 @@ fn filter(level: LogLevel) -> Targets {
         LogLevel::Trace => Level::TRACE,
     };
     let theirs = if level == LogLevel::Error { LevelFilter::ERROR } else { LevelFilter::WARN };
-    Targets::new().with_default(theirs).with_target("numax", ours).with_target("guest", ours)
+    // Any client can make h2 warn, as often as it likes.
+    Targets::new()
+        .with_default(theirs)
+        .with_target("h2", Level::ERROR)
+        .with_target("numax", ours)
+        .with_target("guest", ours)
 }
 
 /// Logs at the level that is in force on a node, for as long as that lives.

@@ -56,6 +56,22 @@ pub fn open_canonical(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
+/// Calls `open` with a name that stands for the folder `path` below `base`, whatever becomes of `path` meanwhile. `base` may
+/// lead through links, and `path` may not. Only Linux has such names; elsewhere a link can still get in after the check.
+///
+/// # Errors
+/// If a part of `path` is a link. Else the system's.
+pub fn without_links<T>(base: &Path, path: &Path, open: impl FnOnce(&Path) -> T) -> io::Result<T> {
+    let path = Path::new(".").join(base).canonicalize()?.join(path);
+    let folder = open_canonical(&path)?;
+    #[cfg(target_os = "linux")]
+    let path =
+        std::path::PathBuf::from(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&folder)));
+    let opened = open(&path);
+    drop(folder);
+    Ok(opened)
+}
+
 /// Reads from a position on, and gives how many bytes there were: none at the end of the file.
 ///
 /// # Errors
@@ -269,4 +285,27 @@ pub fn disk_full() -> io::Error {
     return rustix::io::Errno::NOSPC.into();
     #[cfg(not(unix))]
     ErrorKind::StorageFull.into()
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn a_folder_that_is_swapped_for_a_link_stays_the_one_that_was_opened() {
+        let base = tempfile::tempdir().unwrap();
+        let at = |name| base.path().join(name);
+        fs::create_dir_all(at("secret/key")).unwrap();
+        fs::create_dir(at("assets")).unwrap();
+        let swap = |name: &Path| {
+            fs::rename(at("assets"), at("before")).unwrap();
+            symlink("secret", at("assets")).unwrap();
+            fs::read_dir(name).unwrap().count()
+        };
+        assert_eq!(without_links(base.path(), Path::new("./assets/"), swap).unwrap(), 0);
+        for path in ["assets", "assets/key"] {
+            without_links(base.path(), Path::new(path), |_| ()).unwrap_err();
+        }
+    }
 }

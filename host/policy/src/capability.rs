@@ -160,12 +160,20 @@ fn reserved(key: &[u8]) -> bool {
 pub struct FsGrant {
     /// Folder on the host, as written.
     pub host: PathBuf,
-    /// Where that is: it counts from the policy's file, or from the project if `numax build` has copied the policy.
-    pub path: PathBuf,
+    /// What that counts from: the folder of the policy's file, or the project if `numax build` has copied the policy.
+    pub base: PathBuf,
     /// Where the guest sees it.
     pub guest: String,
     /// True if the guest may write in it.
     pub write: bool,
+}
+
+impl FsGrant {
+    /// Where the folder is.
+    #[must_use]
+    pub fn path(&self) -> PathBuf {
+        self.base.join(&self.host)
+    }
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod handler;
 pub mod init;
 pub mod legacy;
 mod load;
+mod nesting;
 pub mod network;
 mod parse;
 mod pattern;

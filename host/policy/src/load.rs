@@ -67,6 +67,16 @@ impl Policy {
         Self::from_file(path, read_regular(path))
     }
 
+    /// The paths that a module is meant to serve by its policy's file, also if that has a mistake. Blocking.
+    #[must_use]
+    pub fn meant_routes(path: &Path) -> Vec<crate::KeyPattern> {
+        let Ok(text) = read_regular(path) else { return Vec::new() };
+        match Self::parse(&text, "") {
+            Ok(policy) if !policy.allows(crate::Capability::Serve, "") => Vec::new(),
+            _ => crate::parse::routes(&text),
+        }
+    }
+
     fn from_file(path: &Path, text: io::Result<String>) -> Result<Self, PolicyError> {
         let file = path.display().to_string();
         match text {

@@ -14,6 +14,7 @@ use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::TomlError;
 
 const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas"];
+const HTTP: &[&str] = &["routes", "reuse", "files"];
 /// What may stand under `[capabilities]`, beside the names of [`Values`].
 const CAPABILITIES: &[&str] = &["keyvalue", "cluster", "messaging", "network", "random", "time", "env", "fs"];
 /// The same in the words of the first generation. Its families stood under `crdt`.
@@ -32,16 +33,33 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         if let Some(section) = root.get("capabilities").and_then(|v| v.section(&known)) {
             capabilities(&section, &mut policy);
         }
-        if let Some(section) = root.get("http").and_then(|v| v.section(&["routes", "reuse", "files"])) {
+        if let Some(section) = root.get("http").and_then(|v| v.section(HTTP)) {
             policy.http = http(&section);
         }
         if let Some(value) = root.get("quotas") {
             policy.quotas = quotas(&value);
         }
-        let base = Path::new(file).with_file_name(if text.starts_with(BUILT) { ".." } else { "" });
-        policy.fs.iter_mut().for_each(|folder| folder.path = base.join(&folder.host));
+        let own = Path::new(file).with_file_name("");
+        let base = match own.file_name() {
+            _ if !text.starts_with(BUILT) => own,
+            // Not by `..`, which leads anywhere if the folder of what is built is a link.
+            Some(_) => own.with_file_name(""),
+            None => own.join(".."),
+        };
+        policy.fs.iter_mut().for_each(|folder| folder.base.clone_from(&base));
         policy
     })
+}
+
+/// The routes in a policy, whatever else is wrong with it.
+pub(crate) fn routes(text: &str) -> Vec<KeyPattern> {
+    let mut routes = Http::default().routes;
+    let _ = read("", text, ROOT, |root| {
+        if let Some(section) = root.get("http").and_then(|v| v.section(HTTP)) {
+            routes = http(&section).routes;
+        }
+    });
+    routes
 }
 
 /// A policy without a version is one of version 1.
@@ -199,7 +217,7 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
         guest_value.report(format!("`{}` must be an absolute path", guest_value.name()), None);
     }
     let host = PathBuf::from(host.text);
-    Some(FsGrant { path: host.clone(), host, guest: guest.text, write: section.flag("write") })
+    Some(FsGrant { base: PathBuf::new(), host, guest: guest.text, write: section.flag("write") })
 }
 
 fn http(section: &Section<'_>) -> Http {

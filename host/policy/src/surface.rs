@@ -29,6 +29,34 @@ pub enum NotWasm {
     /// They are something else, or damaged.
     #[error("{0}")]
     Corrupt(String),
+    /// They would take much more memory than they have bytes.
+    #[error("{0}")]
+    TooLarge(String),
+}
+
+impl NotWasm {
+    pub(crate) fn cut() -> Self {
+        Self::Corrupt("it ends too early".into())
+    }
+}
+
+impl From<BinaryReaderError> for NotWasm {
+    fn from(error: BinaryReaderError) -> Self {
+        Self::Corrupt(error.to_string())
+    }
+}
+
+/// Bytes that the names of a surface may take. One that imports all there is has 50 KB.
+const MAX_NAMES: usize = 1 << 20;
+
+/// Adds a name, and counts it: one long name of an interface stands before each of its functions.
+fn push(names: &mut Vec<String>, name: String, bytes: &mut usize) -> Result<(), NotWasm> {
+    *bytes += size_of::<String>() + name.len();
+    if *bytes > MAX_NAMES {
+        return Err(NotWasm::TooLarge("it imports or exports too many names".into()));
+    }
+    names.push(name);
+    Ok(())
 }
 
 impl Surface {
@@ -48,16 +76,16 @@ impl Surface {
             }
             _ => return Err(NotWasm::Corrupt("it does not begin like WebAssembly".into())),
         }
-        let corrupt = |error: BinaryReaderError| NotWasm::Corrupt(error.to_string());
         if bytes.starts_with(&legacy::HEADER) {
-            return Self::of_core(bytes).map_err(corrupt);
+            return Self::of_core(bytes);
         }
-        let cut = || NotWasm::Corrupt("it ends too early".into());
-        let (mut surface, mut parser, mut rest) = (Self::default(), Parser::new(0), bytes);
+        crate::nesting::check(bytes)?;
+        let cut = NotWasm::cut;
+        let (mut surface, mut parser, mut rest, mut names) = (Self::default(), Parser::new(0), bytes, 0);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
         loop {
-            let Chunk::Parsed { payload, consumed } = parser.parse(rest, true).map_err(corrupt)? else {
+            let Chunk::Parsed { payload, consumed } = parser.parse(rest, true)? else {
                 return Err(cut());
             };
             rest = rest.get(consumed..).ok_or_else(cut)?;
@@ -70,38 +98,37 @@ impl Surface {
                 }
                 Payload::ComponentImportSection(section) => {
                     for import in section {
-                        let import = import.map_err(corrupt)?;
+                        let import = import?;
                         let name = import.name.name;
                         match import.ty {
                             ComponentTypeRef::Instance(at) => {
-                                let functions = types.get(at as usize).into_iter().flatten();
-                                surface
-                                    .functions
-                                    .extend(functions.map(|function| format!("{name}#{function}")));
+                                for function in types.get(at as usize).into_iter().flatten() {
+                                    push(&mut surface.functions, format!("{name}#{function}"), &mut names)?;
+                                }
                             }
                             ComponentTypeRef::Type(_) => types.push(Vec::new()),
                             _ => {}
                         }
-                        surface.imports.push(name.to_owned());
+                        push(&mut surface.imports, name.to_owned(), &mut names)?;
                     }
                 }
                 Payload::ComponentExportSection(section) => {
                     for export in section {
-                        let export = export.map_err(corrupt)?;
+                        let export = export?;
                         if export.kind == ComponentExternalKind::Type {
                             types.push(Vec::new());
                         }
-                        surface.exports.push(export.name.name.to_owned());
+                        push(&mut surface.exports, export.name.name.to_owned(), &mut names)?;
                     }
                 }
                 Payload::ComponentTypeSection(section) => {
                     for made in section {
-                        types.push(functions(&made.map_err(corrupt)?));
+                        types.push(functions(&made?));
                     }
                 }
                 Payload::ComponentAliasSection(section) => {
                     for alias in section {
-                        if is_type(&alias.map_err(corrupt)?) {
+                        if is_type(&alias?) {
                             types.push(Vec::new());
                         }
                     }
@@ -112,8 +139,8 @@ impl Surface {
         }
     }
 
-    fn of_core(bytes: &[u8]) -> Result<Self, BinaryReaderError> {
-        let mut surface = Self { core: true, ..Self::default() };
+    fn of_core(bytes: &[u8]) -> Result<Self, NotWasm> {
+        let (mut surface, mut names) = (Self { core: true, ..Self::default() }, 0);
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
                 Payload::ImportSection(section) => {
@@ -121,12 +148,12 @@ impl Surface {
                         let name = import.map(|import| format!("{}.{}", import.module, import.name))?;
                         surface.functions.extend(legacy::replacement(&name).map(str::to_owned));
                         surface.functions.push(name.clone());
-                        surface.imports.push(name);
+                        push(&mut surface.imports, name, &mut names)?;
                     }
                 }
                 Payload::ExportSection(section) => {
                     for export in section {
-                        surface.exports.push(export?.name.to_owned());
+                        push(&mut surface.exports, export?.name.to_owned(), &mut names)?;
                     }
                 }
                 _ => {}

@@ -45,9 +45,13 @@ pub struct Sink {
 }
 
 impl Sink {
-    /// Notes one issue.
+    /// Notes one issue, unless there are more than anybody reads: showing each takes a pass over the whole file.
     pub fn push(&self, issue: Issue) {
-        self.issues.borrow_mut().push(issue);
+        const MAX_ISSUES: usize = 50;
+        let mut issues = self.issues.borrow_mut();
+        if issues.len() < MAX_ISSUES {
+            issues.push(issue);
+        }
     }
 }
 

@@ -11,6 +11,7 @@
 //! as many new ones begin: otherwise each of a thousand would hold up a neighbour's request for a tick.
 
 use numax_os::process::thread_time;
+use std::cell::Cell;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -91,6 +92,12 @@ impl Processors {
 
     pub(crate) fn make_heavy(&self) {
         self.heavy.store(HEAVY_CALLS, Ordering::Relaxed);
+    }
+
+    /// Waits until the module may have more work on another thread.
+    pub(crate) async fn elsewhere(&self) -> Option<OwnedSemaphorePermit> {
+        // An error would mean that the semaphore was closed, which nobody does.
+        self.offloaded.clone().acquire_owned().await.ok()
     }
 
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
@@ -214,8 +221,7 @@ impl CpuMeter {
             }
             call.queues = true;
         }
-        let (permit, processors) =
-            (self.processors.offloaded.clone().acquire_owned().await, self.processors.clone());
+        let (permit, processors) = (self.processors.elsewhere().await, self.processors.clone());
         let done = tokio::task::spawn_blocking(move || {
             // It goes on when the call is dropped, so it keeps its permit and counts itself.
             let (_permit, began, done) = (permit, thread_time(), work());
@@ -260,6 +266,32 @@ impl CpuMeter {
     }
 }
 
+/// Processor time of one poll, exact to [`Stopwatch::EXACT`]. The thread's clock takes a system call, so what is shorter than
+/// that is measured by the wall's.
+struct Stopwatch {
+    began: Instant,
+    /// The thread's clock, a moment before.
+    before: Duration,
+}
+
+impl Stopwatch {
+    const EXACT: Duration = Duration::from_micros(250);
+
+    fn start() -> Stopwatch {
+        thread_local!(static READ: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) });
+        let began = Instant::now();
+        let fresh = READ.get().filter(|(at, _)| began.saturating_duration_since(*at) < Self::EXACT);
+        let read = fresh.unwrap_or_else(|| (began, thread_time()));
+        READ.set(Some(read));
+        Stopwatch { began, before: read.1 }
+    }
+
+    fn stop(self) -> Duration {
+        let wall = self.began.elapsed();
+        if wall < Self::EXACT { wall } else { wall.min(thread_time().saturating_sub(self.before)) }
+    }
+}
+
 /// Polls the making of an instance, or a call to it, under its meter. Each has a full bucket.
 pub(crate) fn metered<F: Future + Unpin>(meter: &Arc<CpuMeter>, call: F) -> Metered<F> {
     Metered { meter: meter.clone(), call }
@@ -279,11 +311,10 @@ impl<F: Future + Unpin> Future for Metered<F> {
             self.meter.poll_begins();
         }
         self.meter.polled.store(self.meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
-        let began = thread_time();
+        let watch = Stopwatch::start();
         let result = Pin::new(&mut self.call).poll(cx);
-        let now = thread_time();
-        let time = now.saturating_sub(began);
-        let used = if self.meter.is_long() { self.meter.poll_ends(now) } else { time };
+        let time = watch.stop();
+        let used = if self.meter.is_long() { self.meter.poll_ends(thread_time()) } else { time };
         self.meter.processors.count(time, used);
         result
     }
@@ -372,5 +403,15 @@ mod tests {
         assert!(one_more.await.is_some());
         drop(calls);
         assert!(processors.first().await.is_none());
+    }
+
+    #[test]
+    fn a_thread_that_waits_spends_nothing() {
+        let (watch, before) = (Stopwatch::start(), thread_time());
+        std::thread::sleep(Duration::from_millis(50));
+        let busy = thread_time() + HEAVY;
+        while thread_time() < busy {}
+        let spent = watch.stop();
+        assert!(spent >= HEAVY && spent < thread_time() - before + Duration::from_millis(25), "{spent:?}");
     }
 }

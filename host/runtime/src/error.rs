@@ -107,8 +107,8 @@ docs/guides/legacy.md says what core modules \
     },
     /// It is a valid component, with more in it than an instance of this node has room for.
     #[error(
-        "{module} is a valid component and too large for this node's instances: {detail}; build it with fewer or smaller \
-         memories and tables, or make several modules of it"
+        "{module} is too large for this node's instances: {detail}; build it with fewer or smaller parts, or make several \
+         modules of it"
     )]
     TooLarge {
         /// The module's name.

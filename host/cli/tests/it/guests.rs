@@ -99,3 +99,51 @@ fn a_missing_component_keeps_no_other_from_running() {
     node.line("gone.wasm does not exist");
     node.line("listening on http://");
 }
+
+#[test]
+fn silent_connections_leave_files_for_storage_under_a_low_hard_limit() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    fs::write(
+        folder.path().join("web.policy.toml"),
+        "[capabilities]\nnetwork.serve = true\nmaps = ['m']\ncounters = ['*']",
+    )
+    .unwrap();
+    let mut command = Command::new("sh");
+    command.current_dir(folder.path()).env("HOME", folder.path());
+    let line = "ulimit -n 128 && exec \"$0\" run web.wasm --http 127.0.0.1:0 --http-first-body 0B";
+    command.args(["-c", line, env!("CARGO_BIN_EXE_numax")]);
+    let mut node = Running::of(folder.path(), "node", command);
+    let address = node.line("listening on http://").rsplit("http://").next().unwrap().to_owned();
+    let _silent: Vec<_> = (0..300).map(|_| TcpStream::connect(&address).unwrap()).collect();
+    let (answer, _) = ask(&mut node, "POST /visit");
+    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    node.signal("TERM");
+    assert!(!node.end().expect(0, &[]).err.contains("open files"));
+}
+
+#[test]
+fn the_help_says_that_nodes_listen_for_udp() {
+    let folder = tempfile::tempdir().unwrap();
+    let help = run(folder.path(), &["run", "--help"]).expect(0, &[]).out;
+    let listen = help.split("\n      --").find(|flag| flag.starts_with("listen ")).unwrap();
+    assert!(listen.contains("UDP"), "{listen}");
+}
+
+#[test]
+fn requests_for_a_module_that_does_not_run_do_not_go_to_its_neighbour() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    fs::write(folder.path().join("shop.wasm"), "damaged").unwrap();
+    fs::write(
+        folder.path().join("shop.policy.toml"),
+        "capabilities.network.srve = true\nhttp.routes = ['/request']",
+    )
+    .unwrap();
+    let args = ["run", "web.wasm", "shop.wasm", "--http", "127.0.0.1:0", "--http-first-body", "0B"];
+    let mut node = Running::start(folder.path(), "node", &args);
+    for (path, status) in [("/request", 503), ("/instance", 200)] {
+        let (answer, _) = ask(&mut node, &format!("POST {path}"));
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
+    }
+}

@@ -157,6 +157,10 @@ fn links_among_a_modules_files_do_not_lead_to_the_key() {
     assert!(folder.read(&key_file) == key, "signing overwrote the key");
     folder.link(IDENTITY, "assets");
     folder.verdict(3, &["assets is a link"]);
+    let absolute = folder.0.path().canonicalize().unwrap().join("assets");
+    folder.write("app.policy.toml", format!("capabilities.fs = [{{ host = {absolute:?}, guest = '/a' }}]"));
+    folder.numax("policy sign app.wasm").expect(0, &[]);
+    folder.verdict(3, &["assets is a link"]);
 
     folder.write("site.wasm", super::policy::EMPTY);
     folder.write("site.policy.toml", "capabilities.network.serve = true\nhttp.files = 'public'");
@@ -181,4 +185,12 @@ fn a_pipe_is_refused_and_not_read() {
         fs::rename(pipe, folder.0.path().join(name)).unwrap();
         folder.numax("run app.wasm").expect(code, &[name, "regular file"]);
     }
+}
+
+#[test]
+fn nothing_is_built_where_signatures_are_required() {
+    let folder = Folder::new();
+    folder
+        .write("numax.toml", "policy.require_signature = true\n[[module]]\npath = 'gone.wasm'\nbuild = '.'");
+    assert!(!folder.numax("run").expect(1, &["gone.wasm does not exist"]).err.contains("building"));
 }

@@ -1,14 +1,16 @@
 //! The one listener of all modules that answer HTTP, there as soon as one of them does.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
 
+use numax_policy::{KeyPattern, Policy};
 use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, RwLock};
 
 use super::ModuleError;
-use crate::config::{ByteSize, NodeConfig};
+use crate::config::{ByteSize, ModuleConfig, NodeConfig};
 
 #[derive(Default)]
 pub(super) struct Http {
@@ -16,9 +18,45 @@ pub(super) struct Http {
     address: OnceLock<SocketAddr>,
     /// Versions that answer, or will when their `init` has run.
     claims: Mutex<Vec<Weak<Module>>>,
+    /// The routes of modules that do not run yet, by name.
+    awaited: Mutex<BTreeMap<String, Vec<KeyPattern>>>,
+    /// Shared by those who are about to name theirs; nothing answers before they have.
+    announcing: Arc<RwLock<()>>,
 }
 
 impl Http {
+    /// Keeps the requests for a module from other modules until it has [`arrived`](Self::arrived). It counts from this call on.
+    pub(super) fn announce(self: &Arc<Self>, config: ModuleConfig) -> impl Future<Output = ()> + use<> {
+        let (http, announcing) = (self.clone(), self.announcing.clone().try_read_owned());
+        async move {
+            let name = config.name();
+            // What is wrong with the policy is said when the module is loaded.
+            if let Ok(routes) =
+                tokio::task::spawn_blocking(move || Policy::meant_routes(&config.policy_path())).await
+            {
+                http.change_awaited(|all| all.insert(name, routes)).await;
+            }
+            drop(announcing);
+        }
+    }
+
+    /// An announced module answers by itself now, or never will.
+    pub(super) async fn arrived(&self, name: &str) {
+        self.change_awaited(|all| all.remove(name)).await;
+    }
+
+    async fn change_awaited<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Vec<KeyPattern>>) -> T) {
+        let server = self.server.lock().await;
+        change(&mut *self.awaited.lock().await);
+        if let Some(server) = &*server {
+            server.set_awaited(self.awaited().await);
+        }
+    }
+
+    async fn awaited(&self) -> Vec<KeyPattern> {
+        self.awaited.lock().await.values().flatten().cloned().collect()
+    }
+
     /// Keeps other modules from a version's routes for as long as the answer is held.
     pub(super) async fn claim(&self, module: &Module) -> Result<Arc<Module>, StartError> {
         let claim = Arc::new(module.clone());
@@ -41,11 +79,12 @@ impl Http {
         runtime: &Runtime,
         module: &Module,
     ) -> Result<(), ModuleError> {
+        drop(self.announcing.write().await);
         let mut server = self.server.lock().await;
         match &*server {
             Some(server) => server.add(module)?,
             None => {
-                let server = server.insert(listen(config, runtime, module).await?);
+                let server = server.insert(listen(config, runtime, module, self.awaited().await).await?);
                 self.address.get_or_init(|| server.local_addr());
             }
         }
@@ -68,8 +107,20 @@ impl Http {
 }
 
 /// Opens the listener, with the first module behind it already; a default port that is taken gives way to a free one.
-async fn listen(config: &NodeConfig, runtime: &Runtime, first: &Module) -> Result<HttpServer, ModuleError> {
-    let start = |at| HttpServer::start_with(runtime, vec![first.clone()], at, settings(config));
+async fn listen(
+    config: &NodeConfig,
+    runtime: &Runtime,
+    first: &Module,
+    awaited: Vec<KeyPattern>,
+) -> Result<HttpServer, ModuleError> {
+    let start = |at| {
+        HttpServer::start_with(
+            runtime,
+            vec![first.clone()],
+            at,
+            HttpConfig { awaited: awaited.clone(), ..settings(config) },
+        )
+    };
     let at = &config.http;
     match start(at.value).await {
         Err(StartError::Listen { source, .. }) if source.kind() == ErrorKind::AddrInUse && !at.explicit() => {

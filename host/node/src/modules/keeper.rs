@@ -164,7 +164,12 @@ pub(super) fn keep(
     let (next, versions) = mpsc::channel(1);
     let kept = Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen };
     let (first, reactive, running, backoff) = (Some(first), None, None, Backoff::new());
-    (kept, Keeper { loader, http, config, first, stop, status, reactive, running, backoff }.keep(versions))
+    let announced = http.announce(config.clone());
+    let keeper = Keeper { loader, http, config, first, stop, status, reactive, running, backoff };
+    (kept, async move {
+        announced.await;
+        keeper.keep(versions).await;
+    })
 }
 
 struct Keeper {
@@ -193,6 +198,7 @@ impl Keeper {
         if let Some(module) = self.running.take() {
             self.http.remove(&module).await;
         }
+        self.http.arrived(&self.config.name()).await;
     }
 
     /// Runs the module, and again whenever it fails, until the next version comes or its end.
@@ -262,7 +268,12 @@ impl Keeper {
         let module = match loaded {
             Some(module) => module,
             None => {
-                let module = self.loader.load(&self.config, None).await?;
+                let module = self.loader.load(&self.config, None).await;
+                if matches!(module, Err(ModuleError::Signature(_))) {
+                    // A policy that is refused takes no paths from others.
+                    self.http.arrived(&self.config.name()).await;
+                }
+                let module = module?;
                 self.status.send_modify(|status| status.module = Some(module.clone()));
                 module
             }
@@ -325,6 +336,7 @@ impl Keeper {
             Some(old) => self.http.remove(old).await,
             None => {}
         }
+        self.http.arrived(module.name()).await;
         reactive.turn_to(next).await;
         self.running = Some(claim);
         self.backoff.started(Instant::now());

@@ -123,7 +123,7 @@ pub async fn load(
         let artifact = Artifact::read(&config.path, policy?, options)?;
         let (module, policy) = (artifact.bytes(), artifact.policy());
         let verified = verifier.verify(Subject { name: &name, module, policy, policy_path: &policy_path })?;
-        let module = artifact.load(&engine)?;
+        let module = artifact.signed(verified.is_some()).load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.
         if let Some(verified) = verified {
             verifier.accept(verified)?;

@@ -35,7 +35,7 @@ enum Reason {
     // Without the parser's excerpt: the file may be a link to a secret.
     #[error("{} is damaged; make it again with `numax policy sign`", .0.display())]
     Malformed(PathBuf),
-    #[error("the granted folder {} is a link, which the signature does not cover; grant its target by an absolute path", .0.display())]
+    #[error("the granted folder {} is a link, which the signature does not cover; grant its target", .0.display())]
     LinkedFolder(PathBuf),
     #[error("it was altered, or not made by the key that it names; make it again with `numax policy sign`")]
     Forged,
@@ -154,8 +154,9 @@ impl Verifier {
                 "policy"
             }));
         }
-        for folder in subject.policy.fs().iter().filter(|folder| folder.host.is_relative()) {
-            let path: PathBuf = folder.path.components().collect();
+        // For the message: what holds when links come and go meanwhile is how the folders are opened.
+        for folder in subject.policy.fs() {
+            let path: PathBuf = folder.path().components().collect();
             let steps = folder.host.components().filter(|part| *part != Component::CurDir).count();
             if let Some(link) = path.ancestors().take(steps).find(|step| step.is_symlink()) {
                 return Err(Reason::LinkedFolder(link.to_owned()));

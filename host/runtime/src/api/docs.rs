@@ -6,7 +6,7 @@ use crate::bindings::host::docs::Host;
 use crate::session::{Cost, Session, SessionError, fits};
 use numax_crdt::Key;
 use numax_crdt::Kind::Doc;
-use numax_crdt::limits::MAX_TEXT_UPDATE;
+use numax_crdt::limits::{MAX_KEY, MAX_TEXT_UPDATE};
 use numax_policy::Capability;
 use numax_replica::{Draft, DraftError};
 use serde_json::json;
@@ -15,6 +15,7 @@ use serde_json::json;
 const PART: &str = "text";
 
 fn is_text(part: &str) -> Answer<()> {
+    fits("part", part.len(), MAX_KEY)?;
     match part {
         PART => Ok(()),
         _ => Err(SessionError::Invalid(format!(
@@ -52,14 +53,35 @@ fn set(draft: &mut Draft, key: &Key, new: &str) -> Result<(), DraftError> {
     draft.text_remove(key, at + units(&here), units(&gone))
 }
 
+impl Session {
+    async fn read_doc<R: Send + 'static>(
+        &mut self,
+        name: &str,
+        mut step: impl FnMut(&mut Draft, &Key) -> Result<R, DraftError> + Send + 'static,
+    ) -> Answer<R> {
+        let key = self.readable(Doc, name)?;
+        self.step_apart(move |draft| step(draft, &key)).await
+    }
+
+    async fn write_doc(
+        &mut self,
+        name: &str,
+        bytes: usize,
+        mut step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
+    ) -> Answer<()> {
+        let key = self.writable(Doc, name, bytes)?;
+        self.step_apart(move |draft| step(draft, &key)).await
+    }
+}
+
 impl Host for Session {
     async fn get(&mut self, key: String, part: String) -> Answer<String> {
         is_text(&part)?;
-        self.read(Doc, &key, |d, key| d.text_read(key)).await
+        self.read_doc(&key, move |d, key| d.text_read(key)).await
     }
 
     async fn json(&mut self, key: String) -> Answer<String> {
-        let text = self.read(Doc, &key, |d, key| d.text_read(key)).await?;
+        let text = self.read_doc(&key, move |d, key| d.text_read(key)).await?;
         Ok(match text.is_empty() {
             true => json!({}),
             false => json!({ PART: [{ "insert": text }] }),
@@ -72,35 +94,35 @@ impl Host for Session {
         let key = self.writable(Doc, &key, value.len())?;
         // What it does not change shows what was there.
         self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
-        self.step(|d| set(d, &key, &value)).await
+        self.step_apart(move |d| set(d, &key, &value)).await
     }
 
     async fn insert(&mut self, key: String, part: String, index: u32, chunk: String) -> Answer<()> {
         is_text(&part)?;
         fits("chunk", chunk.len(), MAX_TEXT_UPDATE)?;
-        self.write(Doc, &key, chunk.len(), |d, key| d.text_insert(key, index, &chunk)).await
+        self.write_doc(&key, chunk.len(), move |d, key| d.text_insert(key, index, &chunk)).await
     }
 
     async fn remove(&mut self, key: String, part: String, index: u32, length: u32) -> Answer<()> {
         is_text(&part)?;
-        self.write(Doc, &key, 0, |d, key| d.text_remove(key, index, length)).await
+        self.write_doc(&key, 0, move |d, key| d.text_remove(key, index, length)).await
     }
 
     async fn clear(&mut self, key: String) -> Answer<()> {
-        self.write(Doc, &key, 0, |d, key| d.text_clear(key)).await
+        self.write_doc(&key, 0, move |d, key| d.text_clear(key)).await
     }
 
     async fn state_vector(&mut self, key: String) -> Answer<Vec<u8>> {
-        self.read(Doc, &key, |d, key| d.text_state_vector(key)).await.map(Vec::from)
+        self.read_doc(&key, move |d, key| d.text_state_vector(key)).await.map(Vec::from)
     }
 
     async fn diff(&mut self, key: String, since: Option<Vec<u8>>) -> Answer<Vec<u8>> {
-        self.read(Doc, &key, |d, key| d.text_diff(key, since.as_deref())).await.map(Vec::from)
+        self.read_doc(&key, move |d, key| d.text_diff(key, since.as_deref())).await.map(Vec::from)
     }
 
     async fn apply_update(&mut self, key: String, update: Vec<u8>) -> Answer<()> {
         fits("text update", update.len(), MAX_TEXT_UPDATE)?;
-        self.write(Doc, &key, update.len(), |d, key| d.text_apply_update(key, &update)).await
+        self.write_doc(&key, update.len(), move |d, key| d.text_apply_update(key, &update)).await
     }
 
     async fn keys(&mut self, within: Range) -> Answer<KeyPage> {

@@ -61,6 +61,7 @@ impl common::Host for Session {
 
 /// The family of this name. The names of the first generation are for policies and command lines, not for guests.
 fn family(name: &str) -> Answer<Kind> {
+    fits("family", name.len(), MAX_KEY)?;
     let found = Kind::ALL.into_iter().find(|kind| kind.config_name() == name);
     found.ok_or_else(|| {
         let known = Kind::ALL.map(Kind::config_name).join(", ");

@@ -100,6 +100,11 @@ impl Bus {
         inboxes.iter().filter_map(Weak::upgrade).for_each(|inbox| inbox.offer(message));
     }
 
+    /// Whether messages go to other nodes.
+    pub(crate) fn is_clustered(&self) -> bool {
+        self.0.outgoing.get().is_some()
+    }
+
     /// Delivers a message here, and sends it to the other nodes.
     pub(crate) async fn publish(&self, message: Message) {
         self.deliver(&message);

@@ -24,11 +24,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
 /// must not fill the log.
 const MAX_LOGGED_DENIALS: usize = 100;
+
+/// Bytes of a name beyond which nobody asks whether it is granted.
+const MAX_SUBJECT: usize = 64 << 10;
 
 /// Lines of output that one module may log a second, over all its instances.
 const LOG_LINES_PER_SECOND: u64 = 1000;
@@ -39,6 +42,13 @@ const LOG_LINE: usize = 256;
 /// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes, and rows are
 /// read on the same threads.
 const LOOKUPS: usize = 4;
+
+/// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
+const COMMITTING: u32 = 256 << 10;
+
+/// Bytes of messages that one module sends to other nodes in a second. More would push those of its neighbours out of the
+/// links' queues.
+const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
 
 /// What a call takes of its module's quotas.
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +76,8 @@ pub struct ModuleGrant {
 #[derive(Debug)]
 struct Lasting {
     log: Bucket,
+    messages: Bucket,
+    committing: Semaphore,
     locks: Arc<Locks>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -78,7 +90,6 @@ struct Lasting {
 /// What a module has done since it was started.
 #[derive(Debug, Default)]
 struct Counters {
-    writes: AtomicU64,
     denials: AtomicU64,
     commits: AtomicU64,
     /// In the order of [`Quota`], each with its lines in the log.
@@ -89,8 +100,6 @@ struct Counters {
 /// A reading of a module's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ModuleCounters {
-    /// Write calls that were let through.
-    pub writes: u64,
     /// Calls that the policy denied.
     pub denials: u64,
     /// Batches committed.
@@ -114,6 +123,8 @@ impl ModuleGrant {
         let (ops, bytes) = (bucket(quotas.ops_per_sec), bucket(quotas.bytes_written_per_sec));
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
+            messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
+            committing: Semaphore::new(COMMITTING as usize),
             locks: Arc::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
@@ -183,6 +194,20 @@ impl ModuleGrant {
         &self.module.processors
     }
 
+    /// Waits until a batch of so many bytes may go to the committer.
+    pub(crate) async fn room_to_commit(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(COMMITTING);
+        // An error would mean that the semaphore was closed, which nobody does.
+        self.module.committing.acquire_many(bytes).await.ok()
+    }
+
+    /// Waits until a message of so many bytes may go to other nodes.
+    pub(crate) async fn pace_message(&self, bytes: usize) {
+        while let Err(wait) = self.module.messages.take(bytes as u64, Instant::now()) {
+            tokio::time::sleep(wait).await;
+        }
+    }
+
     /// The turns of its name look-ups.
     pub(crate) fn lookups(&self) -> &Arc<Semaphore> {
         &self.module.lookups
@@ -192,7 +217,6 @@ impl ModuleGrant {
     pub fn counters(&self) -> ModuleCounters {
         let get = |c: &AtomicU64| c.load(Ordering::Relaxed);
         ModuleCounters {
-            writes: get(&self.module.counters.writes),
             denials: get(&self.module.counters.denials),
             commits: get(&self.module.counters.commits),
             cpu: self.module.processors.spent(),
@@ -217,6 +241,11 @@ impl ModuleGrant {
         cost: Cost,
     ) -> Result<(), SessionError> {
         let subject = subject.into();
+        // Megabytes of it would hold the thread while they are compared and quoted.
+        if matches!(subject, Subject::One(name) if name.len() > MAX_SUBJECT) {
+            self.refuse("uses a name that is longer than any that can be granted");
+            return Err(SessionError::Denied(denial::NO_LINE.to_owned()));
+        }
         let allowed = self.policy.allows(capability, subject);
         if let Some(log) = &self.audit {
             log.record(&self.name, capability, &subject.text(), allowed);
@@ -264,7 +293,6 @@ impl ModuleGrant {
     /// Charges the quotas with one write of that many bytes.
     fn charge(&self, bytes: usize) -> Result<(), SessionError> {
         if self.ops.is_none() && self.bytes.is_none() {
-            self.module.counters.writes.fetch_add(1, Ordering::Relaxed);
             return Ok(());
         }
         let now = self.now();
@@ -284,7 +312,6 @@ impl ModuleGrant {
             let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
             bucket.take(bytes, now).map_err(|wait| over(Quota::Bytes, bucket, wait))?;
         }
-        self.module.counters.writes.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
@@ -359,6 +386,27 @@ mod tests {
         assert_eq!(new.counters(), old.counters());
         let without = grant("").after(&new);
         without.charge(1).unwrap();
-        assert_eq!(old.counters().writes, 2);
+        without.committed();
+        assert_eq!(old.counters().commits, 1);
+    }
+
+    #[tokio::test]
+    async fn floods_of_batches_and_messages_wait_in_their_own_module() {
+        let is_ready = |wait: std::pin::Pin<&mut dyn Future<Output = ()>>| {
+            wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
+        };
+        let commits =
+            |grant: &ModuleGrant| is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1).await) }));
+        let sends = |grant: &ModuleGrant| is_ready(std::pin::pin!(grant.pace_message(1)));
+        let [flooding, neighbour] =
+            [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
+        let large = flooding.room_to_commit(4 << 20).await;
+        assert!(!commits(&flooding));
+        assert!(commits(&neighbour));
+        drop(large);
+        assert!(commits(&flooding));
+        flooding.pace_message(1 << 30).await;
+        assert!(!sends(&flooding));
+        assert!(sends(&neighbour));
     }
 }

@@ -32,6 +32,8 @@ pub struct HttpConfig {
     pub timeout: Duration,
     /// Time that a client which has closed its sending side may wait for more of its answer. Then it is taken for gone.
     pub linger: Duration,
+    /// Routes of modules that do not run yet. Their requests get 503, and do not go to a module with a shorter route.
+    pub awaited: Vec<numax_policy::KeyPattern>,
     /// Speaks TLS, and nothing else, with this certificate.
     pub tls: Option<TlsFiles>,
     /// Tells clients why a guest failed, and its stack: for development.
@@ -56,6 +58,7 @@ impl Default for HttpConfig {
             slow_timeout: Duration::from_secs(30),
             timeout: Duration::from_secs(120),
             linger: Duration::from_secs(5),
+            awaited: Vec::new(),
             tls: None,
             show_errors: false,
             max_connections: 4096,

@@ -2,6 +2,7 @@
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
 use super::connections::{Connection, Side};
+use super::pinned::Pinned;
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
@@ -15,6 +16,7 @@ use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -30,6 +32,10 @@ const STREAMS: u32 = 100;
 /// Streams that a client may open without a pause. More than [`STREAMS`] only come if they are reset as fast.
 const BURST: u32 = 4 * STREAMS;
 
+/// Bytes of an answer that are handed to h2 at once: one frame. Streams take turns frame by frame, so with larger pieces
+/// none of a hundred would be gone before nearly all are.
+const PIECE: usize = 16 << 10;
+
 /// Bytes of its body that each stream may send ahead. A connection's window has room for all of them, so that a guest which
 /// does not read holds up no other stream.
 const WINDOW: u32 = 64 << 10;
@@ -43,8 +49,11 @@ pub(super) async fn serve(
     connection: &Arc<Connection>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
+    let (stream, full) = Pinned::new(stream, connection.all().spare());
     let handshake = Builder::new()
         .max_concurrent_streams(STREAMS)
+        // A browser that leaves a page cancels all that it has just asked for.
+        .max_pending_accept_reset_streams(STREAMS as usize)
         .max_header_list_size(u32::try_from(worker.config.max_head).unwrap_or(u32::MAX))
         .initial_window_size(WINDOW)
         .initial_connection_window_size(WINDOW * STREAMS)
@@ -66,7 +75,9 @@ pub(super) async fn serve(
                     // One request, and then the other connections.
                     tokio::task::yield_now().await;
                 }
-                continue;
+                if ending || !full.load(Ordering::Relaxed) {
+                    continue;
+                }
             }
         }
         ending = true;
@@ -97,7 +108,7 @@ fn poll_arrivals(
             Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
         };
         let room = connection.room_for_stream();
-        if room.is_none() && !connection.all().close_stale() {
+        if room.is_none() && !connection.all().close_for_stream() {
             respond.send_reset(Reason::REFUSED_STREAM);
             continue;
         }
@@ -144,16 +155,20 @@ async fn exchange(
         answer = worker.answer(request, &busy) => answer,
     };
     let (mut head, body) = answer.into_parts();
-    if let Ok(now) = HeaderValue::try_from(httpdate::fmt_http_date(SystemTime::now())) {
-        head.headers.entry(DATE).or_insert(now);
+    // The head holds its stream's room until h2 has let go of its date. That is never put into the table of headers.
+    let now = || httpdate::fmt_http_date(SystemTime::now()).into_bytes();
+    let (date, gone) =
+        Piece::of(head.headers.get(DATE).map_or_else(now, |date| date.as_bytes().into()).into());
+    if let Ok(mut date) = HeaderValue::from_maybe_shared(date) {
+        date.set_sensitive(true);
+        head.headers.insert(DATE, date);
     }
     let length = content_length(&head.headers).or(body.size_hint().exact());
     let bodiless = is_head || !has_body(head.status) || length == Some(0);
     let stream = respond.send_response(Response::from_parts(head, ()), bodiless)?;
-    if bodiless {
-        return Ok(());
-    }
-    send(body, length, stream, Clock::new(worker.config.slow_timeout, room.silence(Side::Answer))).await
+    let mut clock = Clock::new(worker.config.slow_timeout, room.silence(Side::Answer));
+    taken(gone, 0, &mut clock, room).await?;
+    if bodiless { Ok(()) } else { send(body, length, stream, clock, room).await }
 }
 
 /// Sends a body of which so many bytes are left, if that is known. Each piece waits until the one before is gone, so h2 never
@@ -163,6 +178,7 @@ async fn send(
     mut left: Option<u64>,
     mut stream: SendStream<Bytes>,
     mut clock: Clock,
+    room: &Connection,
 ) -> Result<(), Error> {
     while left != Some(0) {
         let frame = tokio::select! {
@@ -170,30 +186,60 @@ async fn send(
             _ = poll_fn(|cx| stream.poll_reset(cx)) => return Ok(()),
             frame = body.frame() => frame.transpose().map_err(|_| Reason::INTERNAL_ERROR)?,
         };
-        let bytes = match frame.map(Frame::into_data) {
+        let mut bytes = match frame.map(Frame::into_data) {
             Some(Ok(bytes)) => bytes,
             Some(Err(trailers)) => return stream.send_trailers(trailers.into_trailers().unwrap_or_default()),
             None => return stream.send_data(Bytes::new(), true),
         };
-        let (length, (_gone, mut gone)) = (bytes.len(), oneshot::channel());
-        left = left.map(|left| left.saturating_sub(length as u64));
-        stream.send_data(Bytes::from_owner(Piece { bytes, _gone }), left == Some(0))?;
-        poll_fn(|cx| {
-            let gone = Pin::new(&mut gone).poll(cx);
-            match clock.expired(cx, gone.is_ready().then_some(length)) {
-                true => Poll::Ready(Err(Reason::CANCEL)),
-                false => gone.map(|_| Ok(())),
-            }
-        })
-        .await?;
+        while !bytes.is_empty() {
+            let length = bytes.len().min(PIECE);
+            let (piece, gone) = Piece::of(bytes.split_to(length));
+            left = left.map(|left| left.saturating_sub(length as u64));
+            stream.send_data(piece, left == Some(0))?;
+            taken(gone, length, &mut clock, room).await?;
+        }
     }
     Ok(())
+}
+
+/// Waits until a piece is gone. What the other streams of its connection send meanwhile earns it time too: a hundred of
+/// them on a slow line take turns.
+async fn taken(
+    mut gone: oneshot::Receiver<()>,
+    length: usize,
+    clock: &mut Clock,
+    room: &Connection,
+) -> Result<(), Reason> {
+    let mut before = room.carried_bytes(0);
+    poll_fn(|cx| {
+        if Pin::new(&mut gone).poll(cx).is_ready() {
+            let all = room.carried_bytes(length).wrapping_sub(before);
+            clock.expired(cx, Some(all));
+            return Poll::Ready(Ok(()));
+        }
+        while clock.expired(cx, None) {
+            let now = room.carried_bytes(0);
+            if now == before {
+                return Poll::Ready(Err(Reason::CANCEL));
+            }
+            clock.expired(cx, Some(now.wrapping_sub(std::mem::replace(&mut before, now))));
+        }
+        Poll::Pending
+    })
+    .await
 }
 
 /// Bytes that tell when h2 has let go of them.
 struct Piece {
     bytes: Bytes,
     _gone: oneshot::Sender<()>,
+}
+
+impl Piece {
+    fn of(bytes: Bytes) -> (Bytes, oneshot::Receiver<()>) {
+        let (_gone, gone) = oneshot::channel();
+        (Bytes::from_owner(Piece { bytes, _gone }), gone)
+    }
 }
 
 impl AsRef<[u8]> for Piece {
@@ -229,8 +275,8 @@ mod tests {
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit().await;
         let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, cx)).await.unwrap().unwrap();
-        assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4);
-        assert!(arrivals.len() <= 4 + 5, "one more for each that was told to give way");
+        assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4 + 1);
+        assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);
     }
 }

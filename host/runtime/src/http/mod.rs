@@ -13,6 +13,7 @@ mod connections;
 mod files;
 mod heavy;
 mod http2;
+mod pinned;
 mod protocol;
 mod received;
 mod reply;

@@ -44,6 +44,7 @@ pub(super) async fn serve(
         Ok::<(), Box<dyn Error + Send + Sync>>(())
     };
     tokio::select! {
+        biased;
         ended = serving => if let Err(error) = ended {
             // What a module had to do with it was said where it happened.
             tracing::debug!(?error, "a connection ended");

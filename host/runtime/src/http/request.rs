@@ -58,8 +58,9 @@ impl Worker {
         if request.version() == Version::HTTP_10 && request.uri().authority().is_none() {
             request.headers_mut().entry(header::HOST).or_insert_with(|| self.host.clone());
         }
-        let Some(site) = self.routes.find(request.uri().path(), self.number) else {
-            return plain(StatusCode::NOT_FOUND, "no module has this path");
+        let site = match self.routes.find(request.uri().path(), self.number) {
+            Ok(site) => site,
+            Err((status, why)) => return plain(status, why),
         };
         let answer = self.ask(&site, request, connection).await;
         if answer.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(EVENTS))
@@ -191,6 +192,7 @@ impl Worker {
             None => {
                 let (grant, busy, over) = (grant.clone(), self.busy.clone(), Arc::new(Notify::new()));
                 let (after, connections) = (over.clone(), connections.clone());
+                let (withdrawn, drain) = (site.withdrawn.clone(), self.config.drain);
                 let task = self.guests.spawn(async move {
                     let late = async {
                         after.notified().await;
@@ -199,8 +201,15 @@ impl Worker {
                             .await
                             .map_or(limit, |()| since.elapsed())
                     };
+                    // Else an answer without an end would keep what the operator has taken away.
+                    let withdrawn = async {
+                        withdrawn.cancelled().await;
+                        sleep(drain).await;
+                    };
                     let ended = tokio::select! {
+                        biased;
                         ended = run => ended,
+                        () = withdrawn => Err(RunError::Unavailable("a reload has taken grants from its module".to_owned())),
                         had = late => Err(RunError::Late(had)),
                     };
                     if let Err(e) = ended {
@@ -218,7 +227,7 @@ impl Worker {
                 None
             }
         };
-        let Some(Head { tag, written, gate, response }) = head else {
+        let Some(Head { tag, written, gate, errors, response }) = head else {
             return self.fail(grant, &RunError::NoAnswer);
         };
         if !gate.wait(tag).await {
@@ -234,6 +243,9 @@ impl Worker {
         });
         if response.status().is_informational() {
             return plain(StatusCode::BAD_GATEWAY, "the module's answer has a status that is not final");
+        }
+        if self.config.show_errors && !errors.is_empty() && is_bare_failure(&response) {
+            return plain(response.status(), &errors);
         }
         let bodiless = bodiless || !has_body(response.status());
         if !bodiless
@@ -268,6 +280,15 @@ async fn empty(body: &mut WasiBody, gate: &Gate, limit: Duration) -> Result<(), 
         Ok(_) => Ok(()),
         Err(_) => Err(RunError::Late(limit)),
     }
+}
+
+/// Whether an answer is what SDKs and routers make of an exception: they tell its reason to the log alone.
+fn is_bare_failure(response: &Response<WasiBody>) -> bool {
+    response.status() == StatusCode::INTERNAL_SERVER_ERROR
+        && response
+            .headers()
+            .get(header::CONTENT_TYPE)
+            .is_none_or(|kind| kind.as_bytes().starts_with(b"text/plain"))
 }
 
 /// Whether the head may leave in spite of what came after it.

@@ -1,55 +1,76 @@
 //! Which module a path belongs to: the longest route that matches wins, and a route without a star beats one with. The route
-//! `/api/*` has `/api` too.
+//! `/api/*` has `/api` too. A module that may not serve stands in nobody's way: it has what no other wants, to be refused.
 
 use crate::error::StartError;
 use crate::module::Module;
+use numax_policy::{Capability, KeyPattern};
 
 /// Routes of all modules.
 #[derive(Debug, Default)]
 pub(super) struct Router {
-    /// Longest first.
+    /// Longest first, and those of modules that may not serve last.
     routes: Vec<Route>,
 }
 
 #[derive(Debug)]
 struct Route {
-    pattern: numax_policy::KeyPattern,
+    pattern: KeyPattern,
     text: String,
     module: usize,
+    claim: Claim,
+}
+
+/// Of equal routes the first of these wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Claim {
+    Serves,
+    /// Its module does not run, and no other is to see its requests meanwhile.
+    Awaited,
+    Denied,
 }
 
 impl Router {
-    /// The routes of these modules, by their index.
-    pub(super) fn new<'a>(modules: impl Iterator<Item = &'a Module>) -> Result<Router, StartError> {
-        Self::build(modules.map(|m| (m.name(), m.grant().policy().http().routes.clone())))
+    /// The routes of these modules, by their index; behind the last index those of modules that do not run yet.
+    pub(super) fn new<'a>(
+        modules: impl Iterator<Item = &'a Module>,
+        awaited: &[KeyPattern],
+    ) -> Result<Router, StartError> {
+        let running = modules.map(|module| {
+            let policy = module.grant().policy();
+            let claim = if policy.allows(Capability::Serve, "") { Claim::Serves } else { Claim::Denied };
+            (module.name(), claim, policy.http().routes.clone())
+        });
+        Self::build(running.chain([("", Claim::Awaited, awaited.to_vec())]))
     }
 
     fn build<'a>(
-        modules: impl Iterator<Item = (&'a str, Vec<numax_policy::KeyPattern>)>,
+        modules: impl Iterator<Item = (&'a str, Claim, Vec<KeyPattern>)>,
     ) -> Result<Router, StartError> {
         let mut routes: Vec<Route> = Vec::new();
         let mut names: Vec<&str> = Vec::new();
-        for (module, (name, patterns)) in modules.enumerate() {
+        for (module, (name, claim, patterns)) in modules.enumerate() {
             names.push(name);
             for pattern in patterns {
                 let text = pattern.to_string();
-                if let Some(other) = routes.iter().find(|r| r.text == text && r.module != module) {
+                if let Some(other) = routes.iter().find(|r| {
+                    (claim, r.claim) == (Claim::Serves, Claim::Serves) && r.text == text && r.module != module
+                }) {
                     let first = names.get(other.module).copied().unwrap_or_default().to_owned();
                     return Err(StartError::Route { route: text, first, second: name.to_owned() });
                 }
-                routes.push(Route { pattern, text, module });
+                routes.push(Route { pattern, text, module, claim });
             }
         }
         // Behind those that were written, so that they give way to one that names the very path.
         let folders = routes.iter().filter_map(|route| {
             let text = route.text.strip_suffix("/*").filter(|text| !text.is_empty())?.to_owned();
-            Some(Route { pattern: numax_policy::KeyPattern::parse(&text).ok()?, text, module: route.module })
+            Some(Route { pattern: KeyPattern::parse(&text).ok()?, text, ..*route })
         });
         let folders: Vec<_> = folders.collect();
         routes.extend(folders);
         routes.sort_by_key(|r| {
             let star = r.text.ends_with('*');
-            (std::cmp::Reverse(r.text.len() - usize::from(star)), star)
+            (r.claim == Claim::Denied, std::cmp::Reverse(r.text.len() - usize::from(star)), star, r.claim)
         });
         Ok(Router { routes })
     }
@@ -63,11 +84,12 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use numax_policy::KeyPattern;
 
     fn routes(modules: &[(&'static str, &[&str])]) -> Result<Router, StartError> {
         let parse = |patterns: &[&str]| patterns.iter().map(|p| KeyPattern::parse(p).unwrap()).collect();
-        Router::build(modules.iter().map(|(name, patterns)| (*name, parse(patterns))))
+        Router::build(modules.iter().map(|(name, patterns)| {
+            (*name, if *name == "denied" { Claim::Denied } else { Claim::Serves }, parse(patterns))
+        }))
     }
 
     #[test]
@@ -94,5 +116,11 @@ mod tests {
     fn two_modules_with_one_route_are_an_error_that_names_both() {
         let e = routes(&[("a", &["/*"]), ("b", &["/*"])]).unwrap_err().to_string();
         assert!(e.contains("a and b") && e.contains("/*"), "{e}");
+    }
+
+    #[test]
+    fn a_module_that_may_not_serve_takes_no_path_from_one_that_may() {
+        let r = routes(&[("denied", &["/*", "/shop/*", "/shop/login"]), ("shop", &["/shop/*"])]).unwrap();
+        assert_eq!(["/shop/login", "/shop/x", "/x"].map(|path| r.find(path)), [1, 1, 0].map(Some));
     }
 }

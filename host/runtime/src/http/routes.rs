@@ -7,8 +7,10 @@ use crate::grant::Cost;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use arc_swap::ArcSwap;
-use numax_policy::Capability;
+use http::StatusCode;
+use numax_policy::{Capability, Diff, KeyPattern};
 use std::sync::{Arc, Mutex, PoisonError};
+use tokio_util::sync::CancellationToken;
 
 /// Which module answers on which path.
 pub(super) struct Routes {
@@ -16,7 +18,8 @@ pub(super) struct Routes {
     workers: usize,
     table: ArcSwap<Table>,
     /// Held while a table is made from the one before.
-    changing: Mutex<()>,
+    /// It has the routes of modules that do not run yet.
+    changing: Mutex<Vec<KeyPattern>>,
 }
 
 #[derive(Default)]
@@ -30,6 +33,8 @@ struct Served {
     module: Module,
     /// One for each worker.
     sites: Arc<[Arc<Site>]>,
+    /// See [`Site::withdrawn`].
+    withdrawn: CancellationToken,
 }
 
 impl Routes {
@@ -38,35 +43,67 @@ impl Routes {
         Routes { runtime, workers, table: ArcSwap::default(), changing: Mutex::default() }
     }
 
-    /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on.
+    /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on; if it had
+    /// grants that this one lacks, only for a while.
     pub(super) fn add(&self, module: &Module) -> Result<(), StartError> {
         // So that the log names a missing line at the start; each request is refused by itself.
         let _ = module.grant().authorise(Capability::Serve, "", Cost::Free);
-        let sites = (0..self.workers).map(|_| Site::new(self.runtime.clone(), module.clone())).collect();
+        let mut withdrawn = None;
         self.change(|served| {
-            served.retain(|served| served.module.name() != module.name());
-            served.push(Served { module: module.clone(), sites });
-        })
+            let before = served.extract_if(.., |served| served.module.name() == module.name()).next();
+            let grants = match before {
+                Some(before)
+                    if Diff::between(before.module.grant().policy(), module.grant().policy())
+                        .lost
+                        .is_empty() =>
+                {
+                    before.withdrawn
+                }
+                before => {
+                    withdrawn = before.map(|before| before.withdrawn);
+                    CancellationToken::new()
+                }
+            };
+            let site = |_| Site::new(self.runtime.clone(), module.clone(), grants.clone());
+            served.push(Served {
+                module: module.clone(),
+                sites: (0..self.workers).map(site).collect(),
+                withdrawn: grants,
+            });
+        })?;
+        withdrawn.iter().for_each(CancellationToken::cancel);
+        Ok(())
     }
 
     /// Takes a module out, unless another is in its place already.
     pub(super) fn remove(&self, module: &Module) -> Result<(), StartError> {
-        self.change(|served| served.retain(|served| !Arc::ptr_eq(served.module.grant(), module.grant())))
+        self.change(|served| {
+            let gone = served.extract_if(.., |served| Arc::ptr_eq(served.module.grant(), module.grant()));
+            gone.for_each(|served| served.withdrawn.cancel());
+        })
     }
 
     fn change(&self, change: impl FnOnce(&mut Vec<Served>)) -> Result<(), StartError> {
-        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let awaited = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let mut served = self.table.load().served.clone();
         change(&mut served);
-        let router = Router::new(served.iter().map(|served| &served.module))?;
+        let router = Router::new(served.iter().map(|served| &served.module), &awaited)?;
         self.table.store(Arc::new(Table { router, served }));
         Ok(())
     }
 
-    /// The module for a path, as one worker serves it.
-    pub(super) fn find(&self, path: &str, worker: usize) -> Option<Arc<Site>> {
+    /// Sets the routes of modules that do not run yet.
+    pub(super) fn set_awaited(&self, routes: Vec<KeyPattern>) -> Result<(), StartError> {
+        *self.changing.lock().unwrap_or_else(PoisonError::into_inner) = routes;
+        self.change(|_| {})
+    }
+
+    /// The module for a path, as one worker serves it; else the status of the answer, and why.
+    pub(super) fn find(&self, path: &str, worker: usize) -> Result<Arc<Site>, (StatusCode, &'static str)> {
         let table = self.table.load();
-        table.served.get(table.router.find(path)?)?.sites.get(worker).cloned()
+        let module = table.router.find(path).ok_or((StatusCode::NOT_FOUND, "no module has this path"))?;
+        let site = table.served.get(module).and_then(|served| served.sites.get(worker));
+        site.cloned().ok_or((StatusCode::SERVICE_UNAVAILABLE, "the module of this path does not run yet"))
     }
 
     /// All modules, as one worker serves them.

@@ -39,8 +39,8 @@ pub struct HttpServer {
     workers: Vec<oneshot::Receiver<()>>,
 }
 
-/// A connection on its way to its worker.
-type Accepted = (std::net::TcpStream, Connection);
+/// A connection on its way to its worker. It counts in that worker's load already, or a burst would all go to one.
+type Accepted = (std::net::TcpStream, Connection, Arc<()>);
 
 /// How connections get to a worker.
 struct Inbox {
@@ -76,6 +76,7 @@ impl HttpServer {
         let count =
             config.workers.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
         let routes = Arc::new(Routes::new(runtime.clone(), count));
+        routes.set_awaited(config.awaited.clone())?;
         modules.iter().try_for_each(|module| routes.add(module))?;
         let files = usize::try_from(raise_open_files()).unwrap_or(usize::MAX);
         let memory = usize::try_from(runtime.engine().max_memory() / 2).unwrap_or(usize::MAX);
@@ -119,12 +120,11 @@ impl HttpServer {
                 certificate: certificate.clone(),
             };
             let (sender, inbox) = mpsc::unbounded_channel();
-            let load = Arc::new(());
-            inboxes.push(Inbox { sender, load: load.clone() });
+            inboxes.push(Inbox { sender, load: Arc::default() });
             let (done, ended) = oneshot::channel();
             let stop = stop.clone();
             thread(&format!("numax-http-{number}"), async move {
-                serve(Arc::new(worker), inbox, load, stop).await;
+                serve(Arc::new(worker), inbox, stop).await;
                 // Nobody may wait: then the server was dropped.
                 let _ = done.send(());
             })
@@ -158,13 +158,19 @@ impl HttpServer {
     /// # Errors
     /// If they have a route in common.
     pub fn check_routes(first: &Module, second: &Module) -> Result<(), StartError> {
-        Router::new([first, second].into_iter()).map(drop)
+        Router::new([first, second].into_iter(), &[]).map(drop)
     }
 
     /// Gives a module no more requests; those that it has go on. Another in its place stays.
     pub fn remove(&self, module: &Module) {
         // Fewer modules have no route in common that more had not.
         let _ = self.routes.remove(module);
+    }
+
+    /// Changes [`HttpConfig::awaited`].
+    pub fn set_awaited(&self, routes: Vec<numax_policy::KeyPattern>) {
+        // These are in nobody's way.
+        let _ = self.routes.set_awaited(routes);
     }
 
     /// Where it listens.
@@ -246,22 +252,17 @@ async fn accept(
         let there = workers.iter().filter(|worker| !worker.sender.is_closed());
         if let Some(worker) = there.min_by_key(|worker| Arc::strong_count(&worker.load)) {
             // An error would mean that it has ended meanwhile, and the client connects again.
-            let _ = worker.sender.send((stream, connection));
+            let _ = worker.sender.send((stream, connection, worker.load.clone()));
         }
     }
 }
 
 /// A worker: serves what it is given until nothing more comes, and then lets that end.
-async fn serve(
-    worker: Arc<Worker>,
-    mut inbox: mpsc::UnboundedReceiver<Accepted>,
-    load: Arc<()>,
-    stop: CancellationToken,
-) {
+async fn serve(worker: Arc<Worker>, mut inbox: mpsc::UnboundedReceiver<Accepted>, stop: CancellationToken) {
     let connections = TaskTracker::new();
     tokio::spawn(sweep(worker.clone()));
-    while let Some((stream, connection)) = inbox.recv().await {
-        let (worker, stop, load) = (worker.clone(), stop.clone(), load.clone());
+    while let Some((stream, connection, load)) = inbox.recv().await {
+        let (worker, stop) = (worker.clone(), stop.clone());
         connections.spawn(async move {
             protocol::serve(worker, stream, connection, stop).await;
             drop(load);

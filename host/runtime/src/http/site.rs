@@ -15,6 +15,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::p2::bindings::Proxy;
 use wasmtime_wasi_http::p2::bindings::http::types::{ErrorCode, Scheme};
 use wasmtime_wasi_http::{WasiBody, WasiHttpView};
@@ -28,6 +29,8 @@ pub(super) struct Head {
     /// The last batch that the guest has written for this request.
     pub(super) written: Option<Dot>,
     pub(super) gate: Arc<Gate>,
+    /// What it has written to its standard error for this request.
+    pub(super) errors: String,
     pub(super) response: Result<http::Response<WasiBody>, ErrorCode>,
 }
 
@@ -35,6 +38,8 @@ pub(super) struct Head {
 pub(super) struct Site {
     pub(super) module: Module,
     pub(super) runtime: Runtime,
+    /// Cancelled when a later version lacks a grant that this one has.
+    pub(super) withdrawn: CancellationToken,
     idle: Mutex<VecDeque<Idle>>,
 }
 
@@ -46,8 +51,8 @@ struct Idle {
 }
 
 impl Site {
-    pub(super) fn new(runtime: Runtime, module: Module) -> Arc<Site> {
-        let site = Arc::new(Site { module, runtime, idle: Mutex::default() });
+    pub(super) fn new(runtime: Runtime, module: Module, withdrawn: CancellationToken) -> Arc<Site> {
+        let site = Arc::new(Site { module, runtime, withdrawn, idle: Mutex::default() });
         let pool: Weak<Site> = Arc::downgrade(&site);
         site.runtime.shares().register(pool);
         site
@@ -168,13 +173,19 @@ async fn call(
     let gate = data.session.gate().clone();
     // What an instance wrote behind its last answer is not this client's.
     gate.take_written();
+    let errors = data.errors.clone();
+    errors.take_said();
+    data.outputs.is_head = request.method() == http::Method::HEAD;
     let request =
         data.http().new_incoming_request(if tls { Scheme::Https } else { Scheme::Http }, request)?;
+    // An instance that serves again could keep them all.
+    let request = crate::wasi::heads::counted(data, request)?;
     // Runs inside `response-outparam.set`, after that has committed: so the tag is that of the batch before the head.
     let out = data.http().new_response_outparam_from_callback(move |response| {
         let tag = gate.tag();
         // Nobody waits any more: the client has left, and the guest learns it from its body.
-        let _ = head.send(Head { tag, written: gate.take_written(), gate, response });
+        let _ =
+            head.send(Head { tag, written: gate.take_written(), gate, errors: errors.take_said(), response });
     })?;
     idle.proxy.wasi_http_incoming_handler().call_handle(&mut *store, request, out).await?;
     // Returning is a commit point.

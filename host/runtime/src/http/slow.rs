@@ -42,7 +42,7 @@ impl Clock {
             return end.as_mut().poll(cx).is_ready();
         };
         if let Some((since, _)) = self.waits.take() {
-            self.silence.ends();
+            self.silence.moved();
             self.left = self.left.saturating_sub(since.elapsed());
         }
         if self.left < self.limit {

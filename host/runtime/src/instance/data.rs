@@ -7,7 +7,7 @@ use crate::outbound::sockets::Sockets;
 use crate::session::Session;
 use crate::shares::{Lent, Open};
 use crate::turn::Tags;
-use crate::wasi::Hooks;
+use crate::wasi::{Hooks, LineLog};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use wasmtime::component::{Resource, ResourceTable};
@@ -31,6 +31,8 @@ pub(crate) struct Data {
     pub(crate) sockets: Sockets,
     pub(crate) session: Session,
     pub(crate) outputs: Outputs,
+    /// Its standard error, where that goes to the log.
+    pub(crate) errors: LineLog,
     pub(crate) memory: MemoryLimit,
     /// See [`EngineConfig::disk_reserve`](crate::EngineConfig::disk_reserve).
     pub(crate) disk_reserve: Option<u64>,
@@ -48,6 +50,10 @@ pub(crate) struct Outputs {
     pub(crate) stdio: HashSet<u32>,
     /// Memory for heads that it builds, by their place.
     pub(crate) heads: HashMap<u32, Lent>,
+    /// The bodies of answers that have none: to HEAD, and 304. Their heads announce the length of another answer's.
+    pub(crate) bodiless: HashSet<u32>,
+    /// Whether the request that it answers is a HEAD.
+    pub(crate) is_head: bool,
     /// Streams to sockets and files, which have no gate of their own.
     pub(crate) direct: BTreeMap<u32, Direct>,
     /// The room of its sockets and files.

@@ -25,6 +25,8 @@ pub struct Artifact {
     policy: Policy,
     /// Folder of files that are served before the module is asked.
     files: Option<PathBuf>,
+    /// Whether its policy is signed.
+    signed: bool,
     /// With a name.
     options: ModuleOptions,
 }
@@ -60,9 +62,16 @@ impl Artifact {
         let module = options.name.clone();
         let surface = Surface::of(&component).map_err(|why| match why {
             NotWasm::Precompiled => LoadError::Precompiled { module },
+            NotWasm::TooLarge(detail) => LoadError::TooLarge { module, detail },
             NotWasm::Corrupt(detail) => LoadError::Corrupt { module, detail },
         })?;
-        Ok(Artifact { component, path: None, surface, policy, files: None, options })
+        Ok(Artifact { component, path: None, surface, policy, files: None, signed: false, options })
+    }
+
+    /// Says whether its policy is signed. Then no link may lead to its folders: the signature would not cover where to.
+    #[must_use]
+    pub fn signed(self, signed: bool) -> Artifact {
+        Artifact { signed, ..self }
     }
 
     /// The bytes that will run.
@@ -189,7 +198,7 @@ impl Artifact {
     pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
         let began = Instant::now();
         self.check()?;
-        let folders = crate::wasi::folders::open(&self.options.name, &self.policy)?;
+        let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         let (exports, cached) = if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine) }?;
         let Artifact { surface, policy, files, options, .. } = self;
         let ModuleOptions { name, env, mut args, before, .. } = options;

@@ -89,7 +89,7 @@ impl Instance {
         if let Some(lifecycle) = &self.lifecycle {
             self.slot.store.data_mut().session.begin_registration();
             let done = handler!(self, |store| lifecycle.numax_runtime_lifecycle().call_init(&mut *store))?;
-            done.map_err(RunError::Init)?;
+            done.map_err(shortened).map_err(RunError::Init)?;
             wanted = self.slot.store.data_mut().session.take_registrations();
         }
         for (registered, handler, export) in [
@@ -178,8 +178,13 @@ impl Instance {
     pub(super) async fn shutdown(mut self) -> Result<(), RunError> {
         let Some(lifecycle) = &self.lifecycle else { return Ok(()) };
         let done = handler!(self, |store| lifecycle.numax_runtime_lifecycle().call_shutdown(&mut *store))?;
-        done.map_err(RunError::Shutdown)
+        done.map_err(shortened).map_err(RunError::Shutdown)
     }
+}
+
+/// An error for the operator, with room for a stack.
+fn shortened(error: String) -> String {
+    error[..error.floor_char_boundary(8 * MAX_LOGGED)].to_owned()
 }
 
 /// A change as a guest gets it; none for a key that is not UTF-8.

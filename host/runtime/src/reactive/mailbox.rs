@@ -4,6 +4,7 @@
 //! of them, at the place of the first; beyond the bound all are dropped and marked as missed, and then the handler
 //! gets every value that it watches.
 
+use bytes::Bytes;
 use numax_crdt::{Key, Kind, NodeId};
 use numax_replica::{Change, WriterId};
 use std::collections::{BTreeMap, btree_map::Entry};
@@ -12,6 +13,9 @@ use tokio::sync::Notify;
 
 /// Values that can wait.
 const CAPACITY: usize = 10_000;
+
+/// Bytes of the entries' names that they may have together.
+const MAX_BYTES: usize = 16 << 20;
 
 /// A change with where it came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +26,21 @@ pub(super) struct Letter {
     /// None when it is delivered because changes were missed: the writer is not known any more.
     pub(super) origin: Option<NodeId>,
     pub(super) remote: bool,
+}
+
+impl Letter {
+    /// Gives its names memory of their own. They share that of their whole batch, which they would keep alive.
+    fn detach(&mut self) {
+        let Change { key, entries, .. } = &mut self.change;
+        if let Ok(copy) = Key::new(Bytes::copy_from_slice(key.as_bytes())) {
+            *key = copy;
+        }
+        entries.iter_mut().for_each(|entry| *entry = Bytes::copy_from_slice(entry));
+    }
+
+    fn bytes(&self) -> usize {
+        self.change.entries.iter().map(|entry| size_of::<Bytes>() + entry.len()).sum()
+    }
 }
 
 /// Filled by the replica's feed, emptied by the handler.
@@ -37,6 +56,8 @@ struct Inner {
     letters: BTreeMap<u64, Letter>,
     places: BTreeMap<(Kind, Key), u64>,
     next: u64,
+    /// Of all letters.
+    bytes: usize,
     missed: bool,
 }
 
@@ -55,7 +76,8 @@ impl Mailbox {
     }
 
     /// Puts a change in.
-    pub(super) fn put(&self, letter: Letter) {
+    pub(super) fn put(&self, mut letter: Letter) {
+        letter.detach();
         self.inner().put(letter);
         self.arrived.notify_one();
     }
@@ -71,6 +93,7 @@ impl Mailbox {
         let mut inner = self.inner();
         let newer = std::mem::take(&mut inner.letters);
         inner.places.clear();
+        inner.bytes = 0;
         for letter in letters.into_iter().chain(newer.into_values()) {
             inner.put(letter);
         }
@@ -102,21 +125,26 @@ impl Inner {
                 place
             }
         };
-        match self.letters.entry(place) {
-            Entry::Vacant(free) => _ = free.insert(letter),
+        self.bytes += match self.letters.entry(place) {
+            Entry::Vacant(free) => free.insert(letter).bytes(),
             Entry::Occupied(mut earlier) => {
                 let earlier = earlier.get_mut();
+                self.bytes -= earlier.bytes();
                 earlier.change.join(letter.change);
                 earlier.writer = earlier.writer.filter(|writer| Some(*writer) == letter.writer);
                 (earlier.origin, earlier.remote) = (letter.origin, letter.remote);
+                earlier.bytes()
             }
+        };
+        if self.bytes > MAX_BYTES {
+            self.lose();
         }
     }
 
     fn lose(&mut self) {
         self.letters.clear();
         self.places.clear();
-        self.missed = true;
+        (self.bytes, self.missed) = (0, true);
     }
 
     fn take(&mut self, max: usize) -> Option<Mail> {
@@ -128,6 +156,7 @@ impl Inner {
             && let Some((_, letter)) = self.letters.pop_first()
         {
             self.places.remove(&(letter.change.kind, letter.change.key.clone()));
+            self.bytes -= letter.bytes();
             taken.push(letter);
         }
         (!taken.is_empty()).then_some(Mail::Letters(taken))
@@ -181,5 +210,23 @@ mod tests {
         assert_eq!(m.take(10).await, Mail::Missed);
         m.put(letter("later", OpKind::Add));
         assert_eq!(keys(m.take(10).await).len(), 1);
+    }
+
+    #[tokio::test]
+    async fn what_waits_keeps_no_batch_alive_and_has_a_limit_in_bytes() {
+        let (m, batch) = (Mailbox::default(), Bytes::from(vec![b'a'; 1 << 20]));
+        let of_batch = |number: usize| {
+            let mut letter = letter("", OpKind::Add);
+            letter.change.key = Key::new(batch.slice(..number)).unwrap();
+            letter.change.entries = batch.chunks(1 << 11).map(|entry| batch.slice_ref(entry)).collect();
+            letter
+        };
+        for _ in 0..2 {
+            (1..15).for_each(|number| m.put(of_batch(number)));
+            assert!(batch.is_unique());
+            assert_eq!(keys(m.take(100).await).len(), 14);
+        }
+        (1..18).for_each(|number| m.put(of_batch(number)));
+        assert_eq!(m.take(100).await, Mail::Missed);
     }
 }

@@ -16,7 +16,7 @@ use crate::bus::{Candidacy, Inbox, Message};
 use crate::error::RunError;
 use crate::module::Module;
 use crate::runtime::Runtime;
-use crate::session::{Registrations, Watch};
+use crate::session::{Cost, Registrations, Watch};
 use crate::turn::Gate;
 use bytes::Bytes;
 use changes::{Watches, feed};
@@ -144,7 +144,7 @@ impl Reactive {
         if kind.message {
             self.inbox.open();
         }
-        let sees_peers = kind.peer && module.grant().policy().allows(Capability::Cluster, "");
+        let sees_peers = kind.peer && module.grant().authorise(Capability::Cluster, "", Cost::Free).is_ok();
         let peers = sees_peers.then(|| PeerChanges::new(backend.bus().members()));
         let wanted = instance.init().await?;
         let timers = if kind.tick { wanted.timers.as_slice() } else { &[] };

@@ -9,7 +9,7 @@ use crate::instance::{Data, MAX_HANDLES, MemoryLimit, Outputs, Preempt};
 use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
 use crate::session::{Quota, Session};
-use crate::wasi::{self, Hooks, Stdio};
+use crate::wasi::{self, Hooks, LineLog, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 use wasmtime::component::{ResourceTable, ResourceTableError};
@@ -39,7 +39,8 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
     let network = Network { uplink: runtime.inner.uplink.clone(), grant: grant.clone() };
-    let mut context = wasi::context(grant, stdio, deterministic.as_ref());
+    let errors = LineLog::new(grant.clone(), "stderr");
+    let mut context = wasi::context(grant, stdio, &errors, deterministic.as_ref());
     context.envs(module.env()).args(module.args());
     let sockets = Sockets::new(&network, &mut context);
     let mut context = context.build();
@@ -55,6 +56,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         #[cfg(feature = "experimental-crdts")]
         merger: module.exports().crdt.clone().map(crate::crdts::Merger::Linked),
         outputs: Outputs::default(),
+        errors,
         memory: MemoryLimit::new(runtime.shares().clone(), grant.clone()),
         disk_reserve: engine.disk_reserve(),
         cpu: cpu.clone(),

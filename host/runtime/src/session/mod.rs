@@ -1,7 +1,7 @@
-//! The session of an instance: all that a guest may do, with authorisation, quota and audit in this one place.
+//! The session of an instance: all that a guest may do. [`ModuleGrant::authorise`] decides whether it may.
 //!
 //! Every ABI is a thin layer over it. A session has its own batch (the draft): what other instances have open it cannot
-//! see, what they have committed it can. The draft becomes durable at commit points, and only there; what a call waits
+//! see, what they have committed it can. The draft is committed at commit points, and only there; what a call waits
 //! for in here (a row that is not in memory, a quota) is never one, so how much memory the node has does not change
 //! what ends up in one batch.
 
@@ -23,7 +23,7 @@ use bytes::Bytes;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Key, Kind};
 use numax_policy::{Capability, KeyPattern, Subject, Values};
-use numax_replica::{Draft, DraftError, Reader, Replica, WriterId};
+use numax_replica::{Draft, DraftError, Mark, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,6 +42,8 @@ const SMALL_BATCH: usize = 64 << 10;
 
 /// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.
 const KEPT_PAGES: usize = 256 << 10;
+
+const DRAFT_LOST: &str = "work on a document ended by a fault of numax, and the turn is lost";
 
 /// A fresh writer id for each session of this process: it is how an instance's own changes are told from others'.
 fn next_writer() -> WriterId {
@@ -68,6 +70,8 @@ pub struct Session {
     registrations: Option<Registrations>,
     /// Storage has failed under a call: what the guest does now is not its fault.
     storage_failed: bool,
+    /// A thread has not given the draft back.
+    draft_lost: bool,
 }
 
 struct Open {
@@ -97,6 +101,7 @@ impl Session {
             locks: BTreeMap::new(),
             registrations: None,
             storage_failed: false,
+            draft_lost: false,
         }
     }
 
@@ -119,11 +124,6 @@ impl Session {
         &self.backend
     }
 
-    /// Whether the turn has written nothing.
-    pub fn is_clean(&self) -> bool {
-        self.open.as_ref().is_none_or(|open| open.draft.is_empty())
-    }
-
     /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
     /// for more, see [`Gate`].
     ///
@@ -144,9 +144,12 @@ impl Session {
         // Given back when the batch is there for others to see.
         let _locks = std::mem::take(&mut self.locks);
         let Some(open) = &mut self.open else { return Ok(()) };
-        // What it believes may not be so: other instances, and this one when it began, saw something else.
+        // It has written or read what a failed sync has lost.
         if self.gate.failed() {
             return Err(self.stopped("the log failed before what it had written or seen was safe"));
+        }
+        if self.draft_lost {
+            return Err(self.stopped(DRAFT_LOST));
         }
         // The usual case: most calls that could end a turn end an empty one.
         if open.draft.is_empty() {
@@ -155,8 +158,27 @@ impl Session {
             self.memory.resize(0);
             return Ok(());
         }
-        let batch = open.draft.take();
+        // Boxed, since every commit point holds this future and most have nothing to commit.
+        Box::pin(self.append()).await
+    }
+
+    async fn append(&mut self) -> Result<(), RunError> {
+        let grant = self.grant.clone();
+        let Some(open) = &mut self.open else { return Ok(()) };
+        let _room = grant.room_to_commit(open.draft.bytes()).await;
+        let batch = match open.draft.holds_texts() {
+            // Edits are placed now.
+            true => {
+                let batch =
+                    self.apart(Draft::take).await.map_err(|error| self.stopped(&error.to_string()))?;
+                // What took longer than a call may would do so wherever the document is loaded.
+                self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
+                batch
+            }
+            false => open.draft.take(),
+        };
         self.memory.resize(0);
+        let Some(open) = &self.open else { return Ok(()) };
         match open.replica.commit(batch).await {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
@@ -174,7 +196,7 @@ impl Session {
     ///
     /// # Errors
     /// As [`Session::commit`].
-    pub(crate) async fn settle(&mut self) -> Result<(), RunError> {
+    pub(crate) async fn wait_durable(&mut self) -> Result<(), RunError> {
         match self.gate.wait(self.gate.tag()).await {
             true => Ok(()),
             false => Err(self.stopped("the log failed before what it had written or seen was safe")),
@@ -343,17 +365,72 @@ impl Session {
         &mut self,
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
+        let mark = self.begin_step().await?;
+        let result = async {
+            let draft = &mut self.open().await?.draft;
+            loop {
+                match step(draft) {
+                    Ok(done) => return Ok(done),
+                    Err(error) => Self::prepare_retry(draft, error).await?,
+                }
+            }
+        };
+        let result = result.await;
+        self.end_step(mark, result)
+    }
+
+    /// The same on another thread, for a step on a document. Yrs cannot be interrupted, and an update can be made to keep it
+    /// busy for minutes, now and whenever the document is loaded.
+    pub(crate) async fn step_apart<R: Send + 'static>(
+        &mut self,
+        mut step: impl FnMut(&mut Draft) -> Result<R, DraftError> + Send + 'static,
+    ) -> Result<R, SessionError> {
+        let mark = self.begin_step().await?;
+        let result = async {
+            loop {
+                let done;
+                (done, step) = self.apart(move |draft| (step(draft), step)).await?;
+                match done {
+                    Ok(done) => return Ok(done),
+                    Err(error) => Self::prepare_retry(&mut self.open().await?.draft, error).await?,
+                }
+            }
+        };
+        let result = result.await;
+        self.end_step(mark, result)
+    }
+
+    /// Lends the draft to another thread. The running call pays for what is done there.
+    async fn apart<R: Send + 'static>(
+        &mut self,
+        work: impl FnOnce(&mut Draft) -> R + Send + 'static,
+    ) -> Result<R, SessionError> {
+        let (cpu, writer) = (self.cpu.clone(), self.writer);
+        let open = self.open().await?;
+        let mut draft = std::mem::replace(&mut open.draft, Draft::new(open.reader.clone(), writer));
+        let Ok((done, draft)) = cpu.offload(move || (work(&mut draft), draft)).await else {
+            // The turn must not commit what it writes from here on without what it had written.
+            self.draft_lost = true;
+            return Err(SessionError::Unavailable(DRAFT_LOST.to_owned()));
+        };
+        open.draft = draft;
+        Ok(done)
+    }
+
+    async fn begin_step(&mut self) -> Result<Mark, SessionError> {
         // One call may take many steps. A guest that is refused here ends at its next function or call.
         self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         // Before the step, which cannot be taken back alone: so the count lags by one write.
         self.count_memory()?;
-        let open = self.open().await?;
-        let mark = open.reader.mark();
-        let result = Self::step_on(&mut open.draft, &mut step).await;
-        open.draft.keep_pages_below(KEPT_PAGES);
-        let seen = open.reader.seen(mark);
-        // Other sessions' rows are visible before they are safe.
-        self.gate.reach(seen);
+        Ok(self.open().await?.reader.mark())
+    }
+
+    fn end_step<R>(&mut self, mark: Mark, result: Result<R, SessionError>) -> Result<R, SessionError> {
+        if let Some(open) = &mut self.open {
+            open.draft.keep_pages_below(KEPT_PAGES);
+            // Other sessions' rows are visible before they are safe.
+            self.gate.reach(open.reader.seen(mark));
+        }
         self.storage_failed |= matches!(result, Err(SessionError::Unavailable(_)));
         result
     }
@@ -377,42 +454,35 @@ impl Session {
     /// Counts what the turn has written and published as the module's memory.
     fn count_memory(&mut self) -> Result<(), SessionError> {
         let written = self.open.as_ref().map_or(0, |open| open.draft.bytes()) + self.outbox_bytes();
-        if !self.memory.resize(u64::try_from(written - written % SMALL_BATCH).unwrap_or(u64::MAX)) {
+        let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
+        if !self.memory.resize(texts + (written - written % SMALL_BATCH) as u64) {
             return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
         }
         Ok(())
     }
 
-    async fn step_on<R>(
-        draft: &mut Draft,
-        step: &mut impl FnMut(&mut Draft) -> Result<R, DraftError>,
-    ) -> Result<R, SessionError> {
-        loop {
-            match step(draft) {
-                Ok(r) => return Ok(r),
-                Err(DraftError::Miss(miss)) => {
-                    let loaded = tokio::task::spawn_blocking(move || miss.load())
-                        .await
-                        .map_err(|e| SessionError::Unavailable(format!("reading stopped: {e}")))?
-                        .map_err(|e| SessionError::Unavailable(e.to_string()))?;
-                    draft.supply(loaded);
-                }
-                // Not a commit point: what the turn holds itself stays held while it waits.
-                Err(DraftError::Busy(busy)) => {
-                    let key = busy.key().clone();
-                    match tokio::time::timeout(PATIENCE, busy.wait()).await {
-                        Ok(permit) => draft.admit(permit),
-                        Err(_) => {
-                            return Err(SessionError::Unavailable(format!(
-                                "the document {key:?} was being edited by others for {} s; try again",
-                                PATIENCE.as_secs()
-                            )));
-                        }
-                    }
-                }
-                Err(e) => return Err(e.into()),
+    /// Gets what a step has lacked, or gives its error.
+    async fn prepare_retry(draft: &mut Draft, error: DraftError) -> Result<(), SessionError> {
+        match error {
+            DraftError::Miss(miss) => {
+                let unavailable =
+                    |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
+                let loaded = tokio::task::spawn_blocking(move || miss.load()).await;
+                draft.supply(loaded.map_err(|e| unavailable(&e))?.map_err(|e| unavailable(&e))?);
             }
+            // Not a commit point: what the turn holds itself stays held while it waits.
+            DraftError::Busy(busy) => {
+                let key = busy.key().clone();
+                draft.admit(tokio::time::timeout(PATIENCE, busy.wait()).await.map_err(|_| {
+                    let seconds = PATIENCE.as_secs();
+                    SessionError::Unavailable(format!(
+                        "the document {key:?} was being edited by others for {seconds} s; try again"
+                    ))
+                })?);
+            }
+            error => return Err(error.into()),
         }
+        Ok(())
     }
 
     /// [`ModuleGrant::authorise`] for a call of this session's guest.

@@ -15,6 +15,9 @@ const MAX_PAYLOAD: usize = 64 * 1024;
 const MAX_MESSAGES: usize = 1_000;
 const MAX_BYTES: usize = 1 << 20;
 
+/// What a message costs on a link beside its topic and payload.
+const OVERHEAD: usize = 128;
+
 /// Reads topics as a guest names them.
 pub(super) fn topics(text: &str) -> Result<TopicPattern, SessionError> {
     fits("topic", text.len(), MAX_TOPIC)?;
@@ -67,6 +70,9 @@ impl Session {
         self.memory.resize(0);
         if self.gate.wait(self.gate.tag()).await {
             for message in messages {
+                if self.backend.bus().is_clustered() {
+                    self.grant.pace_message(OVERHEAD + message.topic.len() + message.payload.len()).await;
+                }
                 self.backend.bus().publish(message).await;
             }
         }

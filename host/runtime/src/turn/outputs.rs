@@ -37,6 +37,7 @@ fn gated(
     let room = data.memory.lend(WAITING)?;
     let tags = Arc::<Tags>::default();
     data.outputs.bodies.insert(handle, tags.clone());
+    data.outputs.bodiless.remove(&handle);
     Ok(GateBody::wrap(body, length, tags, data.session.gate().clone(), room))
 }
 
@@ -63,8 +64,12 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
                 && let head = d.table.get_mut(&response)?
                 && let Some(body) = head.body.take()
             {
-                let length = announced(&head.headers);
+                let (length, is_bodiless) =
+                    (announced(&head.headers), d.outputs.is_head || head.status == 304);
                 let body = gated(d, handle.rep(), length, body)?;
+                if is_bodiless {
+                    d.outputs.bodiless.insert(handle.rep());
+                }
                 d.table.get_mut(&response)?.body = Some(body);
             }
             Ok((made,))
@@ -121,7 +126,16 @@ fn finish(l: &mut Wraps<'_>) -> Result<()> {
             if let Some(tags) = d.outputs.bodies.remove(&body.rep()) {
                 tags.finish(d.session.gate().tag());
             }
-            let r = types::HostOutgoingBody::finish(&mut d.http(), body, trailers);
+            let is_bodiless = d.outputs.bodiless.remove(&body.rep());
+            let r = match types::HostOutgoingBody::finish(&mut d.http(), body, trailers) {
+                Err(e)
+                    if is_bodiless
+                        && matches!(e.downcast_ref(), Some(types::ErrorCode::HttpResponseBodySize(_))) =>
+                {
+                    Ok(())
+                }
+                r => r,
+            };
             if let Err(error) = &r
                 && d.session.grant().may_log()
             {

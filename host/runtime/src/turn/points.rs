@@ -42,9 +42,9 @@ fn stdio(data: &Data, stream: &Output) -> bool {
 }
 
 /// What is written to a socket or a file leaves at once, so there the guest itself waits at the gate.
-async fn settle(data: &mut Data, stream: &Output) -> StreamResult<()> {
+async fn may_write(data: &mut Data, stream: &Output) -> StreamResult<()> {
     let Some(&direct) = data.outputs.direct.get(&stream.rep()) else { return Ok(()) };
-    data.session.settle().await.map_err(|error| StreamError::Trap(error.into()))?;
+    data.session.wait_durable().await.map_err(|error| StreamError::Trap(error.into()))?;
     if direct == Direct::File && !may_grow(data).await {
         return Err(StreamError::LastOperationFailed(numax_os::files::disk_full().into()));
     }
@@ -91,28 +91,28 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
 
 fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/streams", "[method]output-stream.write", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        if let Err(e) = settle(d, &o).await {
+        if let Err(e) = may_write(d, &o).await {
             return stream(&mut d.table, Err(e));
         }
         let r = Out::write(&mut d.table, o, b);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.write-zeroes", unless stdio(d, &o), |d, o: Output, n: u64| {
-        if let Err(e) = settle(d, &o).await {
+        if let Err(e) = may_write(d, &o).await {
             return stream(&mut d.table, Err(e));
         }
         let r = Out::write_zeroes(&mut d.table, o, n);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        if let Err(e) = settle(d, &o).await {
+        if let Err(e) = may_write(d, &o).await {
             return stream(&mut d.table, Err(e));
         }
         let r = Out::blocking_write_and_flush(&mut d.table, o, b).await;
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
-        if let Err(e) = settle(d, &o).await {
+        if let Err(e) = may_write(d, &o).await {
             return stream(&mut d.table, Err(e));
         }
         let r = Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await;
@@ -128,7 +128,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     });
     // A splice into a standard stream waits for the other side like any read: it stays a point.
     point!(l, "wasi:io/streams", "[method]output-stream.splice", |d, o: Output, i: Input, n: u64| {
-        if let Err(e) = settle(d, &o).await {
+        if let Err(e) = may_write(d, &o).await {
             return stream(&mut d.table, Err(e));
         }
         let r = Out::splice(&mut d.table, o, i, n);
@@ -139,7 +139,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:io/streams",
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
-            if let Err(e) = settle(d, &o).await {
+            if let Err(e) = may_write(d, &o).await {
                 return stream(&mut d.table, Err(e));
             }
             let r = Out::blocking_splice(&mut d.table, o, i, n).await;
@@ -173,7 +173,7 @@ fn requests_and_responses(l: &mut Wraps<'_>) -> Result<()> {
 /// Whether an answer says that the server has failed: then what led to it was for nothing.
 fn fails(table: &ResourceTable, response: &Response) -> bool {
     let status = response.as_ref().ok().and_then(|response| Some(table.get(response).ok()?.status));
-    status.is_none_or(|status| status.is_server_error())
+    status.is_none_or(|status| status.as_u16() >= 500)
 }
 
 /// `exit(ok)` is a return and commits; any other exit is a failure and rolls the turn back.

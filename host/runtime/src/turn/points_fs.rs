@@ -18,7 +18,7 @@ const GROWS: bool = true;
 macro_rules! change {
     ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
-            d.session.settle().await?;
+            d.session.wait_durable().await?;
             $(if $grows && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
@@ -67,7 +67,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         unless only_opens(open),
         |d, fd: Fd, flags: PathFlags, path: String, open: OpenFlags, mode: DescriptorFlags| {
             if !only_opens(open) {
-                d.session.settle().await?;
+                d.session.wait_durable().await?;
             }
             if open.contains(OpenFlags::CREATE) && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));

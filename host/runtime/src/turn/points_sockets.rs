@@ -24,7 +24,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:sockets/tcp",
         "[method]tcp-socket.start-connect",
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
-            d.session.settle().await?;
+            d.session.wait_durable().await?;
             let handle = socket.rep();
             let r = HostTcpSocket::start_connect(&mut d.sockets(), socket, net, to);
             if r.is_ok() {
@@ -38,17 +38,17 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         answer(d, r)
     });
     point!(l, "wasi:sockets/tcp", "[method]tcp-socket.shutdown", |d, socket: Tcp, how: ShutdownType| {
-        d.session.settle().await?;
+        d.session.wait_durable().await?;
         let r = HostTcpSocket::shutdown(&mut d.sockets(), socket, how);
         answer(d, r)
     });
     point!(l, "wasi:sockets/udp", "[method]outgoing-datagram-stream.send", |d, to: Udp, all: Datagrams| {
-        d.session.settle().await?;
+        d.session.wait_durable().await?;
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)
     });
     point!(l, "wasi:sockets/ip-name-lookup", "resolve-addresses", |d, _net: Net, name: String| {
-        d.session.settle().await?;
+        d.session.wait_durable().await?;
         let r = lookup::begin(d, &name);
         answer(d, r)
     });

@@ -17,7 +17,7 @@ const FILES: u64 = 1000;
 /// Whether the module may add to its folders. A handle does not say which of them it is in, so all must have room.
 pub(crate) async fn has_room(grant: Arc<ModuleGrant>, reserve: Option<u64>) -> bool {
     let ask = move || {
-        let full = grant.policy().fs().iter().any(|folder| folder.write && is_full(&folder.path, reserve));
+        let full = grant.policy().fs().iter().any(|folder| folder.write && is_full(&folder.path(), reserve));
         if full {
             grant.exceeded(Quota::Disk);
         }

@@ -5,7 +5,9 @@ use crate::error::LoadError;
 use crate::instance::{Data, Direct};
 use crate::shares::Open;
 use crate::wrap::{WASI, closes, must_exist, wrap};
+use numax_os::files::without_links;
 use numax_policy::Policy;
+use std::path::Path;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemCtx, WasiFilesystemView};
@@ -21,14 +23,23 @@ const LISTING: u64 = 4;
 
 type Fd = Resource<Descriptor>;
 
-/// Opens the folders of a module's policy. Blocking.
-pub(crate) fn open(module: &str, policy: &Policy) -> std::result::Result<WasiFilesystemCtx, LoadError> {
+/// Opens the folders of a module's policy, and follows no link to those of a signed one. Blocking.
+pub(crate) fn open(
+    module: &str,
+    policy: &Policy,
+    signed: bool,
+) -> std::result::Result<WasiFilesystemCtx, LoadError> {
     let mut context = WasiCtxBuilder::new();
     for folder in policy.fs() {
         let rights = if folder.write { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
-        context.preopened_dir(&folder.path, &folder.guest, rights).map_err(|error| LoadError::Folder {
+        let mut show = |path: &Path| context.preopened_dir(path, &folder.guest, rights).map(drop);
+        let shown = match signed {
+            true => without_links(&folder.base, &folder.host, show).unwrap_or_else(|error| Err(error.into())),
+            false => show(&folder.path()),
+        };
+        shown.map_err(|error| LoadError::Folder {
             module: module.to_owned(),
-            folder: folder.path.clone(),
+            folder: folder.path(),
             detail: error.to_string(),
         })?;
     }
@@ -71,6 +82,8 @@ fn writer(data: &mut Data, fd: Fd, offset: Option<u64>) -> FsResult<Resource<Dyn
 async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>> {
     let size = data.filesystem().stat(Resource::new_borrow(fd.rep())).await?.size;
     let room = room(data, size.saturating_mul(LISTING))?;
+    // All of it is read at once, on another thread.
+    let _turn = data.session.grant().processors().clone().elsewhere().await;
     let listing = data.filesystem().read_directory(fd).await?;
     Ok(data.outputs.opened(listing, room))
 }

@@ -36,18 +36,34 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         "[constructor]fields",
         "[static]fields.from-list",
         "[method]fields.clone",
+        "[method]future-incoming-response.get",
+        "[method]future-trailers.get",
         "[method]outgoing-request.set-method",
         "[method]outgoing-request.set-authority",
     ] {
         must_exist(l, &interface, name)?;
     }
     sets(l, &interface)?;
+    view(l, &interface, "[method]incoming-request.headers", |d, of| {
+        types::HostIncomingRequest::headers(&mut d.http(), of)
+    })?;
+    view(l, &interface, "[method]incoming-response.headers", |d, of| {
+        types::HostIncomingResponse::headers(&mut d.http(), of)
+    })?;
+    view(l, &interface, "[method]outgoing-request.headers", |d, of| {
+        HostOutgoingRequest::headers(&mut d.http(), of)
+    })?;
+    view(l, &interface, "[method]outgoing-response.headers", |d, of| {
+        types::HostOutgoingResponse::headers(&mut d.http(), of)
+    })?;
+    arrivals(l, &interface)?;
     words(l, &interface)?;
     l.allow_shadowing(false);
     Ok(())
 }
 
-fn counted(data: &mut Data, fields: Fields) -> Result<Fields> {
+/// Pays for the place of a set of headers, or of a request that has one.
+pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Result<Resource<T>> {
     if let Entry::Vacant(place) = data.outputs.heads.entry(fields.rep()) {
         place.insert(data.memory.lend(HEAD)?);
     }
@@ -77,6 +93,45 @@ fn sets(l: &mut Linker<Data>, interface: &str) -> Result<()> {
         let made = HostFields::clone(&mut d.http(), fields)?;
         Ok((counted(d, made)?,))
     })
+}
+
+/// A function that gives the headers of a message. They outlive it, in a place of their own.
+fn view<T: 'static>(
+    l: &mut Linker<Data>,
+    interface: &str,
+    name: &str,
+    headers: fn(&mut Data, Resource<T>) -> Result<Fields>,
+) -> Result<()> {
+    must_exist(l, interface, name)?;
+    l.instance(interface)?.func_wrap(name, move |mut cx: StoreContextMut<'_, Data>, (of,): (Resource<T>,)| {
+        let made = headers(cx.data_mut(), of)?;
+        Ok((counted(cx.data_mut(), made)?,))
+    })
+}
+
+/// What other machines send outlives the connection that it came on.
+fn arrivals(l: &mut Linker<Data>, interface: &str) -> Result<()> {
+    let mut l = l.instance(interface)?;
+    l.func_wrap(
+        "[method]future-incoming-response.get",
+        |mut cx: StoreContextMut<'_, Data>, (future,): (Resource<types::FutureIncomingResponse>,)| {
+            let d = cx.data_mut();
+            Ok((match types::HostFutureIncomingResponse::get(&mut d.http(), future)? {
+                Some(Ok(Ok(answer))) => Some(Ok(Ok(counted(d, answer)?))),
+                other => other,
+            },))
+        },
+    )?;
+    l.func_wrap(
+        "[method]future-trailers.get",
+        |mut cx: StoreContextMut<'_, Data>, (future,): (Resource<types::FutureTrailers>,)| {
+            let d = cx.data_mut();
+            Ok((match types::HostFutureTrailers::get(&mut d.http(), future)? {
+                Some(Ok(Ok(Some(trailers)))) => Some(Ok(Ok(Some(counted(d, trailers)?)))),
+                other => other,
+            },))
+        },
+    )
 }
 
 fn words(l: &mut Linker<Data>, interface: &str) -> Result<()> {

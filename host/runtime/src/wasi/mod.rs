@@ -52,6 +52,7 @@ pub(crate) enum Stdio {
 pub(crate) fn context(
     grant: &Arc<ModuleGrant>,
     stdio: Stdio,
+    errors: &LineLog,
     deterministic: Option<&Arc<Deterministic>>,
 ) -> WasiCtxBuilder {
     let mut b = WasiCtxBuilder::new();
@@ -64,7 +65,7 @@ pub(crate) fn context(
     }
     match stdio {
         Stdio::Log => {
-            b.stdout(LineLog::new(grant.clone(), "stdout")).stderr(LineLog::new(grant.clone(), "stderr"));
+            b.stdout(LineLog::new(grant.clone(), "stdout")).stderr(errors.clone());
         }
         Stdio::To([out, err]) => {
             b.stdout(Pipe::new(out)).stderr(Pipe::new(err));

@@ -24,11 +24,18 @@ struct Inner {
     grant: Arc<ModuleGrant>,
     stream: &'static str,
     partial: Mutex<Vec<u8>>,
+    /// The first lines since they were last taken.
+    said: Mutex<String>,
 }
 
 impl LineLog {
     pub(crate) fn new(grant: Arc<ModuleGrant>, stream: &'static str) -> LineLog {
-        LineLog(Arc::new(Inner { grant, stream, partial: Mutex::default() }))
+        LineLog(Arc::new(Inner { grant, stream, partial: Mutex::default(), said: Mutex::default() }))
+    }
+
+    /// The first of the lines that were logged since this was last asked.
+    pub(crate) fn take_said(&self) -> String {
+        std::mem::take(&mut self.0.said.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn take(&self, bytes: &[u8]) {
@@ -52,7 +59,11 @@ impl Inner {
         let may = self.grant.may_log_bytes(line.len());
         if may {
             let text = String::from_utf8_lossy(line);
-            tracing::info!(target: "numax::guest", module = %self.grant.name(), stream = self.stream, "{}", text.trim_end());
+            tracing::info!(target: "numax::guest", module = %self.grant.name(), stream = self.stream, "{}", text.trim_end().replace('\r', "\\r"));
+            let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
+            if said.len() < MAX_LINE {
+                said.push_str(&text);
+            }
         }
         may
     }

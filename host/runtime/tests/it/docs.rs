@@ -332,3 +332,31 @@ async fn an_instance_that_lives_on_lets_go_of_a_document_that_it_did_not_change(
     tell(&server, json!([["docs.clear", "t"], ["docs.remove", "t", "text", 5, 1]])).await;
     told!(&families(&node, "texts-next").await, ["docs.insert", "t", "text", 0, "a"] => null);
 }
+
+#[tokio::test]
+async fn an_update_that_takes_yrs_long_holds_up_nobody_else() {
+    // 8,000 letters behind each other, and as many of another client of which each has to be compared with all of those.
+    let number = |n: u16| [n as u8 | 0x80, (n >> 7) as u8];
+    let (count, first) = (8_000, b"\x04\x01\x04text\x01x");
+    let behind = |clock| [&b"\x44\x07"[..], &number(clock), b"\x01x"].concat();
+    let mut update = [&[2][..], &number(count), &[9, 0], &behind(count - 1)].concat();
+    update.extend(first.repeat(usize::from(count - 1)));
+    update.extend([&number(count)[..], &[7, 0], first].concat());
+    update.extend((0..count - 1).flat_map(behind).chain([0]));
+    let hex: String = update.iter().map(|byte| format!("{byte:02x}")).collect();
+
+    let node = Node::new();
+    let server = families(&node, "texts-hostile").await;
+    let mut hostile = std::pin::pin!(tell(&server, json!([["docs.apply-update", "t", {"hex": hex}]])));
+    let mut meanwhile = 0;
+    let others = async {
+        while meanwhile < 20 {
+            told!(&server, ["counters.get", "n"] => 0);
+            meanwhile += usize::from(server.runtime.instances() > 0);
+        }
+    };
+    tokio::select! {
+        answer = &mut hostile => panic!("the update was through first: {answer}"),
+        () = others => {}
+    }
+}

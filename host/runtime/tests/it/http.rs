@@ -464,3 +464,41 @@ async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() 
         assert_eq!((answer.text().as_str(), cookie.contains("Max-Age=0")), ("2", taken), "{name}");
     }
 }
+
+#[tokio::test]
+async fn the_answer_to_a_head_announces_a_body_that_it_need_not_have() {
+    let node = Node::new();
+    let server = web(&node, "http-head").await;
+    for method in ["GET", "HEAD"] {
+        let mut client = Client::connect(server.addr()).await;
+        client.request(method, "/head").await;
+        let _ = client.head().await;
+        server.idle().await;
+    }
+    assert_eq!(node.counter("heads"), 1, "the guest ends well with HEAD alone");
+}
+
+#[tokio::test]
+async fn a_developer_is_shown_what_a_guest_has_logged_before_its_500() {
+    let node = Node::new();
+    for (shown, text) in [(false, "internal error"), (true, "the reason")] {
+        let server =
+            serve_with(&node, vec![load(Guest::Web, "http-caught", OPEN)], |c| c.show_errors = shown).await;
+        let answer = get(server.addr(), "/caught").await;
+        assert_eq!((answer.status(), answer.text().trim()), (500, text));
+    }
+}
+
+#[tokio::test]
+async fn an_endless_answer_outlasts_reloads_but_not_the_loss_of_a_grant() {
+    let node = Node::new();
+    let server = web(&node, "http-withdrawn").await;
+    let mut client = Client::connect(server.addr()).await;
+    client.request("GET", "/events").await;
+    client.head().await.unwrap();
+    server.replace(&load(Guest::Web, "http-withdrawn", OPEN));
+    assert_eq!(get(server.addr(), "/instance").await.status(), 200);
+    assert_eq!(server.runtime.instances(), 1);
+    server.replace(&load(Guest::Web, "http-withdrawn", "capabilities.network.serve = true"));
+    server.idle().await;
+}

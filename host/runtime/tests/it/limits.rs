@@ -173,8 +173,6 @@ async fn event_streams_give_way_to_requests_of_their_module() {
         assert_eq!(client.next_chunk().await, Ok(Some(b"data: 1\n\n".to_vec())));
         streams.push(client);
     }
-    // Those who come at once take nobody's place.
-    tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(get(server.addr(), "/instance").await.status(), 200);
     assert!(soon("the end of the oldest", streams.remove(0).rest()).await.is_empty());
     let mut newest = streams.remove(6);
@@ -343,7 +341,7 @@ async fn what_the_host_holds_for_a_guest_counts_as_memory() {
     let engine = engine_with(|config| config.max_memory = 64 << 20);
     let module = load_with(&engine, Guest::Web, "limits-hoard", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    for path in ["/hoard", "/hoard-headers"] {
+    for path in ["/hoard", "/hoard-headers", "/hoard-views"] {
         assert_eq!(get(server.addr(), path).await.status(), 503, "{path}");
         assert_eq!(get(server.addr(), "/instance").await.status(), 200);
     }

@@ -77,10 +77,7 @@ fn what_is_too_large_for_an_instance_is_not_called_broken() {
         let e = refused(component);
         let text = e.to_string();
         assert!(matches!(&e, LoadError::TooLarge { module, .. } if module == "broken"), "{text}");
-        assert!(
-            text.starts_with("broken is a valid component and too large") && text.contains("build it"),
-            "{text}"
-        );
+        assert!(text.starts_with("broken is too large") && text.contains("build it"), "{text}");
     }
 }
 
@@ -312,4 +309,21 @@ fn engines_share_a_cache_at_the_same_time() {
     let left: Vec<_> =
         std::fs::read_dir(&code).unwrap().map(|e| e.unwrap().file_name().into_string().unwrap()).collect();
     assert!(!left.iter().any(|name| name.starts_with("tmp-")), "{left:?}");
+}
+
+#[test]
+fn a_small_component_that_unfolds_into_gigabytes_is_refused_before_it_is_compiled() {
+    let doubled = |levels: usize| {
+        let level =
+            |inner, _| format!("(component {inner} (instance (instantiate 0)) (instance (instantiate 0)))");
+        (0..levels).fold("(component)".to_owned(), level)
+    };
+    let passed = "(component $top (component $c) (component (alias outer $top $c (component))))".to_owned();
+    let functions: String = (0..100).map(|n| format!("(export \"f{n}\" (func))")).collect();
+    let long = format!("(component (import \"{}\" (instance {functions})))", "a".repeat(90_000));
+    let look = |text: &str| Artifact::new(wat::parse_str(text).unwrap(), policy(OPEN), named("bomb"));
+    look(&doubled(4)).unwrap();
+    for text in [doubled(26), passed, long] {
+        assert!(matches!(look(&text), Err(LoadError::TooLarge { .. })), "{text:.100}");
+    }
 }

@@ -129,6 +129,20 @@ async fn streams_count_against_their_modules_share_of_connections() {
     assert_eq!(get(server.addr(), "/instance").await.status(), 200);
 }
 
+#[tokio::test]
+async fn a_stream_waits_its_turn_for_as_long_as_others_of_its_connection_move() {
+    let node = Node::new();
+    let module = load(Guest::Web, "h2-turns", OPEN);
+    let server = serve_with(&node, vec![module], |c| c.slow_timeout = Duration::from_secs(2)).await;
+    let client = connect(server.addr()).await;
+    let waiting = ask(&client, "GET", "/bytes?200000", b"").await;
+    for _ in 0..25 {
+        text(ask(&client, "GET", "/bytes?10000", b"").await).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    text(waiting).await.unwrap();
+}
+
 async fn secure(
     addr: SocketAddr,
     trusted: &Certificate,

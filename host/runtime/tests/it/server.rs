@@ -61,6 +61,11 @@ impl Server {
         soon("the end of all guests", none).await;
     }
 
+    /// Puts a module in the place of the one with its name.
+    pub fn replace(&self, module: &Module) {
+        self.server.add(module).unwrap();
+    }
+
     /// The orderly end.
     pub async fn shutdown(self) {
         self.server.shutdown().await;

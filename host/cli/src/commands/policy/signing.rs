@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use clap::{Args, value_parser};
-use numax_net::NodeKey;
+use numax_net::{IdentityError, NodeKey};
 use numax_node::config::{ModuleConfig, NodeConfig, load};
 use numax_node::signing::{Subject, Verifier};
 use numax_policy::signature::{MAX_SERIAL, path_for};
@@ -76,7 +76,14 @@ pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
             Some(file) => NodeKey::from_file(file),
             None => NodeKey::load_or_create(&node.datastore.value),
         };
-        let key = key.map_err(Failure::failed)?;
+        let key = key.map_err(|error| match error {
+            IdentityError::BadKey { path, detail } if args.key.is_some() => Failure::failed(format!(
+                "{} holds no ECDSA P-256 key in PKCS#8 PEM ({detail}); make one with `openssl genpkey -algorithm EC -pkeyopt \
+                 ec_paramgen_curve:P-256`",
+                path.display()
+            )),
+            error => Failure::failed(error),
+        })?;
         // Not the old file's serial plus one: whoever can write that file could make the signer use up all serials.
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
         let serial = args.serial.map_or_else(|| u64::try_from(now), Ok).map_err(Failure::failed)?;

@@ -24,7 +24,8 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
         )));
     }
     let common = variables(&args.env)?;
-    let mut missing: Vec<Failure> = list.iter().filter_map(|module| present(module).err()).collect();
+    let mut missing: Vec<Failure> =
+        list.iter().filter_map(|module| present(module, config.require_signature.value).err()).collect();
     // Beside others that can run, a missing one is tried again like any that fails to load.
     let fatal = if missing.len() == list.len() { missing.pop() } else { None };
     for failure in missing {
@@ -71,12 +72,13 @@ fn inherited() -> impl Iterator<Item = (String, String)> {
 }
 
 /// The component is there, or is built now.
-fn present(module: &ModuleConfig) -> Result<(), Failure> {
+fn present(module: &ModuleConfig, must_be_signed: bool) -> Result<(), Failure> {
     if module.path.exists() {
         return Ok(());
     }
     let path = module.path.display();
-    if let Some(project) = &module.build {
+    // Building runs the project's own code as this user, and no signature covers that.
+    if let Some(project) = module.build.as_ref().filter(|_| !must_be_signed) {
         eprintln!("{path} is not built yet; building {}", project.display());
         build_with_progress(&BuildArgs {
             dir: project.into(),

@@ -45,6 +45,11 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let all: Vec<_> = (0..1000).map(full).collect();
                 answer(out, 200, &all.len().to_string());
             }
+            "/hoard-views" => {
+                let full = || Fields::from_list(&[("x".to_owned(), vec![b'x'; 60_000])]).expect("headers");
+                let all: Vec<_> = (0..1000).map(|_| OutgoingResponse::new(full()).headers()).collect();
+                answer(out, 200, &all.len().to_string());
+            }
             "/events" => events("text/event-stream", out),
             "/stall" => events("text/plain", out),
             "/leak" => loop {
@@ -64,6 +69,16 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let value = vec![0; query.parse().expect("a number")];
                 let error = (0..).find_map(|n| numax::Map("m").set(n.to_string(), value.as_slice()).err());
                 answer(out, 500, &format!("{error:?}"));
+            }
+            "/caught" => {
+                eprintln!("the reason");
+                answer(out, 500, "internal error");
+            }
+            "/head" => {
+                let (response, body) = response(200, Some(5));
+                ResponseOutparam::set(out, Ok(response));
+                OutgoingBody::finish(body, None).expect("finish");
+                incr("heads");
             }
             "/continue" => answer(out, 100, ""),
             "/forget" => std::mem::forget(out),

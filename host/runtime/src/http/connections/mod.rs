@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -27,9 +27,22 @@ const BUSY: u64 = u64::MAX;
 /// to those that need its room.
 const SILENCE: u64 = 2000;
 
+/// The same for a stream that takes nothing of its answer while its module has no room: it costs its client a dozen bytes.
+const STALL: u64 = 200;
+
+/// For how long no other takes the room of a new socket, in milliseconds: its request may still be on its way.
+const NEW: u64 = 250;
+
 /// All connections of a server.
 pub(super) struct Connections {
     room: Arc<Semaphore>,
+    /// The part of that which sockets may take. Streams push none out, so without the rest sockets could leave them nothing.
+    sockets: Arc<Semaphore>,
+    /// How many are closed when one needs room. Each waits for its worker's next round: one at a time, a crowd would be let in
+    /// by the hundred a second.
+    ahead: usize,
+    /// See [`Pinned`](super::pinned::Pinned).
+    spare: Arc<Semaphore>,
     /// Those that are not busy, for modules to share.
     quiet: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
@@ -38,12 +51,16 @@ pub(super) struct Connections {
 }
 
 struct State {
+    /// Milliseconds from the server's start to its own.
+    opened: u64,
     /// Milliseconds from the server's start to when it became idle, or [`BUSY`].
     idle: AtomicU64,
     /// The same for when it began to wait for its client: for more of his request, and for him to take more of his answer.
     waits: [AtomicU64; 2],
     /// The same for when its answer counts as endless: a stream of events at once, any other after its time.
     endless: AtomicU64,
+    /// The same for when a module took its request.
+    claimed: AtomicU64,
     /// It has a request whose answer has not all been sent.
     asked: AtomicBool,
     /// Its answer is over, but for what has not been sent yet.
@@ -54,8 +71,12 @@ struct State {
     grant: Mutex<Option<Arc<ModuleGrant>>>,
     /// Of a stream, its connection.
     carrier: Option<Arc<State>>,
+    /// Its own room, which one of its streams may have when there is no other.
+    own: Arc<Semaphore>,
     /// Its streams that count in a module's share. Only those keep it from being idle.
     carried: AtomicU64,
+    /// Bytes of answers that it has sent as a stream, or its streams have.
+    sent: AtomicUsize,
     /// It was told to close, so the next who needs room chooses another.
     closing: AtomicBool,
     close: Notify,
@@ -64,7 +85,7 @@ struct State {
 impl State {
     /// Since when nothing has happened that would keep it open; [`BUSY`] if something does.
     fn idle_since(&self, now: u64) -> u64 {
-        let silent = self.waits.iter().map(|since| long(since, now)).min().unwrap_or(BUSY);
+        let silent = self.waits.iter().map(|since| long(since, SILENCE, now)).min().unwrap_or(BUSY);
         match self.carried.load(Ordering::Relaxed) {
             0 => self.idle.load(Ordering::Relaxed).min(silent),
             _ => silent,
@@ -78,7 +99,30 @@ impl State {
 
     /// Since when its answer has been endless.
     fn endless_since(&self, now: u64) -> u64 {
-        long(&self.endless, now)
+        long(&self.endless, SILENCE, now)
+    }
+
+    /// Since when it is a stream that has taken nothing at all of its answer.
+    fn stalled_since(&self, now: u64) -> u64 {
+        let [_, answer] = &self.waits;
+        let is_stalled = self.carrier.is_some() && self.sent.load(Ordering::Relaxed) == 0;
+        if is_stalled { long(answer, STALL, now) } else { BUSY }
+    }
+
+    /// Whether a guest has its request, and waits for more of the body.
+    fn uploads(&self) -> bool {
+        let [request, _] = &self.waits;
+        request.load(Ordering::Relaxed) != BUSY && self.claimed.load(Ordering::Relaxed) != BUSY
+    }
+
+    /// For how long it has uploaded, if that is long; else [`BUSY`]. So the youngest goes first, and the others get to their end.
+    fn uploads_for(&self, now: u64) -> u64 {
+        let since = long(&self.claimed, SILENCE, now);
+        if self.uploads() && since != BUSY { now.saturating_sub(since) } else { BUSY }
+    }
+
+    fn is_of(&self, grant: &Arc<ModuleGrant>) -> bool {
+        self.grant().as_ref().is_some_and(|of| of.is_of(grant))
     }
 
     fn grant(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {
@@ -86,10 +130,10 @@ impl State {
     }
 }
 
-/// Since when, if that is some time ago; else [`BUSY`].
-fn long(since: &AtomicU64, now: u64) -> u64 {
+/// Since when, if that is so long ago; else [`BUSY`].
+fn long(since: &AtomicU64, time: u64, now: u64) -> u64 {
     let since = since.load(Ordering::Relaxed);
-    if since.saturating_add(SILENCE) <= now { since } else { BUSY }
+    if since.saturating_add(time) <= now { since } else { BUSY }
 }
 
 /// What a connection can wait for its client for.
@@ -112,8 +156,19 @@ impl Silence {
         self.set(self.all.now().saturating_sub(u64::try_from(before.as_millis()).unwrap_or(BUSY)));
     }
 
-    pub(super) fn ends(&self) {
+    fn ends(&self) {
         self.set(BUSY);
+    }
+
+    /// Bytes have come or gone: an upload that no module has taken yet is not idle while it moves. One that moves too slowly is
+    /// silent all the same.
+    pub(super) fn moved(&self) {
+        self.ends();
+        let now = self.all.now();
+        for state in std::iter::once(&self.state).chain(&self.state.carrier) {
+            // It stays busy if it is.
+            state.idle.fetch_max(now, Ordering::Relaxed);
+        }
     }
 
     /// All that there was for the client is on its way to him.
@@ -148,12 +203,17 @@ impl Drop for Silence {
 impl Connections {
     pub(super) fn new(limit: usize) -> Arc<Connections> {
         let limit = limit.clamp(1, Semaphore::MAX_PERMITS);
+        let sockets = limit - limit / 32;
         Arc::new(Connections {
             room: Arc::new(Semaphore::new(limit)),
-            quiet: Supply::new(u64::try_from(limit).unwrap_or(u64::MAX)),
+            sockets: Arc::new(Semaphore::new(sockets)),
+            ahead: limit.div_ceil(128),
+            spare: Arc::new(Semaphore::new(limit / 4)),
+            quiet: Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX)),
             open: Mutex::default(),
             next: AtomicU64::new(0),
-            start: Instant::now(),
+            // So that something can have happened that long ago from the start.
+            start: Instant::now().checked_sub(Duration::from_millis(SILENCE)).unwrap_or_else(Instant::now),
         })
     }
 
@@ -167,16 +227,34 @@ impl Connections {
 
     /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
     pub(super) async fn admit(self: &Arc<Self>) -> Connection {
-        let room = loop {
-            if let Ok(room) = self.room.clone().try_acquire_owned() {
-                break room;
+        let socket = self.take(&self.sockets, |state| state.carrier.is_none()).await;
+        let mut connection = self.enter(Some(self.take(&self.room, |_| true).await), None);
+        connection._socket = Some(socket);
+        connection
+    }
+
+    /// Takes a permit. While there is none, idle ones are closed of those that may have one.
+    async fn take(&self, of: &Arc<Semaphore>, may: impl Fn(&State) -> bool) -> OwnedSemaphorePermit {
+        loop {
+            if let Ok(permit) = of.clone().try_acquire_owned() {
+                return permit;
             }
-            self.close_idle();
-            if let Ok(Ok(room)) = tokio::time::timeout(RETRY, self.room.clone().acquire_owned()).await {
-                break room;
+            let now = self.now();
+            let may = |state: &State| may(state) && (state.carrier.is_some() || state.opened + NEW <= now);
+            let closing = self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
+            for _ in closing..self.ahead {
+                if !self.close_stale(may) && !self.close(may, State::idle_since) {
+                    break;
+                }
             }
-        };
-        self.enter(Some(room), None)
+            if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
+                return permit;
+            }
+        }
+    }
+
+    pub(super) fn spare(&self) -> Arc<Semaphore> {
+        self.spare.clone()
     }
 
     /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
@@ -195,43 +273,64 @@ impl Connections {
         carrier: Option<Arc<State>>,
     ) -> Connection {
         let state = Arc::new(State {
+            opened: self.now(),
             idle: AtomicU64::new(self.now()),
             waits: [AtomicU64::new(BUSY), AtomicU64::new(BUSY)],
             endless: AtomicU64::new(BUSY),
+            claimed: AtomicU64::new(BUSY),
             asked: AtomicBool::new(false),
             over: AtomicBool::new(false),
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
             carrier,
+            own: Arc::new(Semaphore::new(1)),
             carried: AtomicU64::new(0),
+            sent: AtomicUsize::new(0),
             closing: AtomicBool::new(false),
             close: Notify::new(),
         });
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.open().insert(id, state.clone());
-        Connection { all: self.clone(), id, state, _room: room }
+        Connection { all: self.clone(), id, state, _room: room, _socket: None }
     }
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        if !self.close_stale() {
+        if !self.close_for_stream() {
             self.close(|_| true, State::idle_since);
         }
     }
 
     /// Closes what has been idle for long, else an idle stream: streams cost their client nothing, and must not push out
     /// connections that are about to ask.
-    pub(super) fn close_stale(&self) -> bool {
-        let now = self.now();
-        self.close(|state| state.idle_since(now).saturating_add(SILENCE) <= now, State::idle_since)
-            || self.close(|state| state.carrier.is_some(), State::idle_since)
+    pub(super) fn close_for_stream(&self) -> bool {
+        self.close_stale(|_| true)
     }
 
-    /// Closes one of a module's requests: that which has waited longest for its client, else the oldest
-    /// endless answer. False if there is neither.
+    fn close_stale(&self, may: impl Fn(&State) -> bool) -> bool {
+        let now = self.now();
+        self.close(
+            |state| may(state) && state.idle_since(now).saturating_add(SILENCE) <= now,
+            State::idle_since,
+        ) || self.close(|state| may(state) && state.carrier.is_some(), State::idle_since)
+    }
+
+    /// Closes one of a module's requests: that which has waited longest for its client, else the oldest endless answer, else a
+    /// stalled stream, else an upload if most of them are. False if there is none.
     pub(super) fn close_silent(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let its = |state: &State| state.grant().as_ref().is_some_and(|of| of.is_of(grant));
-        self.close(its, State::idle_since) || self.close(its, State::endless_since)
+        let its = |state: &State| state.is_of(grant);
+        let most_upload = || {
+            let open = self.open();
+            open.values()
+                .filter(|state| its(state))
+                .map(|state| if state.uploads() { 1 } else { -1 })
+                .sum::<i64>()
+                > 0
+        };
+        self.close(its, State::idle_since)
+            || self.close(its, State::endless_since)
+            || self.close(its, State::stalled_since)
+            || most_upload() && self.close(its, State::uploads_for)
     }
 
     /// The same, and lets it end.
@@ -265,6 +364,7 @@ pub(super) struct Connection {
     id: u64,
     state: Arc<State>,
     _room: Option<OwnedSemaphorePermit>,
+    _socket: Option<OwnedSemaphorePermit>,
 }
 
 impl Connection {
@@ -272,8 +372,14 @@ impl Connection {
     pub(super) async fn closed(&self) {
         loop {
             self.state.close.notified().await;
+            // A request may lie in its socket that a busy worker has not looked at yet. One of HTTP/2 takes two rounds.
+            tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
             let now = self.all.now();
-            if self.state.idle_since(now) != BUSY || self.state.endless_since(now) != BUSY {
+            if [State::idle_since, State::stalled_since, State::endless_since, State::uploads_for]
+                .iter()
+                .any(|reason| reason(&self.state, now) != BUSY)
+            {
                 return;
             }
             self.state.closing.store(false, Ordering::Relaxed);
@@ -287,7 +393,9 @@ impl Connection {
 
     /// Lets one of its streams in, if there is room.
     pub(super) fn room_for_stream(&self) -> Option<Connection> {
-        let room = self.all.room.clone().try_acquire_owned().ok()?;
+        let room = [&self.all.room, &self.state.own]
+            .iter()
+            .find_map(|room| Arc::clone(room).try_acquire_owned().ok())?;
         Some(self.all.enter(Some(room), Some(self.state.clone())))
     }
 
@@ -298,12 +406,19 @@ impl Connection {
             if let Some(room) = self.room_for_stream() {
                 return Some(room);
             }
-            if !self.all.close_stale() {
+            if !self.all.close_for_stream() {
                 break;
             }
             tokio::time::sleep(RETRY).await;
         }
         None
+    }
+
+    /// Counts bytes that this stream has sent, and gives those of all streams of its connection, which may wrap around.
+    pub(super) fn carried_bytes(&self, more: usize) -> usize {
+        let add = |state: &State| state.sent.fetch_add(more, Ordering::Relaxed).wrapping_add(more);
+        let own = add(&self.state);
+        self.state.carrier.as_deref().map_or(own, add)
     }
 
     /// A poll of its task begins.
@@ -347,7 +462,9 @@ impl Request {
             }
         }
         let time = u64::try_from(time.as_millis()).unwrap_or(BUSY);
-        state.endless.store(all.now().saturating_add(time), Ordering::Relaxed);
+        let now = all.now();
+        state.claimed.store(now, Ordering::Relaxed);
+        state.endless.store(now.saturating_add(time), Ordering::Relaxed);
         state.idle.store(BUSY, Ordering::Relaxed);
         *state.grant() = Some(grant.clone());
         if let Some(carrier) = &state.carrier {
@@ -367,7 +484,9 @@ impl Request {
 
     /// The answer is a stream of events.
     pub(super) fn has_events(&self) {
-        self.connection.state.endless.store(self.connection.all.now(), Ordering::Relaxed);
+        // Its client connects again by itself, so it gives way at any age.
+        let since = self.connection.all.now().saturating_sub(SILENCE);
+        self.connection.state.endless.store(since, Ordering::Relaxed);
     }
 
     pub(super) fn connection(&self) -> &Connection {
@@ -390,6 +509,7 @@ impl Drop for Request {
                 carrier.carried.fetch_sub(1, Ordering::Relaxed);
             }
         }
+        state.claimed.store(BUSY, Ordering::Relaxed);
         state.endless.store(BUSY, Ordering::Relaxed);
         state.over.store(true, Ordering::Relaxed);
     }
@@ -422,65 +542,4 @@ impl Body for Answer {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn what_has_not_been_sent_keeps_a_connection_open() {
-        let all = Connections::new(1);
-        let connection = Arc::new(all.admit().await);
-        let request = connection.begin();
-        let policy = numax_policy::Policy::default_denied();
-        assert!(
-            request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await
-        );
-        drop(request);
-        all.close_idle();
-        let mut closed = std::pin::pin!(connection.closed());
-        let mut cx = Context::from_waker(std::task::Waker::noop());
-        assert!(closed.as_mut().poll(&mut cx).is_pending());
-        connection.silence(Side::Answer).sent();
-        all.close_idle();
-        closed.await;
-    }
-
-    #[tokio::test]
-    async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
-        let all = Connections::new(3);
-        let (carrier, young) = (all.admit().await, all.admit().await);
-        // However slowly this test runs.
-        young.state.idle.store(BUSY / 2, Ordering::Relaxed);
-        carrier.state.idle.store(BUSY / 4, Ordering::Relaxed);
-        let stream = carrier.admit_stream().await.unwrap();
-        stream.state.idle.store(BUSY / 2 + 1, Ordering::Relaxed);
-        let closing = || [&stream, &carrier, &young].map(|it| it.state.closing.load(Ordering::Relaxed));
-        assert!(carrier.admit_stream().await.is_none());
-        assert_eq!(closing(), [true, false, false]);
-        all.close_idle();
-        assert_eq!(closing(), [true, true, false]);
-    }
-
-    #[tokio::test]
-    async fn the_one_that_has_been_idle_longest_makes_room() {
-        let all = Connections::new(2);
-        let first = Arc::new(all.admit().await);
-        let busy = first.begin();
-        let policy = numax_policy::Policy::default_denied();
-        assert!(
-            busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await
-        );
-        let second = Arc::new(all.admit().await);
-        let third = tokio::spawn({
-            let all = all.clone();
-            async move { all.admit().await }
-        });
-        second.closed().await;
-        drop(second);
-        let third = third.await.unwrap();
-        // Both are taken: the new one is idle, the first has its request.
-        let fourth = tokio::spawn(async move { all.admit().await });
-        third.closed().await;
-        drop((third, busy, first));
-        fourth.await.unwrap();
-    }
-}
+mod tests;
