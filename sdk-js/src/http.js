@@ -78,7 +78,7 @@ async function serve(app, incoming, out) {
   } catch (e) {
     await respond(() => Promise.reject(e)); // a header that the host does not take
   }
-  const body = outgoing.body();
+  let body = outgoing.body();
   ResponseOutparam.set(out, { tag: 'ok', val: outgoing }); // the head goes out before the body: answers can stream
   let stream;
   try {
@@ -89,13 +89,15 @@ async function serve(app, incoming, out) {
       stream[Symbol.dispose]();
       stream = undefined;
     }
-    OutgoingBody.finish(body, undefined);
+    const whole = body;
+    body = undefined; // `finish` takes it, also when it fails
+    OutgoingBody.finish(whole, undefined);
   } catch (e) {
     turn.rollback();
     // A client that has gone away, or asked for the head alone, is no fault of the module.
-    if (e?.payload?.tag !== 'closed') console.error(`the answer broke off: ${e?.payload ? JSON.stringify(e.payload) : e}\n${e?.stack ?? ''}`);
+    if (e?.payload?.tag !== 'closed') console.error(`the answer broke off: ${e?.payload?.tag ?? e}\n${e?.stack ?? ''}`);
     stream?.[Symbol.dispose]();
-    body[Symbol.dispose](); // unfinished: the client sees it too
+    body?.[Symbol.dispose](); // unfinished: the client sees it too
   } finally {
     requestBody.close();
     incoming[Symbol.dispose]();

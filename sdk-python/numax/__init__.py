@@ -18,6 +18,7 @@ What a handler writes is one batch. An exception takes it back, and so does any 
 """
 
 from numax._values import Json, Value
+from numax._wsgi import wsgi
 from numax.errors import Denied, HttpError, Invalid, NumaxError, Quota, Unavailable
 from numax.events import Change, Message, cron, every, on_peer, subscribe, watch
 from numax.families import Counter, Doc, List, Map, PnCounter, Register, Set, local
@@ -29,5 +30,5 @@ __all__ = [
     "Change", "Counter", "Counters", "Denied", "Doc", "Docs", "HttpError", "Invalid", "Json", "List", "Lists", "Map", "Maps", "Message",
     "NumaxError", "Peer", "PnCounter", "PnCounters", "Quota", "Register", "Registers", "Request", "Response", "Set", "Sets",
     "Unavailable", "Value", "cron", "every", "fetch", "follow", "id", "in_turns", "info", "live", "local", "on_peer", "passwords",
-    "peers", "publish", "subscribe", "turn", "watch",
+    "peers", "publish", "subscribe", "turn", "watch", "wsgi",
 ]

@@ -50,13 +50,15 @@ def _send(response: Response, outgoing: Any, out: Any) -> None:
         with body.write() as stream:
             for part in response.parts():
                 _write(stream, part)
-        _types.OutgoingBody.finish(body, None)
+        whole, body = body, None  # `finish` takes it, also when it fails
+        _types.OutgoingBody.finish(whole, None)
     except Exception as error:
         _host.turn.rollback()
         # A client that has gone away, or asked for the head alone, is no fault of the module.
         if not _closed(error):
             traceback.print_exc()
-        body.__exit__(None, None, None)  # unfinished: the client sees it too
+        if body is not None:
+            body.__exit__(None, None, None)  # unfinished: the client sees it too
 
 
 def _closed(error: Exception) -> bool:
@@ -76,11 +78,15 @@ def _to_request(incoming: Any, chunks: Iterator[bytes]) -> Request:
         if size > SMALL:
             break
     target = incoming.path_with_query() or "/"
-    return Request(method.value if name == "OTHER" else name, target, headers, chain(first, chunks))
+    request = Request(method.value if name == "OTHER" else name, target, headers, chain(first, chunks))
+    request.scheme = "https" if type(incoming.scheme()).__name__.lower() == "scheme_https" else "http"
+    request.host = incoming.authority() or request.host
+    return request
 
 
 def _to_outgoing(response: Response) -> Any:
-    head = [(text(name, "the name of a header").lower(), str(value).encode("latin-1")) for name, value in response.headers.items()]
+    lines = ((name, one) for name, value in response.headers.items() for one in (value if isinstance(value, list) else [value]))
+    head = [(text(name, "the name of a header").lower(), str(value).encode("latin-1")) for name, value in lines]
     try:
         fields = _types.Fields.from_list(head)
     except Err as error:

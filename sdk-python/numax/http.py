@@ -34,6 +34,8 @@ class Request:
         self.path, self.query_string = path, query
         self.headers = list(headers)
         """All headers, as they came."""
+        self.scheme, self.host = "http", self.header("host") or "localhost"
+        """Whom the client has asked; the host with its port."""
         self.route = ["GET" if method == "HEAD" else method, *(unquote(part) for part in path.split("/") if part)]
         """The method and the decoded segments of the path, to match: `case ["PUT", "todos", key]`. A HEAD is a GET."""
         self._query = parse_qsl(query, keep_blank_values=True)
@@ -89,9 +91,10 @@ class Request:
 
 
 class Response:
-    """An HTTP response: a `str` is sent as plain text, what is neither text nor bytes nor an iterator as JSON."""
+    """An HTTP response: a `str` is sent as plain text, what is neither text nor bytes nor an iterator as JSON. A header
+    whose value is a list is sent once for each item."""
 
-    def __init__(self, body: Any = b"", status: int = 200, headers: Mapping[str, str] | None = None) -> None:
+    def __init__(self, body: Any = b"", status: int = 200, headers: Mapping[str, str | list[str]] | None = None) -> None:
         if not isinstance(status, int) or not 100 <= status <= 999:
             raise ValueError(f"the status is {status!r}; it must be between 100 and 999")
         self.status = status

@@ -67,7 +67,7 @@ class Interfaces(unittest.TestCase):
 
     def test_every_name_of_the_sdk_is_known(self) -> None:
         offered = {name for names in build.INTERFACES.values() for name in names}
-        without = {"Change", "Denied", "HttpError", "Invalid", "Json", "Message", "NumaxError", "Peer", "Quota", "Request", "Response"}
+        without = {"Change", "Denied", "HttpError", "Invalid", "Json", "Message", "NumaxError", "Peer", "Quota", "Request", "wsgi", "Response"}
         without |= {"Unavailable", "Value", "id", "in_turns", "on_peer", "turn"}
         self.assertEqual(set(numax.__all__), offered | without)
         self.assertLess(set(build.REGISTERED), set(numax.__all__))

@@ -219,6 +219,8 @@ def handlers(entry: Source, used: set[str]) -> set[str]:
             if isinstance(node, ast.AsyncFunctionDef):
                 raise Wrong(f"{entry.at(node)}: {node.name} is async; numax calls plain functions: write `def {node.name}`.")
             found.add(HANDLERS[node.name])
+        elif isinstance(node, ast.Assign) and any(isinstance(name, ast.Name) and name.id == "http" for name in node.targets):
+            found.add(HANDLERS["http"])  # `http = numax.wsgi(app)`
     if not found:
         raise Wrong(
             f"{entry.shown} has nothing that numax calls. Write for example:\n"

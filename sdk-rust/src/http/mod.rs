@@ -1,8 +1,8 @@
 //! HTTP, with the types of the crate `http`.
 //!
 //! A handler takes a [`Request`] and returns a [`Result`] of whatever [becomes an answer](IntoResponse). A body of up to
-//! 1 MiB is there before the handler runs; a larger one is read with [`RequestExt::chunks`]. What the turn has written leaves
-//! with the answer, and is taken back by an error, whatever its status.
+//! 1 MiB is there before the handler runs; a larger one is read with [`RequestExt::chunks`]. A GET or HEAD has one only
+//! with `content-length`. What the turn has written leaves with the answer, and is taken back by an error, whatever its status.
 
 pub(crate) mod body;
 mod fetch;

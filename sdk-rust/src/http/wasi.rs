@@ -41,6 +41,11 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     for (name, value) in incoming.headers().entries() {
         request = request.header(name, value);
     }
+    let is_announced = request.headers_ref().is_some_and(|headers| headers.contains_key("content-length"));
+    if !is_announced && matches!(method.as_str(), "GET" | "HEAD") {
+        // Finding a body empty takes five calls of the host.
+        return request.body(Body::default()).map_err(io::Error::other);
+    }
     let mut body =
         Incoming::new(incoming.consume(), incoming).ok_or_else(|| io::Error::other("its body was taken"))?;
     let mut bytes = Vec::new();
@@ -98,19 +103,17 @@ impl<M> Read for Incoming<M> {
 
 fn send(out: raw::ResponseOutparam, answer: Response) {
     let (head, body) = answer.into_parts();
-    let headers = raw::Fields::new();
-    for (name, value) in &head.headers {
-        if let Err(error) = headers.append(name.as_str(), value.as_bytes()) {
-            eprintln!("the header {name} was left out: {error}");
-        }
-    }
+    let mut headers: Vec<_> =
+        head.headers.iter().map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect();
     if !body.is_stream() && !head.headers.contains_key("content-length") {
         // A known length spares the client the chunks.
-        let _ = headers.append("content-length", body.bytes.len().to_string().as_bytes());
+        headers.push(("content-length".to_owned(), body.bytes.len().to_string().into()));
     }
-    let outgoing = raw::OutgoingResponse::new(headers);
-    // Every status that the crate `http` takes is one.
-    let _ = outgoing.set_status_code(head.status.as_u16());
+    let outgoing = raw::OutgoingResponse::new(raw::Fields::from_list(&headers).unwrap_or_else(|_| allowed(&headers)));
+    if head.status != 200 {
+        // Every status that the crate `http` takes is one.
+        let _ = outgoing.set_status_code(head.status.as_u16());
+    }
     let sink = outgoing.body();
     raw::ResponseOutparam::set(out, Ok(outgoing));
     let Ok(sink) = sink else { return };
@@ -121,6 +124,17 @@ fn send(out: raw::ResponseOutparam, answer: Response) {
         return;
     }
     let _ = raw::OutgoingBody::finish(sink, None);
+}
+
+/// Those of these headers that the host takes.
+fn allowed(headers: &[(String, Vec<u8>)]) -> raw::Fields {
+    let fields = raw::Fields::new();
+    for (name, value) in headers {
+        if let Err(error) = fields.append(name, value) {
+            eprintln!("the header {name} was left out: {error}");
+        }
+    }
+    fields
 }
 
 pub(super) struct Outgoing(pub(super) OutputStream);

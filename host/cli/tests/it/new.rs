@@ -239,8 +239,13 @@ def add(item):
     numax.Set('shop:items').add(item)
     if flask.request.args.get('fail'):
         raise numax.HttpError(409)
-    return list(numax.Set('shop:items'))
+    answer = flask.make_response(flask.render_template('items.txt', items=numax.Set('shop:items')))
+    answer.set_cookie('first', flask.request.host)
+    answer.set_cookie('second', '2')
+    return answer
 ";
+    fs::create_dir(shop.join("templates")).unwrap();
+    fs::write(shop.join("templates/items.txt"), "has {{ items | join }}").unwrap();
     fs::write(shop.join("app.py"), [block.trim_start_matches("python"), route].concat()).unwrap();
     fs::write(shop.join("pyproject.toml"), "[project]\ndependencies = ['flask==3.1.2']\n").unwrap();
     numax(&shop, "build --quiet").expect(0, &[]);
@@ -248,7 +253,12 @@ def add(item):
     run.args(["run", "dist/shop.wasm", "--http", "127.0.0.1:0"]).envs(home());
     let mut node = Running::of(&shop, "node", run);
     let line = node.line("listening on http://");
-    for (item, wanted) in [("tea?fail=1", "HTTP/1.1 409"), ("a%20b", "[\"a b\"]")] {
+    for (item, wanted) in [
+        ("tea?fail=1", "HTTP/1.1 409"),
+        ("a%20b", "has a b"),
+        ("c", "set-cookie: first=test"),
+        ("c", "set-cookie: second=2"),
+    ] {
         let answer = ask(line.rsplit("http://").next().unwrap(), &format!("PUT /items/{item}"));
         assert!(answer.contains(wanted), "{answer}");
     }

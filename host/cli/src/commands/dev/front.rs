@@ -158,16 +158,17 @@ async fn forward(request: Request<Incoming>, mut state: watch::Receiver<State>) 
         let stream = timeout(START, connect).await.ok()??;
         let (mut node, connection) = client::conn::http1::handshake(TokioIo::new(stream)).await.ok()?;
         tokio::spawn(connection);
-        node.send_request(request).await.ok()
+        Some(node.send_request(request).await)
     };
-    match asked.await {
-        Some(answer) => answer.map(BodyExt::boxed_unsync),
-        None => {
-            let mut answer = whole("text/plain", "the module does not answer; the terminal says why\n");
-            *answer.status_mut() = StatusCode::BAD_GATEWAY;
-            answer
-        }
-    }
+    let (status, text) = match asked.await {
+        Some(Ok(answer)) => return answer.map(BodyExt::boxed_unsync),
+        // The error of the request's own body.
+        Some(Err(error)) if error.is_user() => (StatusCode::BAD_REQUEST, "the request's body broke off\n"),
+        _ => (StatusCode::BAD_GATEWAY, "the module does not answer; the terminal says why\n"),
+    };
+    let mut answer = whole("text/plain", text);
+    *answer.status_mut() = status;
+    answer
 }
 
 /// A body with something behind its end.

@@ -243,7 +243,7 @@ impl<'a> Session<'a> {
         let new = fingerprint(output);
         if self.fingerprint == Some(new) {
             self.screen.say(&format!(
-                "{} {}the version that runs is up to date",
+                "{} {}the module that runs is up to date",
                 self.screen.paint(32, "✓"),
                 self.changed()
             ));
@@ -286,7 +286,7 @@ impl<'a> Session<'a> {
         let names: Vec<String> = names.map(|path| path.display().to_string()).collect();
         match &names[..] {
             [] => String::new(),
-            [one] => format!("{one} changed: "),
+            [_] | [_, _] | [_, _, _] => format!("{} changed: ", names.join(", ")),
             [one, more @ ..] => format!("{one} and {} more changed: ", more.len()),
         }
     }
