@@ -9,7 +9,7 @@ use wasmparser::{
 
 use crate::surface::NotWasm;
 
-/// Bytes of a component written out, without its core modules. One of Python has some 300 KB.
+/// Bytes of a component written out, without its core modules.
 const MAX_BYTES: usize = 4 << 20;
 
 /// Composing components nests them once for each step.

@@ -46,7 +46,7 @@ impl From<BinaryReaderError> for NotWasm {
     }
 }
 
-/// Bytes that the names of a surface may take. One that imports all there is has 50 KB.
+/// Bytes that the names of a surface may take.
 const MAX_NAMES: usize = 1 << 20;
 
 /// Adds a name, and counts it: one long name of an interface stands before each of its functions.
