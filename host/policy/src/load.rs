@@ -73,7 +73,8 @@ impl Policy {
         let Ok(text) = read_regular(path) else { return Vec::new() };
         match Self::parse(&text, "") {
             Ok(policy) if !policy.allows(crate::Capability::Serve, "") => Vec::new(),
-            _ => crate::parse::routes(&text),
+            Ok(policy) => policy.http().routes.clone(),
+            Err(_) => crate::parse::routes(&text),
         }
     }
 

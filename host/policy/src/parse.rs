@@ -51,15 +51,16 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
     })
 }
 
-/// The routes in a policy, whatever else is wrong with it.
+/// The routes in a policy, whatever is wrong with it, also with their own key: the paths in all lists but those of grants.
 pub(crate) fn routes(text: &str) -> Vec<KeyPattern> {
-    let mut routes = Http::default().routes;
-    let _ = read("", text, ROOT, |root| {
-        if let Some(section) = root.get("http").and_then(|v| v.section(HTTP)) {
-            routes = http(&section).routes;
-        }
-    });
-    routes
+    let (root, _) = toml::de::DeTable::parse_recoverable(text);
+    let sections = root.get_ref().iter().filter(|(name, _)| name.get_ref() != "capabilities");
+    let values =
+        sections.filter_map(|(_, section)| section.get_ref().as_table()).flat_map(|table| table.values());
+    let words = values.filter_map(|value| value.get_ref().as_array()).flatten();
+    let paths = words.filter_map(|word| word.get_ref().as_str()).filter(|word| word.starts_with('/'));
+    let routes: Vec<_> = paths.filter_map(|path| KeyPattern::parse(path).ok()).collect();
+    if routes.is_empty() { Http::default().routes } else { routes }
 }
 
 /// A policy without a version is one of version 1.

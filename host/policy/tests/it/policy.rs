@@ -105,3 +105,18 @@ fn a_module_without_a_policy_is_told_the_command() {
     std::fs::write(path_for(&module), [0xff, 0xfe]).unwrap();
     assert!(matches!(Policy::load_beside(&module), Err(PolicyError::Read { .. })));
 }
+
+#[test]
+fn the_routes_that_a_broken_policy_means_are_found() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("policy.toml");
+    for text in [
+        "[capabilities]\ntime = tru\nlocal = [\"/x\"]\n[http]\nroutes = [\"/b/*\"]\n",
+        "[capabilities\n[htp]\nrutes = [\"/b/*\"]\n",
+        "[http]\nroutes = [\"/b/*\"\n",
+    ] {
+        std::fs::write(&file, text).unwrap();
+        let routes: Vec<_> = Policy::meant_routes(&file).iter().map(ToString::to_string).collect();
+        assert_eq!(routes, ["/b/*"], "{text}");
+    }
+}

@@ -30,6 +30,29 @@ const HEADERS: u8 = 1;
 const PUSH_PROMISE: u8 = 5;
 const CONTINUATION: u8 = 9;
 
+/// Steps that a connection keeps when room is scarce. What it has borrowed comes back only when it ends.
+const MODEST: usize = 16;
+
+/// Room that connections borrow, a permit for each step.
+pub(super) struct Spare {
+    pub(super) all: Arc<Semaphore>,
+    /// With fewer permits left it is scarce.
+    pub(super) scarce: usize,
+    /// The part of it that this connection's client may have.
+    pub(super) client: Arc<Semaphore>,
+}
+
+impl Spare {
+    fn borrow(&self) -> Option<[OwnedSemaphorePermit; 2]> {
+        Some([self.client.clone().try_acquire_owned().ok()?, self.all.clone().try_acquire_owned().ok()?])
+    }
+
+    /// Whether the rest is for the requests that are on their way when a connection is asked to end.
+    fn is_scarce(&self) -> bool {
+        self.all.available_permits() < self.scarce || self.client.available_permits() < 2 * MODEST
+    }
+}
+
 /// A connection whose frames are counted.
 pub(super) struct Pinned<S> {
     stream: S,
@@ -44,14 +67,14 @@ struct Count {
     /// Bytes of other frames since the last head.
     between: usize,
     bytes: usize,
-    spare: Arc<Semaphore>,
-    borrowed: Vec<OwnedSemaphorePermit>,
+    spare: Spare,
+    borrowed: Vec<[OwnedSemaphorePermit; 2]>,
     full: Arc<AtomicBool>,
 }
 
 impl<S> Pinned<S> {
-    /// Each permit of `spare` is more room. The flag tells when the connection should end.
-    pub(super) fn new(stream: S, spare: Arc<Semaphore>) -> (Self, Arc<AtomicBool>) {
+    /// The flag tells when the connection should end.
+    pub(super) fn new(stream: S, spare: Spare) -> (Self, Arc<AtomicBool>) {
         let (header, borrowed, full) = (Vec::new(), Vec::new(), Arc::<AtomicBool>::default());
         let count =
             Count { skip: PREFACE, header, between: 0, bytes: 0, spare, borrowed, full: full.clone() };
@@ -81,7 +104,7 @@ impl Count {
     fn head(&mut self, bytes: usize) -> Result<()> {
         self.bytes = MOST.min(self.bytes + bytes + std::mem::take(&mut self.between));
         while let Some(over @ 1..) = self.bytes.checked_sub((1 + self.borrowed.len()) * ROOM) {
-            let Ok(more) = self.spare.clone().try_acquire_owned() else {
+            let Some(more) = self.spare.borrow() else {
                 self.full.store(true, Ordering::Relaxed);
                 return if over > GRACE {
                     Err(Error::other("the client's heads take too much memory"))
@@ -90,6 +113,9 @@ impl Count {
                 };
             };
             self.borrowed.push(more);
+        }
+        if self.borrowed.len() > MODEST && self.spare.is_scarce() {
+            self.full.store(true, Ordering::Relaxed);
         }
         Ok(())
     }
@@ -135,6 +161,10 @@ mod tests {
     use crate::http::received::tests::frame;
     use tokio::io::{AsyncWriteExt, DuplexStream};
 
+    fn spare(all: usize, client: usize) -> Spare {
+        Spare { all: Semaphore::new(all).into(), scarce: all / 2, client: Semaphore::new(client).into() }
+    }
+
     /// The most memory that a server takes for 90 requests, each of which leaves a small entry in a large buffer.
     fn peak<S: AsyncRead + AsyncWrite + Unpin>(wrap: impl FnOnce(DuplexStream) -> S) -> u64 {
         let exchange = async {
@@ -161,16 +191,15 @@ mod tests {
 
     #[test]
     fn a_table_of_headers_holds_no_more_than_its_room() {
-        let (ours, plain) =
-            (peak(|stream| Pinned::new(stream, Semaphore::new(0).into()).0), peak(|stream| stream));
+        let (ours, plain) = (peak(|stream| Pinned::new(stream, spare(0, 0)).0), peak(|stream| stream));
         assert!(ours < 500_000, "{ours} bytes");
         assert!(plain > 700_000, "h2 holds only {plain} bytes by itself: counting may be needless now");
     }
 
     #[test]
     fn a_connection_borrows_room_before_it_is_asked_to_end_however_its_bytes_are_cut() {
-        let spare = Arc::new(Semaphore::new(1));
-        let (Pinned { mut count, .. }, full) = Pinned::new((), spare.clone());
+        let (Pinned { mut count, .. }, full) = Pinned::new((), spare(9, 1));
+        let spare = count.spare.client.clone();
         count.read(&[0; PREFACE]).unwrap();
         let mut heads = |number| {
             let bytes = frame(HEADERS, 5, 1, &[1; 503]).repeat(number);
@@ -180,5 +209,14 @@ mod tests {
         count.read(&frame(PUSH_PROMISE, 4, 1, &[1; 503])).unwrap_err();
         drop(count);
         assert_eq!(spare.available_permits(), 1);
+    }
+
+    #[test]
+    fn a_connection_that_has_much_is_asked_to_end_while_there_is_room_for_what_is_on_its_way() {
+        let (Pinned { mut count, .. }, full) = Pinned::new((), spare(100, 100));
+        while !full.load(Ordering::Relaxed) {
+            count.head(BUFFER).unwrap();
+        }
+        (0..100).try_for_each(|_| count.head(BUFFER)).unwrap();
     }
 }

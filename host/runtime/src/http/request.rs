@@ -99,12 +99,12 @@ impl Worker {
         if !connection.claim(grant, limit).await {
             return self.full(grant);
         }
-        let ((head, response), all) = (oneshot::channel(), connection.connection().all().clone());
+        let ((head, response), asker) = (oneshot::channel(), connection.connection().asker());
         let tls = self.certificate.is_some();
         let run = Box::pin(schedule(self.heavy.clone(), site.clone(), move |site| {
-            site.run(request, tls, head, Some(all))
+            site.run(request, tls, head, Some(asker))
         }));
-        let mut answer = self.first_of(site, connection.connection().all(), run, response, bodiless).await;
+        let mut answer = self.first_of(site, connection.connection(), run, response, bodiless).await;
         if missing {
             batch::forget(answer.headers_mut());
         }
@@ -157,7 +157,7 @@ impl Worker {
     async fn first_of(
         &self,
         site: &Arc<Site>,
-        connections: &Arc<connections::Connections>,
+        connection: &connections::Connection,
         mut run: Pin<Box<impl Future<Output = Result<(), RunError>> + Send + 'static>>,
         response: oneshot::Receiver<Head>,
         bodiless: bool,
@@ -191,13 +191,13 @@ impl Worker {
         let running = match ended {
             None => {
                 let (grant, busy, over) = (grant.clone(), self.busy.clone(), Arc::new(Notify::new()));
-                let (after, connections) = (over.clone(), connections.clone());
+                let (after, asker) = (over.clone(), connection.asker());
                 let (withdrawn, drain) = (site.withdrawn.clone(), self.config.drain);
                 let task = self.guests.spawn(async move {
                     let late = async {
                         after.notified().await;
                         let since = Instant::now();
-                        timeout(limit, connections.displaced(&grant))
+                        timeout(limit, asker.displaced(&grant))
                             .await
                             .map_or(limit, |()| since.elapsed())
                     };

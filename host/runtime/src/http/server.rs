@@ -236,8 +236,9 @@ async fn accept(
     // Dropped before the listener: then the port may be another program's.
     let _port = port;
     loop {
-        let stream = match listener.accept().await.and_then(|(stream, _)| stream.into_std()) {
-            Ok(stream) => stream,
+        let accepted = listener.accept().await.and_then(|(stream, from)| Ok((stream.into_std()?, from)));
+        let (stream, from) = match accepted {
+            Ok(accepted) => accepted,
             Err(error) => {
                 // Out of file descriptors, or a client that left again. Trying at once would spin.
                 if let Some(times) = failures.due(Instant::now()) {
@@ -248,7 +249,7 @@ async fn accept(
                 continue;
             }
         };
-        let connection = connections.admit().await;
+        let connection = connections.admit(from.ip()).await;
         let there = workers.iter().filter(|worker| !worker.sender.is_closed());
         if let Some(worker) = there.min_by_key(|worker| Arc::strong_count(&worker.load)) {
             // An error would mean that it has ended meanwhile, and the client connects again.
@@ -262,7 +263,8 @@ async fn serve(worker: Arc<Worker>, mut inbox: mpsc::UnboundedReceiver<Accepted>
     let connections = TaskTracker::new();
     tokio::spawn(sweep(worker.clone()));
     while let Some((stream, connection, load)) = inbox.recv().await {
-        let (worker, stop) = (worker.clone(), stop.clone());
+        // A token of its own: each poll locks it.
+        let (worker, stop) = (worker.clone(), stop.child_token());
         connections.spawn(async move {
             protocol::serve(worker, stream, connection, stop).await;
             drop(load);

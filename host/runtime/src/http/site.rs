@@ -1,6 +1,6 @@
 //! A module as one worker thread serves it: it makes instances, and keeps those that may serve again.
 
-use super::connections::Connections;
+use super::connections::Asker;
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::ModuleGrant;
@@ -82,12 +82,12 @@ impl Site {
         request: Request<WasiBody>,
         tls: bool,
         head: oneshot::Sender<Head>,
-        connections: Option<Arc<Connections>>,
+        asker: Option<Asker>,
     ) -> Result<(), RunError> {
         let reuse = self.module.grant().policy().http().reuse.max;
         let mut idle = match if reuse > 1 { self.waiting() } else { None } {
             Some(idle) => idle,
-            None => self.room(connections.as_deref()).await?,
+            None => self.room(asker.as_ref()).await?,
         };
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
@@ -99,9 +99,9 @@ impl Site {
             }
             e => e,
         });
-        if let (Err(RunError::Busy(_)), Some(connections)) = (&ended, connections) {
+        if let (Err(RunError::Busy(_)), Some(asker)) = (&ended, asker) {
             // The guest has run and cannot be run again, but its client is told to come back.
-            connections.close_silent(self.module.grant());
+            asker.close_request(self.module.grant());
         }
         ended?;
         idle.uses += 1;
@@ -126,13 +126,13 @@ impl Site {
         None
     }
 
-    async fn room(&self, connections: Option<&Connections>) -> Result<Idle, RunError> {
+    async fn room(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
         loop {
             let fresh = self.fresh().await;
-            let Some(connections) = connections.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
+            let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };
-            if !connections.make_room(self.module.grant()).await {
+            if !asker.make_room(self.module.grant()).await {
                 return fresh;
             }
         }

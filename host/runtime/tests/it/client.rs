@@ -51,6 +51,13 @@ impl Client {
         Client { stream: BufReader::new(stream) }
     }
 
+    /// As somebody else, from another address of the loopback.
+    pub async fn connect_as_another(addr: SocketAddr) -> Client {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+        Client { stream: BufReader::new(socket.connect(addr).await.unwrap()) }
+    }
+
     /// Sends bytes as they are.
     pub async fn send(&mut self, bytes: impl AsRef<[u8]>) {
         self.stream.get_mut().write_all(bytes.as_ref()).await.unwrap();

@@ -159,6 +159,26 @@ async fn clients_that_keep_guests_waiting_give_way_to_others() {
 }
 
 #[tokio::test]
+async fn one_client_does_not_keep_another_from_a_module() {
+    let node = Node::new();
+    let engine = new_engine(20);
+    let module = load_with(&engine, Guest::Web, "limits-greedy", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    // As many as one module may have. They wait for nobody, and are neither slow nor endless.
+    let mut greedy = Vec::new();
+    for _ in 0..16 {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/stall").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        greedy.push(client);
+    }
+    assert_eq!(get(server.addr(), "/instance").await.status(), 503);
+    let mut other = Client::connect_as_another(server.addr()).await;
+    other.request("GET", "/instance").await;
+    assert_eq!(other.head().await.unwrap().status, 200);
+}
+
+#[tokio::test]
 async fn event_streams_give_way_to_requests_of_their_module() {
     let node = Node::new();
     let engine = new_engine(10);

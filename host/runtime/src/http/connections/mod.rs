@@ -1,11 +1,17 @@
 //! The open connections: no more than there is room for, none that is idle keeps another one out, and one module's requests
 //! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
+mod client;
+
+use super::pinned::Spare;
 use crate::grant::ModuleGrant;
 use crate::shares::Supply;
 use bytes::Bytes;
+use client::{Client, Clients};
 use http_body::{Body, Frame, SizeHint};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -41,8 +47,10 @@ pub(super) struct Connections {
     /// How many are closed when one needs room. Each waits for its worker's next round: one at a time, a crowd would be let in
     /// by the hundred a second.
     ahead: usize,
-    /// See [`Pinned`](super::pinned::Pinned).
+    /// See [`Spare`].
     spare: Arc<Semaphore>,
+    scarce: usize,
+    clients: Clients,
     /// Those that are not busy, for modules to share.
     quiet: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
@@ -51,6 +59,7 @@ pub(super) struct Connections {
 }
 
 struct State {
+    client: Arc<Client>,
     /// Milliseconds from the server's start to its own.
     opened: u64,
     /// Milliseconds from the server's start to when it became idle, or [`BUSY`].
@@ -79,6 +88,8 @@ struct State {
     sent: AtomicUsize,
     /// It was told to close, so the next who needs room chooses another.
     closing: AtomicBool,
+    /// It has to, whatever it is doing: its client has too much.
+    evicted: AtomicBool,
     close: Notify,
 }
 
@@ -209,6 +220,8 @@ impl Connections {
             sockets: Arc::new(Semaphore::new(sockets)),
             ahead: limit.div_ceil(128),
             spare: Arc::new(Semaphore::new(limit / 4)),
+            scarce: limit / 8,
+            clients: Clients::new(limit.div_ceil(32)),
             quiet: Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX)),
             open: Mutex::default(),
             next: AtomicU64::new(0),
@@ -226,24 +239,32 @@ impl Connections {
     }
 
     /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
-    pub(super) async fn admit(self: &Arc<Self>) -> Connection {
-        let socket = self.take(&self.sockets, |state| state.carrier.is_none()).await;
-        let mut connection = self.enter(Some(self.take(&self.room, |_| true).await), None);
+    pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
+        let client = self.clients.at(from);
+        let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await;
+        let room = self.take(&self.room, &client, |_| true).await;
+        let mut connection = self.enter(client, Some(room), None);
         connection._socket = Some(socket);
         connection
     }
 
-    /// Takes a permit. While there is none, idle ones are closed of those that may have one.
-    async fn take(&self, of: &Arc<Semaphore>, may: impl Fn(&State) -> bool) -> OwnedSemaphorePermit {
+    /// Takes a permit for a client. While there is none, others are closed of those that may have one.
+    async fn take(
+        &self,
+        of: &Arc<Semaphore>,
+        client: &Client,
+        has: impl Fn(&State) -> bool,
+    ) -> OwnedSemaphorePermit {
         loop {
             if let Ok(permit) = of.clone().try_acquire_owned() {
                 return permit;
             }
             let now = self.now();
-            let may = |state: &State| may(state) && (state.carrier.is_some() || state.opened + NEW <= now);
+            let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
             let closing = self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
             for _ in closing..self.ahead {
-                if !self.close_stale(may) && !self.close(may, State::idle_since) {
+                if !(self.close_stale(may) || self.close(may, State::idle_since) || self.evict(client, &has))
+                {
                     break;
                 }
             }
@@ -253,26 +274,15 @@ impl Connections {
         }
     }
 
-    pub(super) fn spare(&self) -> Arc<Semaphore> {
-        self.spare.clone()
-    }
-
-    /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
-    /// answer does: else clients that are long gone could hold all of the module's instances.
-    pub(super) async fn displaced(self: &Arc<Self>, grant: &Arc<ModuleGrant>) {
-        let entry = self.enter(None, None);
-        entry.state.idle.store(BUSY, Ordering::Relaxed);
-        entry.state.endless.store(self.now(), Ordering::Relaxed);
-        *entry.state.grant() = Some(grant.clone());
-        entry.closed().await;
-    }
-
     fn enter(
         self: &Arc<Self>,
+        client: Arc<Client>,
         room: Option<OwnedSemaphorePermit>,
         carrier: Option<Arc<State>>,
     ) -> Connection {
+        client.open.fetch_add(1, Ordering::Relaxed);
         let state = Arc::new(State {
+            client,
             opened: self.now(),
             idle: AtomicU64::new(self.now()),
             waits: [AtomicU64::new(BUSY), AtomicU64::new(BUSY)],
@@ -287,6 +297,7 @@ impl Connections {
             carried: AtomicU64::new(0),
             sent: AtomicUsize::new(0),
             closing: AtomicBool::new(false),
+            evicted: AtomicBool::new(false),
             close: Notify::new(),
         });
         let id = self.next.fetch_add(1, Ordering::Relaxed);
@@ -296,17 +307,13 @@ impl Connections {
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        if !self.close_for_stream() {
+        if !self.close_stale(|_| true) {
             self.close(|_| true, State::idle_since);
         }
     }
 
     /// Closes what has been idle for long, else an idle stream: streams cost their client nothing, and must not push out
     /// connections that are about to ask.
-    pub(super) fn close_for_stream(&self) -> bool {
-        self.close_stale(|_| true)
-    }
-
     fn close_stale(&self, may: impl Fn(&State) -> bool) -> bool {
         let now = self.now();
         self.close(
@@ -315,46 +322,80 @@ impl Connections {
         ) || self.close(|state| may(state) && state.carrier.is_some(), State::idle_since)
     }
 
-    /// Closes one of a module's requests: that which has waited longest for its client, else the oldest endless answer, else a
-    /// stalled stream, else an upload if most of them are. False if there is none.
-    pub(super) fn close_silent(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let its = |state: &State| state.is_of(grant);
+    /// Closes the youngest of a client who has far more open than this one.
+    fn evict(&self, asker: &Client, may: impl Fn(&State) -> bool) -> bool {
+        let may = |state: &State| state.client.outweighs(asker) && may(state);
+        let youngest = self.choose(may, |state, now| now.saturating_sub(state.opened));
+        youngest
+            .inspect(|state| {
+                state.evicted.store(true, Ordering::Relaxed);
+                state.close.notify_one();
+            })
+            .is_some()
+    }
+
+    fn close(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
+        self.choose(may, since).inspect(|state| state.close.notify_one()).is_some()
+    }
+
+    /// The one with the least `since` among those of the largest clients that have any; it counts as closing.
+    fn choose(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> Option<Arc<State>> {
+        let (now, open) = (self.now(), self.open());
+        let (_, state) = open
+            .values()
+            .filter(|state| !state.closing.load(Ordering::Relaxed))
+            .map(|state| (since(state, now), state))
+            .filter(|(since, state)| *since != BUSY && may(state))
+            .min_by_key(|(since, state)| (Reverse(state.client.size()), *since))?;
+        state.closing.store(true, Ordering::Relaxed);
+        Some(state.clone())
+    }
+}
+
+/// A client, where its request needs room.
+#[derive(Clone)]
+pub(super) struct Asker {
+    all: Arc<Connections>,
+    client: Arc<Client>,
+}
+
+impl Asker {
+    /// Closes one of a module's requests: that which has waited longest for its client, else one of a far larger client, else the
+    /// oldest endless answer, else a stalled stream, else an upload if most of them are. False if there is none.
+    pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let (all, its) = (&self.all, |state: &State| state.is_of(grant));
         let most_upload = || {
-            let open = self.open();
+            let open = all.open();
             open.values()
                 .filter(|state| its(state))
                 .map(|state| if state.uploads() { 1 } else { -1 })
                 .sum::<i64>()
                 > 0
         };
-        self.close(its, State::idle_since)
-            || self.close(its, State::endless_since)
-            || self.close(its, State::stalled_since)
-            || most_upload() && self.close(its, State::uploads_for)
+        all.close(its, State::idle_since)
+            || all.evict(&self.client, its)
+            || all.close(its, State::endless_since)
+            || all.close(its, State::stalled_since)
+            || most_upload() && all.close(its, State::uploads_for)
     }
 
     /// The same, and lets it end.
     pub(super) async fn make_room(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let closes = self.close_silent(grant);
+        let closes = self.close_request(grant);
         if closes {
             tokio::time::sleep(RETRY).await;
         }
         closes
     }
 
-    fn close(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
-        let (now, open) = (self.now(), self.open());
-        let idle = open
-            .values()
-            .filter(|state| !state.closing.load(Ordering::Relaxed))
-            .map(|state| (since(state, now), state));
-        let longest =
-            idle.filter(|(since, state)| *since != BUSY && may(state)).min_by_key(|(since, _)| *since);
-        if let Some((_, state)) = longest {
-            state.closing.store(true, Ordering::Relaxed);
-            state.close.notify_one();
-        }
-        longest.is_some()
+    /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
+    /// answer does: else clients that are long gone could hold all of the module's instances.
+    pub(super) async fn displaced(&self, grant: &Arc<ModuleGrant>) {
+        let entry = self.all.enter(self.client.clone(), None, None);
+        entry.state.idle.store(BUSY, Ordering::Relaxed);
+        entry.state.endless.store(self.all.now(), Ordering::Relaxed);
+        *entry.state.grant() = Some(grant.clone());
+        entry.closed().await;
     }
 }
 
@@ -372,6 +413,9 @@ impl Connection {
     pub(super) async fn closed(&self) {
         loop {
             self.state.close.notified().await;
+            if self.state.evicted.load(Ordering::Relaxed) {
+                return;
+            }
             // A request may lie in its socket that a busy worker has not looked at yet. One of HTTP/2 takes two rounds.
             tokio::task::yield_now().await;
             tokio::task::yield_now().await;
@@ -386,9 +430,23 @@ impl Connection {
         }
     }
 
-    /// All connections of the server.
-    pub(super) fn all(&self) -> &Arc<Connections> {
-        &self.all
+    /// Its client.
+    pub(super) fn asker(&self) -> Asker {
+        Asker { all: self.all.clone(), client: self.state.client.clone() }
+    }
+
+    /// What it may borrow.
+    pub(super) fn spare(&self) -> Spare {
+        Spare {
+            all: self.all.spare.clone(),
+            scarce: self.all.scarce,
+            client: self.state.client.spare.clone(),
+        }
+    }
+
+    /// Closes something for one of its streams. False if nothing gives way.
+    pub(super) fn close_for_stream(&self) -> bool {
+        self.all.close_stale(|_| true) || self.all.evict(&self.state.client, |_| true)
     }
 
     /// Lets one of its streams in, if there is room.
@@ -396,7 +454,7 @@ impl Connection {
         let room = [&self.all.room, &self.state.own]
             .iter()
             .find_map(|room| Arc::clone(room).try_acquire_owned().ok())?;
-        Some(self.all.enter(Some(room), Some(self.state.clone())))
+        Some(self.all.enter(self.state.client.clone(), Some(room), Some(self.state.clone())))
     }
 
     /// The same, also if room can be made soon. Streams do not queue for it, as thousands of them
@@ -406,7 +464,7 @@ impl Connection {
             if let Some(room) = self.room_for_stream() {
                 return Some(room);
             }
-            if !self.all.close_for_stream() {
+            if !self.close_for_stream() {
                 break;
             }
             tokio::time::sleep(RETRY).await;
@@ -442,6 +500,7 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.all.open().remove(&self.id);
+        self.state.client.open.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -457,7 +516,7 @@ impl Request {
     pub(super) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
         while !all.quiet.take(&grant.held().connections, state.weight()) {
-            if !all.make_room(grant).await {
+            if !self.connection.asker().make_room(grant).await {
                 return false;
             }
         }

@@ -1,9 +1,11 @@
 use super::*;
 
+const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
 #[tokio::test]
 async fn what_has_not_been_sent_keeps_a_connection_open() {
     let all = Connections::new(1);
-    let connection = Arc::new(all.admit().await);
+    let connection = Arc::new(all.admit(HERE).await);
     let request = connection.begin();
     let policy = numax_policy::Policy::default_denied();
     assert!(request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
@@ -20,7 +22,7 @@ async fn what_has_not_been_sent_keeps_a_connection_open() {
 #[tokio::test]
 async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
     let all = Connections::new(3);
-    let (carrier, young) = (all.admit().await, all.admit().await);
+    let (carrier, young) = (all.admit(HERE).await, all.admit(HERE).await);
     // However slowly this test runs.
     young.state.idle.store(BUSY / 2, Ordering::Relaxed);
     carrier.state.idle.store(BUSY / 4, Ordering::Relaxed);
@@ -38,20 +40,20 @@ async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
 #[tokio::test]
 async fn the_one_that_has_been_idle_longest_makes_room() {
     let all = Connections::new(2);
-    let first = Arc::new(all.admit().await);
+    let first = Arc::new(all.admit(HERE).await);
     let busy = first.begin();
     let policy = numax_policy::Policy::default_denied();
     assert!(busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
-    let second = Arc::new(all.admit().await);
+    let second = Arc::new(all.admit(HERE).await);
     let third = tokio::spawn({
         let all = all.clone();
-        async move { all.admit().await }
+        async move { all.admit(HERE).await }
     });
     second.closed().await;
     drop(second);
     let third = third.await.unwrap();
     // Both are taken: the new one is idle, the first has its request.
-    let fourth = tokio::spawn(async move { all.admit().await });
+    let fourth = tokio::spawn(async move { all.admit(HERE).await });
     third.closed().await;
     drop((third, busy, first));
     fourth.await.unwrap();
@@ -61,7 +63,7 @@ async fn the_one_that_has_been_idle_longest_makes_room() {
 async fn connections_that_are_about_to_ask_leave_room_for_streams() {
     let (all, mut open) = (Connections::new(64), Vec::new());
     let mut cx = Context::from_waker(std::task::Waker::noop());
-    while let Poll::Ready(young) = std::pin::pin!(all.admit()).poll(&mut cx) {
+    while let Poll::Ready(young) = std::pin::pin!(all.admit(HERE)).poll(&mut cx) {
         young.state.idle.store(BUSY / 2, Ordering::Relaxed);
         open.push(young);
     }
@@ -71,11 +73,11 @@ async fn connections_that_are_about_to_ask_leave_room_for_streams() {
 #[tokio::test]
 async fn an_upload_that_moves_outlasts_streams_that_came_later() {
     let all = Connections::new(3);
-    let carrier = all.admit().await;
+    let carrier = all.admit(HERE).await;
     let [upload, silent] = [(); 2].map(|()| carrier.room_for_stream().unwrap());
     tokio::time::sleep(Duration::from_millis(2)).await;
     upload.silence(Side::Request).moved();
-    assert!(all.close_for_stream());
+    assert!(carrier.close_for_stream());
     let closing = [&carrier, &upload, &silent].map(|it| it.state.closing.load(Ordering::Relaxed));
     assert_eq!(closing, [false, false, true]);
 }
@@ -83,25 +85,25 @@ async fn an_upload_that_moves_outlasts_streams_that_came_later() {
 #[tokio::test]
 async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests() {
     let all = Connections::new(10);
-    let carrier = all.admit().await;
+    let carrier = all.admit(HERE).await;
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
     let [upload, stream] =
-        [all.admit().await, carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
+        [all.admit(HERE).await, carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
     for request in [&upload, &stream] {
         assert!(request.claim(&grant, Duration::MAX).await);
     }
-    assert!(!all.close_silent(&grant));
+    assert!(!carrier.asker().close_request(&grant));
     let (sending, taking) =
         (upload.connection().silence(Side::Request), stream.connection().silence(Side::Answer));
     taking.begins(Duration::ZERO);
     tokio::time::sleep(Duration::from_millis(STALL)).await;
-    assert!(all.close_silent(&grant));
+    assert!(carrier.asker().close_request(&grant));
     stream.connection().closed().await;
     tokio::time::sleep(Duration::from_millis(SILENCE)).await;
     sending.begins(Duration::ZERO);
     taking.ends();
-    assert!(!all.close_silent(&grant), "uploads are not the most");
+    assert!(!carrier.asker().close_request(&grant), "uploads are not the most");
     drop(stream);
-    assert!(all.close_silent(&grant));
+    assert!(carrier.asker().close_request(&grant));
     upload.connection().closed().await;
 }

@@ -1,0 +1,82 @@
+//! Clients, told apart by their address: one who has far more open than another makes room for that one.
+//!
+//! It decides only who gives way when there is no room. So a proxy, from which all come, may have all there is.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use tokio::sync::Semaphore;
+
+/// Connections and streams that tell no client from another: a browser opens six.
+const FEW: usize = 8;
+
+/// Everybody at one address of IPv4, or in one network of IPv6.
+pub(super) struct Client {
+    /// Its connections, its streams, and guests that go on after answering it.
+    pub(super) open: AtomicUsize,
+    /// Its part of what connections may borrow.
+    pub(super) spare: Arc<Semaphore>,
+}
+
+impl Client {
+    /// Whether it gives way to the other, whatever it is doing. The two do not change places by that.
+    pub(super) fn outweighs(&self, other: &Client) -> bool {
+        self.open.load(Ordering::Relaxed) > 2 * other.open.load(Ordering::Relaxed) + FEW
+    }
+
+    /// Larger for one that has much more open.
+    pub(super) fn size(&self) -> u32 {
+        (self.open.load(Ordering::Relaxed) / FEW + 1).ilog2()
+    }
+}
+
+/// The clients that are there.
+pub(super) struct Clients {
+    known: Mutex<HashMap<IpAddr, Weak<Client>>>,
+    spare: usize,
+}
+
+impl Clients {
+    /// Each may borrow so much.
+    pub(super) fn new(spare: usize) -> Clients {
+        Clients { known: Mutex::default(), spare }
+    }
+
+    pub(super) fn at(&self, address: IpAddr) -> Arc<Client> {
+        let address = match address.to_canonical() {
+            // One machine may choose among all addresses of its network.
+            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+            address => address,
+        };
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(client) = known.get(&address).and_then(Weak::upgrade) {
+            return client;
+        }
+        if known.len() == known.capacity() {
+            known.retain(|_, client| client.strong_count() > 0);
+            // So that as many new ones come before the next pass.
+            let there = known.len();
+            known.reserve(there);
+        }
+        let client = Arc::new(Client { open: 0.into(), spare: Arc::new(Semaphore::new(self.spare)) });
+        known.insert(address, Arc::downgrade(&client));
+        client
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_network_of_ipv6_is_one_client_and_those_that_have_left_are_forgotten() {
+        let clients = Clients::new(0);
+        let same =
+            |a: &str, b: &str| Arc::ptr_eq(&clients.at(a.parse().unwrap()), &clients.at(b.parse().unwrap()));
+        assert!(same("2001:db8::1", "2001:db8::2") && same("::ffff:10.0.0.1", "10.0.0.1"));
+        assert!(!same("2001:db8::1", "2001:db8:0:1::1") && !same("::ffff:10.0.0.1", "::ffff:10.0.0.2"));
+        (0..10_000).for_each(|bits| drop(clients.at(std::net::Ipv4Addr::from_bits(bits).into())));
+        assert!(clients.known.lock().unwrap().len() < 100);
+    }
+}
