@@ -53,7 +53,7 @@ pub struct Config {
     pub transfer_patience_ms: u64,
     /// How long a node that began empty waits for a first peer, in milliseconds.
     pub join_patience_ms: u64,
-    /// To how many links a batch is pushed at most. None: max(3, ceil(log2 N) + 1) for N members.
+    /// To how many peers that listen a batch is pushed at most. None: max(3, ceil(log2 N) + 1) for N members.
     pub fanout: Option<usize>,
 }
 

@@ -150,15 +150,11 @@ impl Link {
     }
 
     /// Of each origin of which the peer has more than we have, the number of the first batch that is lacking.
-    pub(crate) fn lacking(&mut self, have: impl Fn(&Origin) -> u64) -> VersionVector {
-        let lacks = |(origin, seq): &(&_, u64)| *seq > have(origin);
-        let from: VersionVector =
-            self.ahead.iter().filter(lacks).map(|(origin, _)| (*origin, have(origin) + 1)).collect();
-        if from.is_empty() {
-            self.ahead = VersionVector::default();
-            (self.behind, self.more) = (false, false);
-        }
-        from
+    pub(crate) fn lacking(&self, have: impl Fn(&Origin) -> u64) -> impl Iterator<Item = (Origin, u64)> {
+        let first = move |(origin, seq): (&Origin, u64)| {
+            Some(have(origin)).filter(|have| seq > *have).map(|have| (*origin, have + 1))
+        };
+        self.ahead.iter().filter_map(first)
     }
 
     pub(crate) fn view(&self, link: LinkId) -> Option<PeerView> {

@@ -30,6 +30,8 @@ pub(crate) struct Route {
     pruned: Vec<LinkId>,
     /// The newest batch that any link has pushed.
     newest: Option<Dot>,
+    /// It was needed again since it was made, or since routes were last forgotten.
+    used: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -55,11 +57,15 @@ pub(crate) enum Arrival {
 impl Routes {
     /// A writer's route. A new one has all links as children.
     pub(crate) fn of(&mut self, writer: NodeId, rng: &mut impl Rng) -> &mut Route {
-        // Peers can name any number of writers. One that is forgotten begins anew.
+        // Writers come and go, and peers can name any number of them. One that is forgotten begins anew.
         if self.by_writer.len() >= MAX_MEMBERS && !self.by_writer.contains_key(&writer) {
-            self.by_writer.pop_last();
+            let mut kept = 0;
+            self.by_writer.retain(|_, route| {
+                kept += usize::from(route.used);
+                std::mem::take(&mut route.used) && kept <= MAX_MEMBERS / 2
+            });
         }
-        self.by_writer.entry(writer).or_insert_with(|| {
+        self.by_writer.entry(writer).and_modify(|route| route.used = true).or_insert_with(|| {
             let mut children = self.links.clone();
             children.shuffle(rng);
             Route { children, ..Route::default() }

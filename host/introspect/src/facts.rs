@@ -21,6 +21,10 @@ pub struct NodeFacts {
     pub state: NodeState,
     /// What somebody should look at.
     pub troubles: Vec<Trouble>,
+    /// The name of its cluster, if it is part of one.
+    pub cluster: Option<String>,
+    /// When its certificate ends then, in Unix milliseconds.
+    pub certificate_end_ms: Option<u64>,
     /// Where it is reached, by what for.
     pub listeners: BTreeMap<&'static str, String>,
     /// Its datastore's folder.

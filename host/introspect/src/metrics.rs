@@ -41,6 +41,9 @@ const METRICS: &[Metric] = &[
     ("disk_free_bytes", "gauge", "Bytes that are free on the datastore's disk.", |facts| {
         facts.node.disk_free.map(one).unwrap_or_default()
     }),
+    ("certificate_end_timestamp_seconds", "gauge", "When the node's certificate ends.", |facts| {
+        facts.node.certificate_end_ms.map(|ms| one(ms / 1000)).unwrap_or_default()
+    }),
     ("peers_connected", "gauge", "Members of the cluster with a link to this one.", |facts| {
         one(linked(&facts.members))
     }),

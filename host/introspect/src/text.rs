@@ -26,6 +26,9 @@ impl Display for NodeFacts {
         if let Some(id) = &self.id {
             writeln!(f, "id         {id}")?;
         }
+        if let Some(cluster) = &self.cluster {
+            writeln!(f, "member of  {cluster}")?;
+        }
         for (what, address) in &self.listeners {
             writeln!(f, "{what:<10} {address}")?;
         }

@@ -48,6 +48,7 @@ pub struct Credentials {
     source: Option<Arc<(PathBuf, TlsFiles)>>,
     certified: Arc<CertifiedKey>,
     roots: Arc<RootCertStore>,
+    begins: SystemTime,
     expires: SystemTime,
     loopback_only: bool,
     reset_key: Arc<ring::hmac::Key>,
@@ -87,7 +88,8 @@ impl Credentials {
     ///
     /// # Errors
     /// A file is missing, corrupt or exposed; certificate and key do not belong together; the certificate is not valid
-    /// under the authority, or has expired; the datastore has another key.
+    /// under the authority; the datastore has another key. One that has expired is no error: peers refuse it, and the node
+    /// serves its own clients until it is renewed.
     pub fn from_files(datastore: &Path, tls: &TlsFiles) -> Result<Self, IdentityError> {
         let key = match &tls.key {
             Some(path) => NodeKey::adopt(datastore, path)?,
@@ -131,6 +133,14 @@ impl Credentials {
     /// When the node's certificate ends.
     pub fn expires(&self) -> SystemTime {
         self.expires
+    }
+
+    /// Why peers refuse the certificate at this time, if their clocks agree with ours.
+    pub fn out_of_date(&self) -> Option<crate::Refusal> {
+        match SystemTime::now() {
+            now if now < self.begins => Some(crate::Refusal::NotYetValid),
+            now => (now > self.expires).then_some(crate::Refusal::Expired),
+        }
     }
 
     /// Whether only loopback addresses may be used with them.
@@ -184,8 +194,11 @@ impl Credentials {
         let roots = Arc::new(roots);
 
         let (end_entity, intermediates) = split(&chain, certificate_path)?;
+        let within = SystemTime::now().max(info.not_before).min(info.not_after);
+        let within =
+            UnixTime::since_unix_epoch(within.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
         for role in [Role::Acceptor, Role::Dialer] {
-            verify_chain(role, &roots, end_entity, intermediates, UnixTime::now()).map_err(|refusal| {
+            verify_chain(role, &roots, end_entity, intermediates, within).map_err(|refusal| {
                 let (path, authority) = (certificate_path.to_owned(), authority_path.to_owned());
                 IdentityError::NotTrusted { path, authority, detail: refusal.to_string() }
             })?;
@@ -203,6 +216,7 @@ impl Credentials {
             source: None,
             certified,
             roots,
+            begins: info.not_before,
             expires,
             loopback_only: false,
             reset_key,

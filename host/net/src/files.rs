@@ -84,7 +84,10 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, IdentityError> {
 
 /// The lines of a list with their numbers, without comments (`#`) and empty ones.
 pub(crate) fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let bare = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
+    let bare = text
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .map(|line| line.split('#').next().unwrap_or_default().trim());
     (1..).zip(bare).filter(|(_, line)| !line.is_empty())
 }
 

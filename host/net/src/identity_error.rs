@@ -123,8 +123,8 @@ pub enum IdentityError {
     },
     /// The datastore has kept another cluster's name than the one given.
     #[error(
-        "the datastore belongs to cluster `{kept}`, not to `{given}`: use another datastore, or remove {} to merge all its \
-         data into `{given}`",
+        "the datastore belongs to cluster `{kept}`, not to `{given}`: use another datastore, empty or with a restored \
+         snapshot. Removing {} would merge all its data into `{given}`",
         path.display()
     )]
     OtherCluster {
@@ -139,6 +139,12 @@ pub enum IdentityError {
     #[error("{} is certified by another authority: check --ca and --data", path.display())]
     OtherAuthority {
         /// The datastore.
+        path: PathBuf,
+    },
+    /// A running node finds a certificate that it cannot change to.
+    #[error("{} is of another key or authority than this node started with: restart the node to use it", path.display())]
+    NeedsRestart {
+        /// The certificate's file.
         path: PathBuf,
     },
     /// A revoked node asks for a certificate.

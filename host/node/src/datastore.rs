@@ -119,23 +119,15 @@ impl Datastore {
         let deterministic = self.deterministic.clone();
         let opening = tokio::task::spawn_blocking(move || {
             let node = match &deterministic {
-                None => {
-                    let key = NodeKey::load_or_create(&path)?;
-                    if let Some(name) = cluster {
-                        let was_used = ClusterName::of(&path)?.is_none()
-                            && matches!(numax_replica::engine_of(&path), Ok(Some(_)));
-                        name.keep_in(&path)?;
-                        if was_used {
-                            tracing::warn!(
-                                "{} was used without a cluster's name; what it holds is now shared with all of {name}",
-                                path.display()
-                            );
-                        }
-                    }
-                    key.id()
-                }
+                None => NodeKey::load_or_create(&path)?.id(),
                 Some(world) => world.node_id(),
             };
+            // Another name is refused at once. A first one is written only by who has got the datastore.
+            let mut cluster = cluster.filter(|_| deterministic.is_none());
+            if cluster.is_some() && ClusterName::of(&path)?.is_some() {
+                cluster.take().map(|name| name.keep_in(&path)).transpose()?;
+            }
+            let was_used = matches!(numax_replica::engine_of(&path), Ok(Some(_)));
             let failed = |source: OpenError| NodeError::Datastore { path: path.clone(), source };
             let engine = match engine {
                 Some(engine) => engine,
@@ -165,6 +157,15 @@ impl Datastore {
                 ..ReplicaConfig::new(&path, node)
             };
             let replica = Replica::open(config).map_err(failed)?;
+            if let Some(name) = cluster {
+                name.keep_in(&path)?;
+                if was_used {
+                    tracing::warn!(
+                        "{} was used without a cluster's name; what it holds is now shared with all of {name}",
+                        path.display()
+                    );
+                }
+            }
             Ok(Open { replica, node, log_budget: op_log_budget })
         });
         match opening.await {

@@ -21,10 +21,11 @@ impl NodeConfig {
 }
 
 /// The sources that have something to look at. The peers of the settings count whatever the modes are;
-/// `invited` came with `numax join`.
+/// `invited` came with `numax join`, and `named` says whether the cluster has a name.
 pub(crate) fn sources(
     config: &NodeConfig,
     mut invited: Vec<PeerAddr>,
+    named: bool,
 ) -> Result<Vec<Box<dyn PeerDiscovery>>, NodeError> {
     let mut peers = config.peers.value.clone();
     let asked = |mode| config.discovery.value.contains(&mode);
@@ -42,6 +43,8 @@ pub(crate) fn sources(
         let missing =
             || wrong(config, "`file` needs a path: give --discovery-file, or `file` under [discovery]");
         sources.push(Box::new(FileWatchDiscovery(config.discovery_file.value.clone().ok_or_else(missing)?)));
+    } else if config.discovery_file.value.is_some() {
+        tracing::warn!("{}: it is not read without the discovery mode `file`", config.discovery_file.source);
     }
     if asked(DiscoveryMode::DnsSrv) {
         let missing =
@@ -49,6 +52,11 @@ pub(crate) fn sources(
         sources.push(dns_srv(config, config.discovery_name.value.as_ref().ok_or_else(missing)?)?);
     }
     if asked(DiscoveryMode::Mdns) {
+        if !named {
+            let what = "`mdns` would find every app without a name, and merge their data: name this one with --cluster, or \
+                        `cluster` under [network]";
+            return Err(wrong(config, what));
+        }
         #[cfg(feature = "mdns")]
         sources.push(Box::new(numax_net::discovery::MdnsDiscovery::default()));
         #[cfg(not(feature = "mdns"))]

@@ -21,7 +21,8 @@ pub enum NodeError {
     Identity(#[from] IdentityError),
     /// The cluster would be open to other machines, and nobody said whom to trust.
     #[error(
-        "{reason}, so this node needs a certificate by your own authority; make both in two commands:\n  \
+        "{reason}, so this node needs a certificate by your own authority. If there is one, `numax ca invite` on its machine \
+         prints a line to run here. For the first node of a cluster, make both:\n  \
          numax ca init ./ca\n  \
          numax ca issue --ca ./ca --datastore {}",
         datastore.display()

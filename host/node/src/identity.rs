@@ -15,13 +15,20 @@ pub(crate) fn credentials(config: &NodeConfig, datastore: &Path) -> Result<Crede
         key: config.tls_key.value.clone(),
         authority: config.tls_ca.value.clone(),
     };
-    let given = files.certificate.is_some() || files.key.is_some() || files.authority.is_some();
-    if given || Credentials::present(datastore) {
-        return Ok(Credentials::from_files(datastore, &files)?);
+    match is_certified(config, datastore)? {
+        true => Ok(Credentials::from_files(datastore, &files)?),
+        false => Ok(Credentials::for_loopback(datastore)?),
     }
-    match outside(config) {
-        None => Ok(Credentials::for_loopback(datastore)?),
-        Some(reason) => Err(NodeError::NeedsCertificate { reason, datastore: datastore.to_path_buf() }),
+}
+
+/// Whether the operator has given the node a certificate. An error if it needs one and has none.
+pub(crate) fn is_certified(config: &NodeConfig, datastore: &Path) -> Result<bool, NodeError> {
+    let given = [&config.tls_cert, &config.tls_key, &config.tls_ca].iter().any(|file| file.value.is_some());
+    match (given || Credentials::present(datastore), outside(config)) {
+        (false, Some(reason)) => {
+            Err(NodeError::NeedsCertificate { reason, datastore: datastore.to_path_buf() })
+        }
+        (certified, _) => Ok(certified),
     }
 }
 

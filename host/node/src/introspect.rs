@@ -9,6 +9,7 @@ use numax_introspect::{
     RuntimeControl, RuntimeIntrospection, SettingFacts, Trouble, ValueFacts, ValueQuery,
 };
 use numax_net::ca::days_left;
+use numax_net::{NetHandle, Troubles};
 use numax_policy::PolicyError;
 use numax_replica::Health;
 use numax_rest::RestError;
@@ -37,6 +38,24 @@ fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
     Trouble { what: what.to_owned(), next: next.to_owned() }
 }
 
+fn of_network(net: &NetHandle) -> Vec<Trouble> {
+    let trouble = |what: &str, next: String| Trouble { what: what.to_owned(), next };
+    let Troubles { files, ended, alone } = net.troubles();
+    let ends = net.certificate_ends();
+    let certificate = days_left(ends).map(|days| match ends > SystemTime::now() {
+        true => format!("its certificate ends within {} days", days + 1),
+        false => "its certificate has expired, and no peer takes it".to_owned(),
+    });
+    let renew = "renew it with `numax ca renew`, or with a new `numax ca invite` and `numax join`";
+    let all = [
+        alone.map(|why| trouble("none of its peers is connected", why)),
+        ended.map(|why| trouble("a peer has refused it", why)),
+        certificate.map(|what| trouble(&what, renew.to_owned())),
+        files.map(|why| trouble("a file of its identity is not in force", why)),
+    ];
+    all.into_iter().flatten().collect()
+}
+
 #[async_trait::async_trait]
 impl RuntimeIntrospection for Modules {
     fn node(&self) -> NodeFacts {
@@ -63,15 +82,7 @@ impl RuntimeIntrospection for Modules {
             });
         }
         troubles.extend(open.and_then(|open| open.replica.trouble()).map(of_datastore));
-        let lives =
-            |peer: &numax_runtime::PeerView| matches!(peer.state, PeerState::Alive | PeerState::Suspect);
-        if !config.peers.value.is_empty() && !node.peers().iter().any(lives) {
-            let peers: Vec<_> = config.peers.value.iter().map(ToString::to_string).collect();
-            troubles.push(Trouble {
-                what: "none of its peers is connected".to_owned(),
-                next: format!("see that {} can be reached over UDP or TCP", peers.join(", ")),
-            });
-        }
+        troubles.extend(node.net().into_iter().flat_map(of_network));
         let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
         if dead > 0 {
             troubles.push(Trouble {
@@ -82,12 +93,6 @@ impl RuntimeIntrospection for Modules {
                 next: "`numax peers` says which".to_owned(),
             });
         }
-        if let Some(days) = node.net().and_then(|net| days_left(net.certificate_ends())) {
-            troubles.push(Trouble {
-                what: format!("its certificate ends within {} days", days + 1),
-                next: "renew it with `numax ca renew`".to_owned(),
-            });
-        }
         for (name, status) in &modules {
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
                 let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
@@ -95,7 +100,7 @@ impl RuntimeIntrospection for Modules {
             }
         }
         let cluster = node.cluster_address().and_then(|address| address.listen);
-        let http = self.http_address().map(|address| config.http_url(address));
+        let http = self.http_address().map(|address| config.http_url(config.http_front.unwrap_or(address)));
         let listeners = [("http", http), ("cluster", cluster.map(|address| address.to_string()))];
         let disk = numax_os::files::Space::of(node.datastore());
         NodeFacts {
@@ -105,6 +110,8 @@ impl RuntimeIntrospection for Modules {
             started_ms: ms(self.started()),
             state,
             troubles,
+            cluster: node.net().map(|net| net.cluster().to_string()),
+            certificate_end_ms: node.net().map(|net| ms(net.certificate_ends())),
             listeners: listeners
                 .into_iter()
                 .filter_map(|(name, at)| Some((name, at?)))
@@ -119,7 +126,7 @@ impl RuntimeIntrospection for Modules {
 
     fn members(&self) -> Vec<MemberFacts> {
         let net = self.node().net();
-        let links = net.map(numax_net::NetHandle::links).unwrap_or_default();
+        let links = net.map(NetHandle::links).unwrap_or_default();
         let link = |node| links.iter().find(|link| link.peer == node);
         let member = |peer: numax_runtime::PeerView| MemberFacts {
             id: peer.id.to_string(),

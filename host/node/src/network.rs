@@ -17,11 +17,20 @@ pub(crate) async fn start(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, 
 fn start_blocking(in_force: Receiver<NodeConfig>) -> Result<(NetHandle, NetEvents, bool), NodeError> {
     let config = &in_force.borrow().clone();
     let datastore = &config.datastore.value;
-    let sources = discovery::sources(config, numax_net::join::first_peers(datastore)?)?;
+    if let Some(at) = &config.advertise.value
+        && at.host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_unspecified())
+    {
+        let source = &config.advertise.source;
+        return Err(NodeError::Setting(format!(
+            "{source}: nobody can dial {at}; name the address that other nodes use"
+        )));
+    }
+    let name = ClusterName::of(datastore)?;
+    let sources = discovery::sources(config, numax_net::join::first_peers(datastore)?, name.is_some())?;
     let mut settings = NetConfig {
         listen: config.listen.value.map(Into::into),
         advertise: config.advertise.value.clone(),
-        cluster: ClusterName::of(datastore)?.unwrap_or_default(),
+        cluster: name.unwrap_or_default(),
         allowed: config.allowed_peers.value.clone(),
         ..NetConfig::new(credentials(config, datastore)?)
     };

@@ -25,6 +25,9 @@ const NEWS_MS: u64 = 5_000;
 /// How long a member that is gone is remembered, and dialled now and then.
 const REMEMBER_MS: u64 = 24 * 60 * 60 * 1_000;
 
+/// The same in a table that is half full: those who are gone must not keep newcomers out.
+const CROWDED_MS: u64 = 10 * 60 * 1_000;
+
 /// After its second refuted accusation a node does not accuse that member for so long; after each further one about twice as long.
 const BELIEVE_MS: u64 = 4_000;
 
@@ -132,9 +135,15 @@ pub(crate) struct Table {
     living: usize,
     /// Those of them that are suspect, and perhaps some that were.
     suspects: BTreeSet<NodeId>,
+    /// Whether the node whose table this is can be dialled.
+    pub(crate) listens: bool,
 }
 
 impl Table {
+    pub(crate) fn new(listens: bool) -> Self {
+        Self { listens, ..Self::default() }
+    }
+
     pub(crate) fn get(&self, node: NodeId) -> Option<&Member> {
         self.members.get(&node)
     }
@@ -200,7 +209,7 @@ impl Table {
     }
 
     fn suspect(&mut self, now: Millis, node: NodeId, accusers: &[Accuser]) -> Taken {
-        let others = self.living;
+        let others = self.witnesses(node);
         let Some(member) = self.members.get_mut(&node) else { return Taken::Old };
         if member.state == State::Alive {
             member.become_state(State::Suspect, now);
@@ -213,6 +222,14 @@ impl Table {
         let time = time_to_object(member.accusers.len(), others);
         member.verdict = member.verdict.min(member.since.plus(time));
         Taken::News
+    }
+
+    /// How many nodes, this one included, can have a link with a member and tell the others of it: counted as far as it matters.
+    fn witnesses(&self, node: NodeId) -> usize {
+        let others = self.living().filter(|(other, member)| *other != node && member.profile.listens());
+        let listeners = usize::from(self.listens) + others.take(MAX_ACCUSERS).count();
+        let listens = self.get(node).is_some_and(|member| member.profile.listens());
+        if listens && listeners > 0 { self.living } else { listeners }
     }
 
     /// We got no answer from this member.
@@ -266,15 +283,25 @@ impl Table {
 
     /// Forgets those that are gone for long, and names them.
     pub(crate) fn forget(&mut self, now: Millis) -> impl Iterator<Item = NodeId> {
+        let remember = if self.members.len() > MAX_MEMBERS / 2 { CROWDED_MS } else { REMEMBER_MS };
         let long_gone = move |_: &NodeId, member: &mut Member| {
-            !member.state.lives() && now.since(member.since) >= REMEMBER_MS
+            !member.state.lives() && now.since(member.since) >= remember
         };
         self.members.extract_if(.., long_gone).map(|(node, _)| node)
     }
 
-    /// Those that are gone and may come back.
-    pub(crate) fn lost(&self) -> Vec<NodeId> {
-        self.iter().filter(|(_, member)| !member.state.lives()).map(|(node, _)| node).collect()
+    /// Those that are gone and have an address that no living member has taken over; the last to go first.
+    pub(crate) fn lost(&self, own: &Profile) -> Vec<NodeId> {
+        if self.living == self.members.len() {
+            return Vec::new();
+        }
+        let taken: BTreeSet<&String> =
+            self.living().flat_map(|(_, member)| member.profile.addresses()).chain(own.addresses()).collect();
+        let replaced = |member: &Member| member.profile.addresses().iter().all(|at| taken.contains(at));
+        let mut lost: Vec<_> =
+            self.iter().filter(|(_, member)| !member.state.lives() && !replaced(member)).collect();
+        lost.sort_by_key(|(_, member)| std::cmp::Reverse(member.since));
+        lost.into_iter().map(|(node, _)| node).collect()
     }
 
     /// What we say of a member. A life that the hearer may not know is introduced first.
@@ -321,7 +348,7 @@ impl Member {
     }
 }
 
-/// How long a member has to object when it is accused by so many of those who live, itself not counted. Each accuser
+/// How long a member has to object when it is accused by so many of so many who could. Each accuser
 /// shortens it, the first ones most.
 fn time_to_object(accusers: usize, others: usize) -> u64 {
     /// 1,000 ln(n + 1)

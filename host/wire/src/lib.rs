@@ -3,8 +3,8 @@
 //! Sans-IO: this crate turns a [`Message`] into a frame and back, and knows nothing of sockets, clocks or nodes.
 //!
 //! A frame on a stream is `u32 length | u8 class | u16 type | body`, integers big-endian, the length counting what
-//! follows it. [`encode`] makes a frame without its length and [`decode`] takes one; the transport writes the length
-//! with [`frame::length_prefix`] and checks one with [`frame::length`] before it allocates anything.
+//! follows it. [`encode`] makes a frame without its length and [`decode`] takes one; the transport writes the length,
+//! and checks one before it allocates anything.
 //!
 //! Requests are answered by an [`Answer`], which may be larger than a frame. It is sent in pieces
 //! ([`Message::Piece`]), so that a receiver on a slow line sees progress, and reassembled ([`Assembly`]).

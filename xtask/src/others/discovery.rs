@@ -52,9 +52,12 @@ pub fn mdns_on_one_machine() -> Result<()> {
 pub fn mdns_without_interface() -> Result<()> {
     let lan = Lan::new(2)?;
     lan.run(1, "ip link set eth0 down && ip addr flush dev eth0")?;
-    let _nodes = nodes(&lan, &["--discovery mdns,static --peer 127.0.0.1:9001", "--discovery mdns"])?;
+    let _nodes = nodes(
+        &lan,
+        &["--cluster shop --discovery mdns,static --peer 127.0.0.1:9001", "--cluster shop --discovery mdns"],
+    )?;
     lan.run(1, "numax ca issue --data beside")?;
-    let _beside = lan.spawn(1, "numax run --data beside --listen 0.0.0.0:9001")?;
+    let _beside = lan.spawn(1, "numax run --cluster shop --data beside --listen 0.0.0.0:9001")?;
     lan.says(1, "there is no interface for multicast")?;
     lan.until("the node beside it", [1], |host| Ok(lan.peers(host)?.len() == 1))?;
     lan.run(1, "ip addr add 10.0.0.1/24 dev eth0 && ip link set eth0 up")?;

@@ -12,7 +12,7 @@ use numax_net::{AUTHORITY_FILE, CERTIFICATE_FILE, IdentityError, NodeKey};
 use serde_json::json;
 
 use super::trust::{self, InviteArgs, RenewArgs, RevokeArgs, validity};
-use super::{print, print_json};
+use super::{issued as record, print, print_json};
 use crate::exit::Failure;
 
 #[derive(Debug, Args)]
@@ -114,6 +114,9 @@ pub(crate) fn run(args: &CaArgs) -> Result<(), Failure> {
         CaCommand::Issue { ca, datastore, request, host: hosts, valid_for, out, other_cluster, json } => {
             hosts.iter().map(host).collect::<Result<Vec<_>, _>>()?;
             let options = IssueOptions { names: hosts.clone(), validity: validity(valid_for)? };
+            if *other_cluster {
+                eprintln!("a node that runs goes on trusting the old authority until it is restarted");
+            }
             if let (Some(request), Some(out)) = (request, out) {
                 return issue_for(ca, request, &options, out, *json);
             }
@@ -198,6 +201,7 @@ fn issue_for(
     let text = std::fs::read_to_string(request)
         .map_err(|error| Failure::failed(format!("cannot read {}: {error}", request.display())))?;
     let (issued, paths) = ca::issue_for(authority, &text, options, out).map_err(failed)?;
+    record::note(authority, issued.node, &format!("was certified for {}", request.display()));
     said(&issued, &paths, as_json);
     if !as_json {
         eprintln!("next: put both files into the folder identity of that node's datastore");
@@ -227,6 +231,7 @@ fn issue(
     as_json: bool,
 ) -> Result<(), Failure> {
     let (issued, paths) = ca::issue(authority, datastore, options, out).map_err(failed)?;
+    record::note(authority, issued.node, &format!("was certified in {}", datastore.display()));
     said(&issued, &paths, as_json);
     if as_json {
         return Ok(());

@@ -6,6 +6,7 @@ pub(crate) mod check;
 pub(crate) mod config;
 pub(crate) mod dev;
 pub(crate) mod doctor;
+mod issued;
 pub(crate) mod manual;
 pub(crate) mod migrate;
 pub(crate) mod new;

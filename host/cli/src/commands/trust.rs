@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use numax_crdt::NodeId;
 use numax_net::ca::{self, Authority, IssueOptions};
 use numax_net::identity::FOLDER;
 use numax_net::join::{Invitation, InviteOptions, Token};
@@ -15,7 +14,7 @@ use numax_node::config::load;
 use numax_policy::text::parse_duration;
 use serde_json::json;
 
-use super::{print, print_json};
+use super::{issued, print, print_json};
 use crate::exit::Failure;
 use crate::settings::{self, DataArgs};
 
@@ -79,7 +78,7 @@ pub(crate) struct RenewArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
-    /// Its id, as `numax peers` lists it
+    /// Its id, as `numax peers` and issued.txt in the authority's folder list it, or eight digits of that and more
     #[arg(value_name = "NODE")]
     node: String,
     /// Folder of the authority
@@ -100,6 +99,13 @@ pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
         certificate: IssueOptions { validity: validity(&args.valid_for)?, ..IssueOptions::default() },
     };
     let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
+    match &options.cluster {
+        Some(name) => eprintln!("inviting into the cluster `{name}`"),
+        None => eprintln!("inviting into a cluster without a name; if yours has one, give it with --cluster"),
+    }
+    if options.peers.is_empty() {
+        eprintln!("without --peer, each new node has to be told where the cluster is");
+    }
     block_on(async {
         let mut invitation = Invitation::new(authority, options).await.map_err(Failure::failed)?;
         eprintln!("within ten minutes, run one of these lines on each new machine; each works once:");
@@ -111,7 +117,10 @@ pub(crate) fn invite(args: &InviteArgs) -> Result<(), Failure> {
         }
         while let Some((from, result)) = invitation.serve().await {
             match result {
-                Ok(node) => eprintln!("node {node} has joined from {}", from.ip()),
+                Ok(node) => {
+                    eprintln!("node {node} has joined from {}", from.ip());
+                    issued::note(&args.ca, node, &format!("joined from {}", from.ip()));
+                }
                 Err(error) => eprintln!("{} has not joined: {error}", from.ip()),
             }
         }
@@ -167,15 +176,17 @@ pub(crate) fn renew(args: &RenewArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn revoke(args: &RevokeArgs) -> Result<(), Failure> {
-    let node: NodeId = args.node.parse().map_err(|_| {
-        Failure::usage(format!(
-            "{:?} is not a node id; `numax peers` lists them: 64 hexadecimal digits",
-            args.node
-        ))
-    })?;
     let authority = Authority::open(&args.ca).map_err(Failure::failed)?;
+    let (node, record) = issued::find(&args.ca, &args.node).map_err(Failure::usage)?;
     let list = authority.revoke(node).map_err(Failure::failed)?;
     print(&format!("revoked {node}"));
+    match record {
+        Some(record) => eprintln!("that is the node which {record}"),
+        None => eprintln!(
+            "warning: {} does not list this id; if it is mistyped, the node is still in",
+            issued::path(&args.ca).display()
+        ),
+    }
     match &args.datastore {
         Some(datastore) => {
             authority

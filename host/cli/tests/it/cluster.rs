@@ -39,7 +39,7 @@ fn a_node_is_invited_renewed_and_revoked_without_a_restart() {
     let numax = |line: &str| run(folder, &words(line));
     numax("ca init").expect(0, &[]);
     numax("ca issue --data a").expect(0, &[]);
-    let _a = Running::start(folder, "a", &words("run --data a --listen 127.0.0.1:0 --cluster shop"));
+    let mut a = Running::start(folder, "a", &words("run --data a --listen 127.0.0.1:0 --cluster shop"));
     let invite = format!(
         "ca invite --listen 127.0.0.1:0 --cluster shop --valid-for 9d --peer {}",
         address(folder, "a")
@@ -50,7 +50,7 @@ fn a_node_is_invited_renewed_and_revoked_without_a_restart() {
 
     numax("run --data b --listen 127.0.0.1:0 --cluster blog").expect(1, &["cluster `shop`, not to `blog`"]);
     let mut b = Running::start(folder, "b", &words("run --data b --listen 127.0.0.1:0 --transport tcp"));
-    b.line("its certificate ends in 8 days");
+    b.line("its certificate ends within 9 days");
     prints(folder, "status --data b", "its certificate ends within 9 days");
     assert!(prints(folder, "peers --data a", "certificate ends within 9d").contains("tcp"));
 
@@ -58,10 +58,38 @@ fn a_node_is_invited_renewed_and_revoked_without_a_restart() {
     prints(folder, "peers --data a", "certificate ends within 20d");
 
     numax("ca revoke b").expect(2, &["is not a node id"]);
-    numax(&format!("ca revoke {node}")).expect(0, &["no node knows it yet"]);
+    numax(&format!("ca revoke {}", "0".repeat(64))).expect(0, &["does not list this id"]);
+    numax(&format!("ca revoke {}", &node[..8])).expect(0, &["joined from 127.0.0.1", "no node knows it yet"]);
     numax(&format!("ca revoke {node} --data a")).expect(0, &["passes it on"]);
     b.line("is revoked");
     prints(folder, "peers --data a", "revoked");
+    prints(folder, "status --data b", "is revoked");
+
+    numax("ca init other").expect(0, &[]);
+    numax("ca issue --ca other --data a --other-cluster").expect(0, &["until it is restarted"]);
+    prints(folder, "status --data a", "restart the node to use it");
+    a.signal("TERM");
+    a.end().expect(0, &[]);
+    // With the revocations of the old authority, and a certificate that ends at once.
+    numax("ca issue --ca other --data a --valid-for 1ms").expect(0, &[]);
+    let mut a = Running::start(folder, "again", &words("run --data a --listen 127.0.0.1:0"));
+    a.line("this node: its certificate has expired");
+    prints(folder, "status --data a", "its certificate has expired");
+}
+
+#[test]
+fn a_start_that_is_refused_leaves_the_datastore_as_it_was() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let numax = |line: &str| run(folder, &words(line));
+    numax("run --data a --listen 0.0.0.0:0").expect(1, &["numax ca invite"]);
+    assert!(!folder.join("a").exists());
+    numax("run --data b --listen 127.0.0.1:0 --discovery mdns").expect(2, &["name this one with --cluster"]);
+
+    let _a = Running::start(folder, "a", &words("run --data a --listen 127.0.0.1:0 --peer 127.0.0.1:9"));
+    prints(folder, "status --data a", "none of its peers is connected");
+    numax("run --data a --listen 127.0.0.1:0 --cluster shop").expect(1, &["in use"]);
+    assert!(!folder.join("a/identity/cluster").exists());
 }
 
 #[test]

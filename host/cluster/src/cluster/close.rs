@@ -24,9 +24,13 @@ impl Cluster {
     /// The peer ends the link.
     pub(super) fn peer_error(&mut self, link: LinkId, error: WireError, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get(&link) else { return };
+        // A goodbye overtakes the peer's last pushes. It closes the link itself when those have arrived.
+        let is_goodbye = error == WireError::Shutdown;
         self.failed(state.peer, error, false, fx);
-        fx.push(Effect::Close { link, error: None });
-        self.forget(link, fx);
+        if !is_goodbye {
+            fx.push(Effect::Close { link, error: None });
+            self.forget(link, fx);
+        }
     }
 
     /// Ends a link because of what its peer did.

@@ -29,14 +29,17 @@ use crate::{Config, Identity};
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, Read, Told, VersionVector};
 use numax_swim::{self as swim, Swim};
-use numax_wire::{Aliases, Answer, Message, WireError};
+use numax_wire::{Aliases, Answer, Message, News, WireError};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 
-/// Digests, pings and impatient pulls that a link may bring in one round. The protocol sends some three, and a few hundred
+/// Digests, vectors, pings and impatient pulls that a link may bring in one round. The protocol sends some ten, and a few hundred
 /// may have queued up behind a stall; each digest costs its receiver a pass over a vector.
 const MAX_REQUESTS: u32 = 1_000;
+
+/// Origins of a vector that count as one more of those: two of the largest vectors fit into a round.
+const ORIGINS_AS_ONE: usize = 2_000;
 
 /// How long a peer that sent more is to stay away, in milliseconds.
 const RETRY_AFTER_MS: u64 = 5_000;
@@ -188,9 +191,12 @@ impl Cluster {
         if self.next_round <= self.now {
             self.schedule_round();
             self.links.values_mut().for_each(|link| link.requests = 0);
-            let request = self.next_request();
-            self.looking = Some(request);
-            fx.push(Effect::Read { request, read: Read::Progress });
+            // Each question holds a thread, and a datastore that is stuck would get all of them.
+            if self.looking.is_none() {
+                let request = self.next_request();
+                self.looking = Some(request);
+                fx.push(Effect::Read { request, read: Read::Progress });
+            }
         }
     }
 
@@ -211,6 +217,7 @@ impl Cluster {
                     self.state_taken(request, Ok(transfer), fx);
                 }
             }
+            Err(_) if self.looking == Some(request) => self.looking = None,
             Err(_) if self.comparison.reading == Some(request) => self.comparison.reading = None,
             Err(reason) if self.reads.contains_key(&request) => self.not_read(request, reason, fx),
             Err(reason) if self.ingests.contains_key(&request) => self.ingested(request, Err(reason), fx),
@@ -221,13 +228,16 @@ impl Cluster {
     fn message(&mut self, link: LinkId, message: Message, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         let peer = state.peer;
-        state.requests += u32::from(match message {
+        state.requests += match &message {
             Message::Digest(_)
             | Message::Rows(_)
-            | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => true,
-            Message::Pull { .. } | Message::PullState { .. } => state.serving.is_busy(),
-            _ => false,
-        });
+            | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => 1,
+            Message::Vector(origins) | Message::News(News { others: origins, .. }) => {
+                1 + u32::try_from(origins.len() / ORIGINS_AS_ONE).unwrap_or(MAX_REQUESTS)
+            }
+            Message::Pull { .. } | Message::PullState { .. } => u32::from(state.serving.is_busy()),
+            _ => 0,
+        };
         if state.requests > MAX_REQUESTS {
             return self.refuse(link, WireError::RateLimited { retry_after_ms: RETRY_AFTER_MS }, fx);
         }

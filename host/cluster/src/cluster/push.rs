@@ -2,6 +2,7 @@
 
 use super::Cluster;
 use crate::event::{Effect, LinkId, Report};
+use crate::link::Link;
 use crate::routes::Arrival;
 use bytes::Bytes;
 use numax_crdt::{Ask, BatchHeader, Dot, Ingested, NodeId, Origin, VersionVector};
@@ -38,7 +39,7 @@ pub(super) struct Ingest {
 }
 
 impl Cluster {
-    /// To how many links a batch is pushed at most. A little above the logarithm of the cluster's size, the first batch
+    /// To how many peers that listen a batch is pushed at most. A little above the logarithm of the cluster's size, the first batch
     /// of a writer reaches nearly every node in a few hops.
     fn fanout(&self) -> usize {
         let nodes = self.swim.count_living().max(self.routes.links()) + 1;
@@ -57,16 +58,17 @@ impl Cluster {
         let fanout = self.fanout();
         let mut chosen: BTreeMap<LinkId, Vec<&(Dot, Bytes)>> = BTreeMap::new();
         for batch @ (dot, _) in batches.iter().filter(|(dot, _)| !self.caught_up.covers(*dot)) {
-            // What a node has written it has, unless it lost it; then it asks for it.
-            let lacks = |child: &&LinkId| {
-                let link = self.links.get(*child);
-                link.is_some_and(|link| {
-                    link.compared && link.peer != dot.origin.node && !link.known.covers(*dot)
-                })
-            };
-            for child in
-                self.routes.of(dot.origin.node, &mut self.rng).children.iter().filter(lacks).take(fanout)
-            {
+            let mut room = fanout;
+            for child in &self.routes.of(dot.origin.node, &mut self.rng).children {
+                // What a node has written it has, unless it lost it; then it asks for it.
+                let lacks =
+                    |link: &&Link| link.compared && link.peer != dot.origin.node && !link.known.covers(*dot);
+                let Some(link) = self.links.get(child).filter(lacks) else { continue };
+                // One that does not listen may have no other link, and would pull the same bytes a second later.
+                if self.swim.member(link.peer).is_none_or(|member| member.profile().listens()) {
+                    let Some(left) = room.checked_sub(1) else { continue };
+                    room = left;
+                }
                 chosen.entry(*child).or_default().push(batch);
             }
         }

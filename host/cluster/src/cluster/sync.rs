@@ -115,22 +115,22 @@ impl Cluster {
         let (mut lacking, mut hope) = (false, false);
         for link in links {
             let Some(state) = self.links.get_mut(&link).filter(|_| busy.len() < most) else { continue };
-            let from = state.lacking(|origin| self.own.get(origin).max(self.received.get(origin)));
-            lacking |= !from.is_empty();
-            hope |= !from.is_empty() && !state.behind;
-            if state.behind || !state.free() {
+            let have = |origin: &Origin| self.own.get(origin).max(self.received.get(origin));
+            // No pass over all that a peer names, unless it is asked: it may name a million, and every frame leads here.
+            if state.lacking(have).next().is_none() {
+                (state.ahead, state.behind, state.more) = (VersionVector::default(), false, false);
                 continue;
             }
+            (lacking, hope) = (true, hope || !state.behind);
+            let Some(state) = self.links.get(&link).filter(|state| !state.behind && state.free()) else {
+                continue;
+            };
             let taken = |origin: &Origin| {
                 busy.iter()
                     .filter_map(|other| self.links.get(other))
                     .any(|other| other.pulling.get(origin) > 0)
             };
-            let from: VersionVector = from
-                .iter()
-                .filter(|(origin, _)| !taken(origin))
-                .map(|(origin, seq)| (*origin, seq))
-                .collect();
+            let from: VersionVector = state.lacking(have).filter(|(origin, _)| !taken(origin)).collect();
             if !from.is_empty() {
                 self.ask_for_batches(link, from, fx);
                 busy.push(link);

@@ -43,7 +43,8 @@ fn the_dialler_heeds_each_errors_back_off_and_doubles_it() {
 
 #[test]
 fn who_floods_with_requests_is_told_when_to_come_back_and_others_are_served() {
-    let requests: [fn(u64) -> Message; 3] = [
+    let requests: [fn(u64) -> Message; 4] = [
+        |_| Message::Vector(Default::default()),
         |id| Message::Digest(vec![id]),
         |id| Message::Members(numax_swim::Message::Ping(id)),
         |id| Message::Pull { id, from: None },

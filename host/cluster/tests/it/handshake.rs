@@ -126,7 +126,7 @@ fn garbage_closes_the_link_with_its_reason() {
 #[test]
 fn a_peers_error_ends_the_link() {
     let (mut node, _) = greeted(Config::default(), hello(2), 2);
-    let effects = node.frame(7, Message::Error(WireError::Shutdown));
+    let effects = node.frame(7, Message::Error(WireError::NoHello));
     assert!(effects.contains(&Effect::Close { link: LinkId(7), error: None }));
     assert!(node.core.peers().is_empty());
 }

@@ -3,6 +3,7 @@
 use crate::node::{Node, batch, closed, origin, page, pulled, sent, vector};
 use crate::pushes::pushed_to;
 use numax_cluster::{Config, Effect, Event, LinkId};
+use numax_swim::{Claim, Life, Profile, Says};
 use numax_wire::{End, Message, News, WireError};
 
 /// A node with links 2, 3 and 4. Node 9 writes.
@@ -124,4 +125,41 @@ fn aliases_are_used_once_confirmed_and_must_have_been_told() {
     take(&mut receiver, 2, second.clone());
     assert_eq!(receiver.log, sender.log);
     assert!(matches!(closed(&receiver.frame(3, second)), Some(WireError::Malformed { .. })));
+}
+
+#[test]
+fn peers_that_do_not_listen_are_pushed_to_beyond_the_fanout() {
+    let mut node = Node::new(1, Config { fanout: Some(1), ..Config::default() });
+    for peer in 2..7 {
+        node.ready(peer.into(), peer, &[]);
+        let addresses = if peer < 4 { vec![format!("n{peer}:1")] } else { vec![] };
+        let profile = Profile::new(String::new(), addresses, Default::default()).unwrap();
+        let alive =
+            Claim { node: origin(peer).node, life: Life::default(), says: Says::Alive(profile.into()) };
+        node.frame(peer.into(), Message::Members(numax_swim::Message::Claims(vec![alive])));
+    }
+    assert!(matches!(pushed_to(&node.apply(&[batch(1, 1, 5)]))[..], [2 | 3, 4, 5, 6]));
+}
+
+#[test]
+fn a_tree_in_use_outlasts_any_number_of_writers_that_are_gone() {
+    let mut node = linked();
+    node.frame(3, prune());
+    for thousand in 0..30_u32 {
+        let writer = |number: u32| {
+            let mut id = [0; 32];
+            id[1..5].copy_from_slice(&(thousand * 1_000 + number).to_be_bytes());
+            numax_crdt::NodeId(id)
+        };
+        node.frame(4, Message::Graft((0..1_000).map(writer).collect()));
+        assert_eq!(pushed_to(&push(&mut node, 2, u64::from(thousand) + 1)), [4]);
+    }
+}
+
+#[test]
+fn pushes_that_a_goodbye_has_overtaken_are_taken() {
+    let mut node = linked();
+    node.frame(2, Message::Error(WireError::Shutdown));
+    push(&mut node, 2, 1);
+    assert_eq!(node.vector, vector(&[(9, 1)]));
 }

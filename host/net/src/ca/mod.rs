@@ -106,7 +106,7 @@ impl Authority {
     /// # Errors
     /// A file is missing, corrupt, or the key is readable by others.
     pub fn open(dir: &Path) -> Result<Self, IdentityError> {
-        let hint = "`numax ca init` makes an authority";
+        let hint = "name the folder of the cluster's authority with --ca, on the machine that has it; for a new cluster, `numax ca init` makes an authority";
         let missing = |path: &Path| IdentityError::Missing { path: path.to_owned(), hint };
         let (certificate_path, key_path) = (dir.join(CA_CERTIFICATE), dir.join(CA_KEY));
         let certificate = files::read(&certificate_path)?.ok_or_else(|| missing(&certificate_path))?;
@@ -273,6 +273,10 @@ pub fn issue_for(
     }
     let _lock = files::lock(dir)?;
     let paths = [dir.join(CERTIFICATE_FILE), dir.join(AUTHORITY_FILE)];
+    if inspect(&paths[1]).is_ok_and(|before| before.node.0 != issued.authority_id) {
+        // Nothing that the authority before has signed counts any more. Most nodes have no such list.
+        let _ = std::fs::remove_file(dir.join(crate::REVOKED_FILE));
+    }
     files::write(&paths[0], issued.certificate.as_bytes(), false)?;
     files::write(&paths[1], issued.authority.as_bytes(), false)?;
     Ok((issued, paths))

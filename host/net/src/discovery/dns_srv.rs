@@ -52,7 +52,7 @@ impl DnsSrvDiscovery {
     async fn look_up(&mut self) -> Result<Found, NetError> {
         let resolver = self.resolver()?;
         let records = resolver.srv_lookup(self.name.clone()).await?;
-        let (mut found, mut hosts) = (Found::default(), JoinSet::new());
+        let (mut found, mut hosts, mut unanswered) = (Found::default(), JoinSet::new(), None);
         let mut answers = records.answers().iter().take(MAX_PEERS).filter_map(|record| match &record.data {
             RData::SRV(srv) if !srv.target.is_root() && srv.port != 0 => Some(srv.clone()),
             _ => None,
@@ -69,11 +69,18 @@ impl DnsSrvDiscovery {
                         .peers
                         .extend(ips.iter().map(|ip| crate::PeerAddr::from(SocketAddr::new(ip, srv.port))));
                 }
-                Some(Ok((Err(_), srv))) => {
+                Some(Ok((Err(error), srv))) => {
+                    if !error.is_no_records_found() {
+                        unanswered = Some(error);
+                    }
                     _ = found.left_out.insert(format!("{} has no address", srv.target))
                 }
                 Some(Err(_)) | None => break,
             }
+        }
+        // The last list is better than none.
+        if let Some(error) = unanswered.filter(|_| found.peers.is_empty()) {
+            return Err(error);
         }
         self.wait = records.valid_until().saturating_duration_since(Instant::now()).clamp(SOONEST, LATEST);
         Ok(found)

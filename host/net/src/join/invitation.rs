@@ -8,6 +8,7 @@ use std::{
 };
 
 use numax_crdt::NodeId;
+use rcgen::PublicKeyData;
 use rustls::{ServerConfig, sign::SingleCertAndKey, version::TLS13};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -19,8 +20,8 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 use super::{ALPN, EXCHANGE, JoinError, Token, not_understood, receive, send};
 use crate::{
     ClusterName, IdentityError, PeerAddr,
-    ca::{Authority, IssueOptions, Issued},
-    identity::provider,
+    ca::{Authority, IssueOptions, Issued, key_of_request},
+    identity::{id_of_spki, provider},
     transport::{HalfOpen, accept, outward},
 };
 
@@ -153,8 +154,10 @@ impl Invitation {
 
     fn redeem(&mut self, message: &str) -> Result<Issued, JoinError> {
         let (secret, request) = message.split_once('\0').ok_or_else(not_understood)?;
+        let guest = key_of_request(request).map(|key| id_of_spki(&key.subject_public_key_info())).ok();
         match self.tokens.iter_mut().find(|(token, _)| token.has_secret(secret)).ok_or(JoinError::Wrong)? {
-            (_, Some(user)) => Err(JoinError::Used(*user)),
+            // The same node may ask again: its answer may have been lost.
+            (_, Some(user)) if Some(*user) != guest => Err(JoinError::Used(*user)),
             // By the time of day too: the timer does not count while the machine sleeps.
             (token, _) if token.has_expired() => Err(JoinError::Expired),
             (_, user) => {

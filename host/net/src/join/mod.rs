@@ -55,7 +55,7 @@ pub enum JoinError {
     Refused(String),
     /// Nobody takes the connection.
     #[error(
-        "no invitation waits there ({0}): it ends when its tokens are used; see that `numax ca invite` runs and that its TCP port can be reached"
+        "no invitation waits there ({0}). If it has ended, the token was used already: it printed by which node. Else see that `numax ca invite` runs and that its TCP port can be reached"
     )]
     Nobody(io::Error),
     /// The exchange did not get to its end.

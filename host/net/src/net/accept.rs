@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use super::{Direction, Problem, carry, ready, shared::Shared};
 use crate::{
     close::{CloseCode, Closed},
-    tls::Refusal,
+    tls::{Refusal, WITHDRAWN},
     transport::{Arrival, Handshake},
 };
 
@@ -34,6 +34,7 @@ async fn admit(shared: Arc<Shared>, addr: SocketAddr, handshake: Handshake) {
     let connection = tokio::select! {
         result = timeout(limit, handshake) => match result {
             Ok(Ok(connection)) => connection,
+            Ok(Err(Refusal::Handshake(why))) if why == WITHDRAWN => return,
             Ok(Err(refusal)) => return report(&shared, addr, Problem::Refused(refusal)),
             Err(_) => return report(&shared, addr, Problem::Refused(Refusal::Timeout)),
         },

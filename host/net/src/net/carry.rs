@@ -1,6 +1,10 @@
 //! The tasks of a link, which carry its frames.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use tokio::{task::JoinSet, time::timeout};
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
@@ -88,7 +92,7 @@ async fn carry(
     }
     let mut readers = JoinSet::new();
     readers.spawn(read_all(
-        link.id,
+        Arc::clone(link),
         Arc::clone(connection),
         shared.events.clone(),
         shared.config.timing.half_frame,
@@ -172,7 +176,7 @@ async fn write(
 
 /// Reads every stream that the peer opens, one per class; returns why the link has to end.
 async fn read_all(
-    link: u64,
+    link: Arc<Link>,
     connection: Arc<dyn Connection>,
     events: EventSender,
     patience: Duration,
@@ -186,7 +190,7 @@ async fn read_all(
                 Ok((class, _)) if class >= CLASSES => return malformed(format!("it opened a stream of class {class}, which is none")),
                 Ok((class, _)) if !seen.insert(class) => return malformed(format!("it opened a second stream of class {class}")),
                 Ok((class, stream)) => {
-                    streams.spawn(read(link, class, stream, Arc::clone(&connection), events.clone(), patience));
+                    streams.spawn(read(Arc::clone(&link), class, stream, Arc::clone(&connection), events.clone(), patience));
                 }
                 Err(closed) => {
                     while streams.join_next().await.is_some() {}
@@ -204,7 +208,7 @@ async fn read_all(
 
 /// Reads one stream to its end.
 async fn read(
-    link: u64,
+    link: Arc<Link>,
     class: u8,
     mut stream: Box<dyn RecvStream>,
     connection: Arc<dyn Connection>,
@@ -220,6 +224,7 @@ async fn read(
                 .await
                 .map_err(|_| malformed("it fell silent inside a frame".into()))?,
         };
+        link.reads.fetch_add(1, Ordering::Relaxed);
         match read {
             Ok(Some(piece)) => decoder.push(piece),
             Ok(None) => return decoder.finish().map_err(|e| malformed(e.to_string())),
@@ -229,7 +234,7 @@ async fn read(
             }
         }
         while let Some(bytes) = decoder.next_frame().map_err(|e| malformed(e.to_string()))? {
-            if events.frame(link, class, bytes).await.is_err() {
+            if events.frame(link.id, class, bytes).await.is_err() {
                 // The shutdown has begun: keep reading so that the peer can finish, deliver nothing.
                 return drain(stream).await;
             }

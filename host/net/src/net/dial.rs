@@ -3,19 +3,22 @@
 use std::{
     io,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
 use numax_crdt::NodeId;
-use tokio::{task::JoinSet, time::timeout};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 
 use super::{Direction, NetEvent, Problem, carry, ready, shared::Shared};
 use crate::{
     PeerAddr,
     close::{CloseCode, Closed},
     tls::Refusal,
-    transport::{Connection, DialError},
+    transport::{Connection, DialError, Protocol},
 };
 
 /// The addresses of one name that are dialled.
@@ -60,6 +63,23 @@ pub(super) async fn once(shared: &Arc<Shared>, target: &PeerAddr) -> Option<Node
         problems.into_iter().for_each(|(addr, problem)| failed(shared, target, Some(addr), problem));
     }
     answered
+}
+
+/// Ends a link that this node dialled if nothing comes on it while TCP reaches its peer: UDP has been blocked since it began.
+/// QUIC alone would notice that only after the peer is taken for dead.
+pub(super) async fn past_a_firewall(shared: Arc<Shared>, peer: NodeId) {
+    let Some(link) = shared.link_with(peer).filter(|link| link.dialed && link.protocol == Protocol::Quic)
+    else {
+        return;
+    };
+    let before = link.reads.load(Ordering::Relaxed);
+    let Ok(probe) = shared.transport.dial(link.addr, Some(peer)).await else { return };
+    probe.close(Closed::here(CloseCode::DUPLICATE, "there is a link already"));
+    // A peer that only stood still answers on both.
+    sleep(shared.config.transport.head_start).await;
+    if probe.protocol() == Protocol::Tcp && link.reads.load(Ordering::Relaxed) == before {
+        link.replace(Closed::here(CloseCode::TIMEOUT, "UDP no longer gets through, and TCP does"));
+    }
 }
 
 async fn resolve(target: &PeerAddr, limit: Duration) -> io::Result<Vec<SocketAddr>> {

@@ -1,6 +1,10 @@
 //! Starting a node's network, and what can be asked of it.
 
-use std::{net::SocketAddr, sync::Arc, time::SystemTime};
+use std::{
+    net::SocketAddr,
+    sync::Arc,
+    time::{Instant, SystemTime},
+};
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
@@ -8,9 +12,11 @@ use rand::{TryRng, rngs::SysRng};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{NetConfig, NetError, NetEvents, SendError, accept, dial, events, shared::Shared, upkeep};
+use super::{
+    NetConfig, NetError, NetEvents, SendError, Troubles, accept, dial, events, shared::Shared, upkeep,
+};
 use crate::{
-    PeerAddr,
+    ClusterName, PeerAddr,
     close::{CloseCode, Closed},
     discovery::PeerDiscovery,
     tls::TlsConfig,
@@ -173,6 +179,22 @@ impl NetHandle {
     /// When the certificate ends that this node shows now.
     pub fn certificate_ends(&self) -> SystemTime {
         self.shared.trust.borrow().credentials.expires()
+    }
+
+    /// What somebody should look at.
+    pub fn troubles(&self) -> Troubles {
+        let alone = self.shared.links().is_empty();
+        self.shared.lately().troubles(alone, Instant::now())
+    }
+
+    /// The name of its cluster.
+    pub fn cluster(&self) -> &ClusterName {
+        &self.shared.config.cluster
+    }
+
+    /// A peer does not answer. If its link is of QUIC and TCP gets through to it, the link ends, so that the next one is of TCP.
+    pub fn doubt(&self, peer: NodeId) {
+        self.shared.spawn(dial::past_a_firewall(Arc::clone(&self.shared), peer));
     }
 
     /// The links there are.

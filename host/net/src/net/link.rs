@@ -2,7 +2,7 @@
 
 use std::{
     net::SocketAddr,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, atomic::AtomicU64},
     time::SystemTime,
 };
 
@@ -31,6 +31,8 @@ pub(super) struct Link {
     pub(super) valid_until: watch::Sender<Option<SystemTime>>,
     pub(super) facts: Facts,
     pub(super) outbox: Outbox,
+    /// How often something has come on it.
+    pub(super) reads: AtomicU64,
     /// Everything about it is over, and that was announced.
     pub(super) done: CancellationToken,
     /// It shall end when what is queued is delivered, and why.
@@ -73,6 +75,7 @@ pub(super) fn new(
         valid_until: watch::Sender::new(connection.valid_until()),
         facts,
         outbox,
+        reads: AtomicU64::new(0),
         done: CancellationToken::new(),
         ending: CancellationToken::new(),
         why: OnceLock::new(),

@@ -28,7 +28,7 @@ pub use config::{NetConfig, NetError, Timing};
 pub use events::{NetEvent, NetEvents};
 pub use handle::{LinkInfo, Net, NetHandle};
 pub use outbox::SendError;
-pub use report::{Direction, Problem, Report};
+pub use report::{Direction, Problem, Report, Troubles};
 
 /// How many classes of frames there are; each has a stream and a queue of its own per link, so that a long answer in one
 /// does not hold up another. A lower class is sent first.

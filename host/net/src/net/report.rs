@@ -10,7 +10,10 @@ use std::{
 
 use numax_crdt::NodeId;
 
-use crate::{close::Closed, tls::Refusal};
+use crate::{
+    close::{CloseCode, Closed},
+    tls::Refusal,
+};
 
 /// Who dialled whom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,8 +82,7 @@ pub enum Problem {
 fn ends(days: u64) -> String {
     match days {
         0 => "within a day".to_owned(),
-        1 => "in a day".to_owned(),
-        days => format!("in {days} days"),
+        days => format!("within {} days", days + 1),
     }
 }
 
@@ -117,6 +119,56 @@ impl fmt::Display for Report {
             n => write!(f, " (and {n} times since the last report)"),
         }
     }
+}
+
+/// For how long a problem counts as present. What lasts is met again sooner.
+const LATELY: Duration = Duration::from_secs(60);
+
+/// The last problems, for who asks how the node is.
+#[derive(Debug, Default)]
+pub(super) struct Lately {
+    /// What is wrong with its files now.
+    pub(super) files: Option<String>,
+    /// Why a dial failed.
+    dial: Option<(Instant, String)>,
+    /// Why a peer ended a link that it had taken.
+    ended: Option<(Instant, String)>,
+}
+
+impl Lately {
+    pub(super) fn note(&mut self, report: &Report, now: Instant) {
+        let last = match (&report.problem, report.direction) {
+            (Problem::Link(Closed::Peer { code: CloseCode::REFUSED, .. }), _) => &mut self.ended,
+            (Problem::Refused(_) | Problem::Unreachable(_) | Problem::Unresolved(_), Direction::Outgoing) => {
+                &mut self.dial
+            }
+            _ => return,
+        };
+        *last = Some((now, report.to_string()));
+    }
+
+    /// Dials that fail matter only to a node that is alone.
+    pub(super) fn troubles(&self, alone: bool, now: Instant) -> Troubles {
+        let present = |last: &Option<(Instant, String)>| {
+            last.clone().filter(|(at, _)| now.saturating_duration_since(*at) < LATELY).map(|(_, text)| text)
+        };
+        Troubles {
+            files: self.files.clone(),
+            ended: present(&self.ended),
+            alone: present(&self.dial).filter(|_| alone),
+        }
+    }
+}
+
+/// What is wrong with a node's network at present, in the words of its reports.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Troubles {
+    /// With its certificate's file, or a list of revoked nodes.
+    pub files: Option<String>,
+    /// A peer has thrown it out.
+    pub ended: Option<String>,
+    /// It has no link, and this is why the last dial failed.
+    pub alone: Option<String>,
 }
 
 /// Peers and problems that are remembered; a flood of strangers must not become a flood of memory.

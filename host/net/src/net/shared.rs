@@ -16,7 +16,7 @@ use super::{
     events::EventSender,
     link::{self, Link},
     outbox::Outgoing,
-    report::Reporter,
+    report::{Lately, Reporter},
     table::{Facts, Verdict, judge},
 };
 use crate::{
@@ -28,8 +28,8 @@ use crate::{
 
 const ANOTHER_KEPT: &str = "another connection between the two nodes is kept";
 
-const ONE_KEY: &str = "two processes run with the key of one node, because its datastore was copied: stop one of them, and \
-                       give it a new datastore, empty or with a restored snapshot";
+const ONE_KEY: &str = "two processes run with the key of one node, because its datastore was copied, and both write to \
+                       the cluster: stop one, and give it a new datastore, empty or with a restored snapshot";
 
 /// What all tasks of a node's network share.
 pub(super) struct Shared {
@@ -49,6 +49,7 @@ pub(super) struct Shared {
     pub(super) over: CancellationToken,
     pub(super) tasks: TaskTracker,
     table: Mutex<Table>,
+    lately: Mutex<Lately>,
 }
 
 /// Who is linked, and who is about to be.
@@ -109,12 +110,17 @@ impl Shared {
             over,
             tasks,
             table,
+            lately: Mutex::default(),
         }
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
         // Every change of the table is a single statement; a panic elsewhere leaves it whole.
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn lately(&self) -> MutexGuard<'_, Lately> {
+        self.lately.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn link(&self, id: u64) -> Option<Arc<Link>> {
@@ -241,6 +247,7 @@ impl Shared {
     }
 
     fn admit(&self, report: Report) -> bool {
+        self.lately().note(&report, Instant::now());
         self.reporter.admit(report, Instant::now()).is_some_and(|report| self.events.report(report))
     }
 }

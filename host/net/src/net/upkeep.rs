@@ -25,8 +25,9 @@ pub(super) async fn files(shared: Arc<Shared>, mut reloader: Reloader) {
         let last = shared.stopping.run_until_cancelled(sleep(shared.config.timing.upkeep)).await.is_none();
         let Ok((errors, back)) = spawn_blocking(move || (reloader.reload(), reloader)).await else { return };
         reloader = back;
+        let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
+        shared.lately().files = (!errors.is_empty()).then(|| errors.join("; "));
         if !errors.is_empty() {
-            let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
             shared.report_local("this node", Problem::Files(errors.join("; ")));
         }
         if last {
@@ -40,7 +41,11 @@ pub(super) async fn certificates(shared: Arc<Shared>) {
     let mut warned = BTreeMap::new();
     loop {
         warned.retain(|_, when: &mut Instant| when.elapsed() < WARN_AGAIN);
-        let own = Some(shared.trust.borrow().credentials.expires());
+        let credentials = shared.trust.borrow().credentials.clone();
+        let own = Some(credentials.expires()).filter(|_| credentials.out_of_date().is_none());
+        if let Some(refusal) = credentials.out_of_date() {
+            shared.report_local("this node", refusal.into());
+        }
         let peers = shared.links().into_iter().map(|link| (link.peer, *link.valid_until.borrow()));
         for (node, ends) in std::iter::once((shared.own, own)).chain(peers) {
             let Some(days) = ends.and_then(days_left).filter(|_| !warned.contains_key(&node)) else {

@@ -136,6 +136,9 @@ impl Refusal {
     }
 }
 
+/// A dialler has given up its handshake, which is everyday.
+pub(crate) const WITHDRAWN: &str = "the peer has withdrawn";
+
 /// What a peer's TLS alert means to the one who gets it.
 pub(crate) fn alert_text(alert: u8) -> String {
     match alert {

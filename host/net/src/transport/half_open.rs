@@ -1,8 +1,8 @@
 //! A limit on handshakes that have begun and not ended.
 //!
 //! A handshake costs signatures and memory before anybody has shown who he is, so strangers may have only so many of them
-//! at a time, and one address only half of those. When all are taken, the address that has most gives up its oldest, so
-//! that strangers cannot keep members out.
+//! at a time, and one network only half of those. When all are taken, the network that has most gives up its oldest, so
+//! that strangers cannot keep members out; and so does a full network for an address in it that has none.
 
 use std::{
     collections::BTreeMap,
@@ -41,22 +41,25 @@ impl HalfOpen {
 
     /// A place for a handshake with this address, if there is one.
     pub(crate) fn enter(&self, ip: IpAddr) -> Option<HalfOpenPermit> {
-        // Who has one IPv6 address has its whole network.
-        let ip = match ip.to_canonical() {
-            IpAddr::V6(ip) => IpAddr::V6((ip.to_bits() >> 64 << 64).into()),
-            ip @ IpAddr::V4(_) => ip,
-        };
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut by_ip = BTreeMap::<IpAddr, usize>::new();
-        counts.open.values().for_each(|(ip, _)| *by_ip.entry(*ip).or_default() += 1);
-        let own = by_ip.get(&ip).copied().unwrap_or(0);
-        if own >= self.limit / 2 {
-            return None;
-        }
-        if counts.open.len() >= self.limit {
-            let most = by_ip.values().max().filter(|most| own == 0 || **most > own + 1)?;
-            let oldest = *counts.open.iter().find(|(_, (ip, _))| by_ip.get(ip) == Some(most))?.0;
-            counts.open.remove(&oldest)?.1.cancel();
+        let mut by_network = BTreeMap::<IpAddr, usize>::new();
+        counts.open.values().for_each(|(ip, _)| *by_network.entry(network(*ip)).or_default() += 1);
+        let own = by_network.get(&network(ip)).copied().unwrap_or(0);
+        let gives_way = if own >= self.limit / 2 {
+            if counts.open.values().any(|(other, _)| *other == ip) {
+                return None;
+            }
+            Some(network(ip))
+        } else if counts.open.len() >= self.limit {
+            let most = by_network.values().max().filter(|most| own == 0 || **most > own + 1)?;
+            counts.open.values().map(|(ip, _)| network(*ip)).find(|it| by_network.get(it) == Some(most))
+        } else {
+            None
+        };
+        let oldest =
+            counts.open.iter().find(|(_, (ip, _))| Some(network(*ip)) == gives_way).map(|(at, _)| *at);
+        if let Some((_, displaced)) = oldest.and_then(|oldest| counts.open.remove(&oldest)) {
+            displaced.cancel();
         }
         counts.next += 1;
         let (number, displaced) = (counts.next, CancellationToken::new());
@@ -67,6 +70,14 @@ impl HalfOpen {
     /// Whether so many are unfinished that newcomers should first prove that they can receive at their address.
     pub(crate) fn is_busy(&self) -> bool {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner).open.len() > self.limit / 4
+    }
+}
+
+/// Who has one IPv6 address has its whole network.
+fn network(ip: IpAddr) -> IpAddr {
+    match ip.to_canonical() {
+        IpAddr::V6(ip) => IpAddr::V6((ip.to_bits() >> 64 << 64).into()),
+        ip @ IpAddr::V4(_) => ip,
     }
 }
 
@@ -93,9 +104,12 @@ mod tests {
         let all: Vec<_> = (0..9).map(|host| half_open.enter([10, 0, 0, host].into()).unwrap()).collect();
         assert!(all[0].displaced.is_cancelled() && !all[1].displaced.is_cancelled());
         drop(all);
-        let of_network =
-            (0..9).filter_map(|host| half_open.enter([0x2001, 0xdb8, 0, 0, 0, 0, 0, host].into()));
-        assert_eq!(of_network.collect::<Vec<_>>().len(), 4);
+        let host = |host| half_open.enter([0x2001, 0xdb8, 0, 0, 0, 0, 0, host].into());
+        let of_network: Vec<_> = (0..9).filter_map(host).collect();
+        assert_eq!(of_network.iter().filter(|permit| !permit.displaced.is_cancelled()).count(), 4);
+        drop(of_network);
+        let of_stranger: Vec<_> = std::iter::from_fn(|| host(1)).collect();
+        assert!(host(2).is_some() && of_stranger[0].displaced.is_cancelled(), "a member in his network");
     }
 
     #[test]

@@ -5,11 +5,10 @@ use std::{
     sync::Arc,
 };
 
+use numax_crdt::NodeId;
+
 use super::{LiveTrust, REVOKED_FILE, Revocations, revoke};
 use crate::{Credentials, IdentityError, TlsFiles, files, identity::FOLDER};
-
-/// Every revocation that the node has heard of. Apart from [`REVOKED_FILE`], which operators overwrite when they like.
-const KNOWN_FILE: &str = "revoked-known.txt";
 
 /// Reads what operators changed, and saves what peers told. Its calls block.
 pub(crate) struct Reloader {
@@ -31,7 +30,7 @@ impl Reloader {
     /// Puts the known revocations in force, before anybody is let in. What is wrong with the operator's list is left to
     /// [`Self::reload`] to tell.
     pub(crate) fn start(&mut self) -> Result<(), IdentityError> {
-        self.read_list(&self.file(KNOWN_FILE))?;
+        self.read_list(&self.known())?;
         self.saved = Arc::clone(&self.trust.borrow().revoked);
         let _ = self.read_list(&self.file(REVOKED_FILE));
         Ok(())
@@ -47,6 +46,13 @@ impl Reloader {
         self.datastore.join(FOLDER).join(name)
     }
 
+    /// The file of every revocation that the node has heard of under its authority. Operators overwrite [`REVOKED_FILE`] when
+    /// they like.
+    fn known(&self) -> PathBuf {
+        let authority = NodeId(self.trust.borrow().credentials.authority_id());
+        self.file(&format!("revoked-by-{}.txt", authority.short()))
+    }
+
     fn read_list(&self, path: &Path) -> Result<(), IdentityError> {
         revoke(&self.trust, &files::read(path)?.unwrap_or_default())
             .map_err(|(line, detail)| IdentityError::BadLine { path: path.to_owned(), line, detail })
@@ -56,7 +62,7 @@ impl Reloader {
         let revoked = Arc::clone(&self.trust.borrow().revoked);
         if revoked != self.saved {
             let _lock = files::lock(&self.datastore.join(FOLDER))?;
-            files::write(&self.file(KNOWN_FILE), revoked.to_string().as_bytes(), false)?;
+            files::write(&self.known(), revoked.to_string().as_bytes(), false)?;
             self.saved = revoked;
         }
         Ok(())
@@ -71,8 +77,10 @@ impl Reloader {
         let (old, new) =
             (self.trust.borrow().credentials.clone(), Credentials::from_files(&self.datastore, &self.tls)?);
         if (new.node_id(), new.authority_id()) != (old.node_id(), old.authority_id()) {
-            let detail = "it is of another key or authority than the node started with".into();
-            return Err(IdentityError::BadCertificate { path, detail });
+            return Err(IdentityError::NeedsRestart { path });
+        }
+        if let (None, Some(refusal)) = (old.out_of_date(), new.out_of_date()) {
+            return Err(IdentityError::BadCertificate { path, detail: refusal.to_string() });
         }
         self.trust.send_modify(|trust| trust.credentials = new);
         self.certificate = text;

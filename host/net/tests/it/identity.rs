@@ -167,11 +167,8 @@ fn credentials_that_nobody_would_accept_are_refused_when_loaded() {
     assert!(error.to_string().contains("not an authority's"), "{error}");
 
     crate::support::issue_expired(&at("ca"), &at("a"));
-    let error = load("a", TlsFiles::default());
-    assert!(
-        matches!(error, IdentityError::NotTrusted { .. }) && error.to_string().contains("expired"),
-        "{error}"
-    );
+    let expired = Credentials::from_files(&at("a"), &TlsFiles::default()).unwrap();
+    assert_eq!(expired.out_of_date(), Some(numax_net::Refusal::Expired));
 
     // Two authorities in one file would make the cluster's id a matter of order.
     let both = [fs::read(at("ca/ca.pem")).unwrap(), fs::read(at("foreign/ca.pem")).unwrap()].concat();

@@ -60,6 +60,7 @@ async fn tokens_that_are_wrong_used_expired_or_foreign() {
     let (over, expired) = invite(&cluster, Duration::ZERO, &[]).await;
     let (elsewhere, foreign_tokens) = invite(&foreign, DAY, &[]).await;
     let user = join(&address, &tokens[0], &cluster.datastore("user")).await.unwrap().node;
+    assert_eq!(join(&address, &tokens[0], &cluster.datastore("user")).await.unwrap().node, user);
     let prolonged = format!("{}0", expired[0]).parse().unwrap();
     for (address, token, text) in [
         (&address, &expired[0], "the token is wrong"),

@@ -63,7 +63,8 @@ async fn a_revocation_is_passed_on_ends_links_and_outlasts_a_restart(cluster: Cl
     until(|| late.net.is_revoked(lost.id())).await;
 
     // It is saved in the background, and a disk may take longer than a shutdown waits.
-    until(|| cluster.datastore("hub/identity/revoked-known.txt").exists()).await;
+    let id = ca::show(&cluster.ca()).unwrap().node.short();
+    until(|| cluster.datastore(&format!("hub/identity/revoked-by-{id}.txt")).exists()).await;
     let mut restarted = cluster.start("hub");
     lost.keep(restarted.at());
     restarted.says(&revoked).await;
@@ -129,8 +130,8 @@ async fn a_renewed_certificate_counts_on_the_link_that_is_up(cluster: Cluster) {
     let (authority, file) =
         (Authority::open(&cluster.ca()).unwrap(), cluster.datastore("node/identity/cert.pem"));
     assert_eq!(authority.renew(&file, DAY * 29 + DAY / 2).unwrap().node, node.id());
-    node.says("this node: its certificate ends in 29 days: renew it with `numax ca renew`").await;
-    server.says(&format!("peer {}: its certificate ends in 29 days", node.id().short())).await;
+    node.says("this node: its certificate ends within 30 days: renew it with `numax ca renew`").await;
+    server.says(&format!("peer {}: its certificate ends within 30 days", node.id().short())).await;
 
     authority.renew(&file, DAY * 900).unwrap();
     let ends = ca::inspect(&file).unwrap().not_after;

@@ -16,7 +16,8 @@ use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{members::Members, net};
+use super::members::{Members, printable};
+use super::net;
 
 /// What the datastore was asked, each with its number. The protocol limits how much. They are first polled in the order
 /// in which they were added, so batches reach the committer as they came; as tasks they would overtake each other.
@@ -56,6 +57,7 @@ pub(super) struct Driver {
 struct Said {
     ingest: Seldom,
     read: Seldom,
+    too_large: Seldom,
 }
 
 impl Driver {
@@ -117,7 +119,7 @@ impl Driver {
                     self.step(Event::Facts(facts));
                 }
                 event = network.recv() => match event {
-                    Some(event) => net::event(event).into_iter().for_each(|event| self.step(event)),
+                    Some(event) => net::event(event, &self.members).into_iter().for_each(|event| self.step(event)),
                     None => {
                         tracing::error!("the network ended by itself; this node replicates no more");
                         break WireError::Internal { detail: "its network has ended".to_owned() };
@@ -235,12 +237,28 @@ impl Driver {
                 self.sent += frame.len();
                 // The protocol counts pieces as waiting until it hears otherwise.
                 self.waits |= self.sent >= BACKLOG_AFTER || matches!(message, Message::Piece { .. });
-                // What a full link did not take is lost; anti-entropy asks again when there is room.
-                self.waits |= self.net.send(link.0, message.class() as u8, frame) == Err(SendError::Full);
+                let bytes = frame.len();
+                match self.net.send(link.0, message.class() as u8, frame) {
+                    // What a full link did not take is lost; anti-entropy asks again when there is room.
+                    Err(SendError::Full) => self.waits = true,
+                    Err(SendError::NotAFrame) if self.said.too_large.due(Instant::now()).is_some() => {
+                        tracing::error!(
+                            bytes,
+                            "a message is too large to be sent, so peers may not catch up: the datastore has had too many writers"
+                        )
+                    }
+                    _ => {}
+                }
             }
             Effect::Close { link, error } => net::close(&self.net, link, error.as_ref()),
             Effect::Dial { peer, addresses } => net::dial(&self.net, peer, &addresses),
-            Effect::MemberChanged(node) => self.members.changed(node, self.cluster.membership()),
+            Effect::MemberChanged(node) => {
+                let swim = self.cluster.membership();
+                self.members.changed(node, swim);
+                if swim.member(node).is_some_and(|member| member.state() == numax_swim::State::Suspect) {
+                    self.net.doubt(node);
+                }
+            }
             Effect::PeerReady { link, hello } => {
                 tracing::info!(peer = %hello.node.short(), name = hello.name, "connected");
                 self.members.linked(link, hello.node);
@@ -270,7 +288,7 @@ impl Driver {
                 tracing::info!(peer = %peer.short(), "a peer shuts down");
             }
             Report::RefusedBy { peer, error } => {
-                tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "refused by a peer; it says: {error}");
+                tracing::warn!(peer = %peer.short(), fatal = error.is_fatal(), "refused by a peer; it says: {}", printable(&error.to_string()));
             }
             Report::IngestFailed { reason } => {
                 if let Some(times) = self.said.ingest.due(Instant::now()) {

@@ -29,6 +29,10 @@ impl Members {
         self.links.insert(link, Link { peer, ping: None });
     }
 
+    pub(super) fn peer(&self, link: LinkId) -> Option<NodeId> {
+        self.links.get(&link).map(|link| link.peer)
+    }
+
     pub(super) fn unlinked(&mut self, link: LinkId) {
         if let Some(Link { peer, .. }) = self.links.remove(&link) {
             self.bus.set_round_trip(peer, None);
@@ -62,8 +66,8 @@ impl Members {
         let profile = member.profile();
         let view = PeerView {
             id,
-            name: profile.name().to_owned(),
-            addresses: profile.addresses().to_vec(),
+            name: printable(profile.name()),
+            addresses: profile.addresses().iter().map(|address| printable(address)).collect(),
             facts: profile.facts().clone(),
             state: match member.state() {
                 State::Alive => PeerState::Alive,
@@ -75,4 +79,9 @@ impl Members {
         };
         self.bus.set_peer(view);
     }
+}
+
+/// What a peer says, without what would forge lines in a log or on a terminal.
+pub(super) fn printable(text: &str) -> String {
+    text.replace(char::is_control, "\u{fffd}")
 }

@@ -51,6 +51,8 @@ impl ClusterHandle {
         bus: &Bus,
     ) -> Result<Self, NodeError> {
         let config = settings.borrow().clone();
+        // First: a start that fails must not leave a datastore which `numax join` takes for one in use.
+        crate::identity::is_certified(&config, datastore.path())?;
         let open = datastore.open().await?.clone();
         let (net, events, has_peers) = crate::network::start(settings).await?;
         let cluster_id = net.cluster_id();

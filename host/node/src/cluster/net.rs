@@ -5,15 +5,18 @@ use numax_crdt::NodeId;
 use numax_net::{CloseCode, Closed, NetEvent, NetHandle, PeerAddr};
 use numax_wire::WireError;
 
+use super::members::Members;
+
 /// What the protocol hears of an event of the network; none if it is only for people.
-pub(super) fn event(event: NetEvent) -> Option<Event> {
+pub(super) fn event(event: NetEvent, members: &Members) -> Option<Event> {
     match event {
         NetEvent::LinkUp { link, peer, addr, dialed } => {
             tracing::debug!(link, peer = %peer.short(), %addr, dialed, "link up");
             Some(Event::LinkUp { link: LinkId(link), peer, dialed })
         }
         NetEvent::LinkDown { link, reason } => {
-            tracing::info!(link, "link down: {reason}");
+            let peer = members.peer(LinkId(link)).map(|peer| tracing::field::display(peer.short()));
+            tracing::info!(peer, "link down: {reason}");
             Some(match reason {
                 Closed::Peer { code: CloseCode::REFUSED, .. } => Event::LinkRefused { link: LinkId(link) },
                 _ => Event::LinkDown { link: LinkId(link) },

@@ -99,6 +99,8 @@ macro_rules! settings {
             pub aws: AwsVariables,
             /// Clients are told why a module failed. No setting: only `numax dev` does that.
             pub show_errors: bool,
+            /// Where `numax dev` takes requests for this node. No setting either.
+            pub http_front: Option<SocketAddr>,
             /// The file that was read, or would have been if it were there.
             pub file: PathBuf,
             /// Modules of the file.
@@ -130,6 +132,7 @@ macro_rules! settings {
                     layers: KEYS.iter().map(|key| (key, said(key))).collect(),
                     aws: AwsVariables::default(),
                     show_errors: false,
+                    http_front: None,
                     file: PathBuf::new(),
                     modules: Vec::new(),
                 })

@@ -22,6 +22,9 @@ const TURN_MS: u64 = 2_000;
 /// New contacts that are dialled at once. One that answers is enough, and discovery may name a whole cluster.
 const AT_ONCE: usize = 8;
 
+/// Members that are gone, from which on one of the latest is dialled as well.
+const MANY_LOST: usize = 8;
+
 impl Swim {
     pub(super) fn take_contacts(&mut self, contacts: Vec<String>, fx: &mut Vec<Effect>) {
         let before = std::mem::take(&mut self.contacts);
@@ -99,7 +102,7 @@ impl Swim {
     pub(super) fn seek(&mut self, fx: &mut Vec<Effect>) {
         self.backed_off.retain(|_, until| *until > self.now);
         fx.extend(self.table.forget(self.now).map(|node| Effect::Forgot { node }));
-        let (lost, unexplored) = (self.table.lost(), self.unexplored());
+        let (lost, unexplored) = (self.table.lost(&self.profile), self.unexplored());
         self.next_seek = if self.links.is_empty() {
             self.about(SEEK_ALONE_MS)
         } else {
@@ -110,6 +113,11 @@ impl Swim {
         // One of each, so that many dead members do not keep a contact waiting.
         if let Some(peer) = lost.get(self.rng.random_range(0..lost.len().max(1))) {
             self.dial(*peer, fx);
+        }
+        // Who has just gone comes back soonest, and must not wait for its turn among the jobs of a whole day.
+        if lost.len() > MANY_LOST {
+            let latest = lost.len() >> self.rng.random_range(1..=lost.len().ilog2());
+            lost.get(self.rng.random_range(0..latest)).into_iter().for_each(|peer| self.dial(*peer, fx));
         }
         if let Some(address) = unexplored.into_iter().choose(&mut self.rng) {
             fx.push(Effect::Dial { peer: None, addresses: vec![address] });

@@ -76,9 +76,9 @@ impl Swim {
             node,
             began,
             life: Life { began, renewed: 0 },
+            table: Table::new(profile.listens()),
             profile: Arc::new(profile),
             leaving: false,
-            table: Table::default(),
             neighbours: BTreeMap::new(),
             links: BTreeMap::new(),
             asked: BTreeMap::new(),
@@ -157,6 +157,7 @@ impl Swim {
             Event::Heard { peer } => self.heard(peer),
             Event::Profile(profile) => {
                 self.moved |= self.profile.listens() != profile.listens();
+                self.table.listens = profile.listens();
                 self.profile = Arc::new(profile);
                 self.renew(self.life);
             }

@@ -103,6 +103,49 @@ fn a_restarted_node_is_known_again_even_if_its_clock_went_back() {
 }
 
 #[test]
+fn behind_one_listener_a_crash_is_known_as_soon_as_elsewhere() {
+    let mut world = World::new();
+    world.start(0, &[]);
+    (1..6).for_each(|node| _ = world.start_as(node, world.now, vec![], &[0]));
+    world.run(5);
+    for crashed in [id(3), id(0)] {
+        world.nodes.remove(&crashed);
+        world.run(15);
+        assert!(believes(&world, crashed, State::Dead));
+    }
+}
+
+#[test]
+fn a_member_whose_address_another_has_taken_is_not_looked_for_there() {
+    let mut world = star(3);
+    world.kill(id(2));
+    world.start_as(3, world.now, vec!["n2".into()], &[0]);
+    world.run(60);
+    world.dialled.clear();
+    world.run(60);
+    assert!(!world.dialled.contains(&id(2)));
+}
+
+#[test]
+fn a_node_that_knows_nobody_who_lives_is_found_among_many_that_have_left() {
+    let mut world = star(3);
+    world.kill(id(0));
+    for job in 10..210 {
+        let addresses = if job % 2 == 0 { vec![format!("n{job}")] } else { vec![] };
+        let job = world.start_as(job, world.now, addresses, &[1]);
+        world.run(1);
+        world.give(job, Event::Leave);
+        world.run(1);
+        world.kill(job);
+    }
+    world.kill(id(2));
+    world.run(20);
+    world.start(2, &[0]);
+    world.run(45);
+    assert!(world.whole());
+}
+
+#[test]
 fn nodes_that_do_not_listen_dial_their_neighbours() {
     let mut world = World::new();
     world.start(0, &[]);

@@ -19,6 +19,8 @@ pub struct World {
     pub cut: BTreeSet<(NodeId, NodeId)>,
     pub changes: Vec<(NodeId, NodeId, State)>,
     pub reports: Vec<(NodeId, Report)>,
+    /// The members that were dialled.
+    pub dialled: BTreeSet<NodeId>,
 }
 
 pub fn id(number: u8) -> NodeId {
@@ -42,6 +44,7 @@ impl World {
             cut: BTreeSet::new(),
             changes: vec![],
             reports: vec![],
+            dialled: BTreeSet::new(),
         }
     }
 
@@ -121,7 +124,10 @@ impl World {
                     self.later(peer, Event::Message { peer: node, message });
                 }
             }
-            Effect::Dial { addresses, .. } => self.dial(node, &addresses),
+            Effect::Dial { peer, addresses } => {
+                self.dialled.extend(peer);
+                self.dial(node, &addresses);
+            }
             Effect::LetGo { peer } => self.unlink(pair(node, peer)),
             Effect::Changed { node: member, state } => self.changes.push((node, member, state)),
             Effect::Forgot { .. } => {}

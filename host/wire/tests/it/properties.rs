@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
-use numax_wire::{Answer, End, Hello, Message, ProtocolRange, Vectors, WireError, decode, encode, frame};
+use numax_wire::{Answer, End, Hello, Message, ProtocolRange, Vectors, WireError, decode, encode};
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
@@ -64,9 +64,7 @@ proptest! {
     #[test]
     fn a_round_trip_loses_nothing(message in message()) {
         let bytes = encode(&message);
-        prop_assert_eq!(decode(bytes.clone()).unwrap(), message);
-        let prefix = frame::length_prefix(&bytes).unwrap();
-        prop_assert_eq!(frame::length(prefix).unwrap(), bytes.len());
+        prop_assert_eq!(decode(bytes).unwrap(), message);
     }
 
     #[test]

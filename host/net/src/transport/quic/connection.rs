@@ -12,7 +12,7 @@ use super::canonical;
 use crate::{
     ca,
     close::{CloseCode, Closed},
-    tls::{NO_PROTOCOL, Refusal, alert_text},
+    tls::{NO_PROTOCOL, Refusal, WITHDRAWN, alert_text},
     transport::{Connection, Protocol, RecvStream, SendStream},
 };
 
@@ -137,6 +137,10 @@ pub(super) fn closed_by(error: &ConnectionError) -> Closed {
         }
         ConnectionError::ConnectionClosed(close) => match alert(close.error_code) {
             Some(alert) => Closed::Peer { code: CloseCode::REFUSED, reason: alert_text(alert) },
+            // What QUIC makes of any reason while the handshake lasts: the other transport was faster, or the peer stops.
+            None if close.error_code == quinn::TransportErrorCode::APPLICATION_ERROR => {
+                Closed::peer(CloseCode::SHUTDOWN.0, WITHDRAWN.as_bytes())
+            }
             None => Closed::Broken(format!("the peer's QUIC gave up: {}", close.error_code)),
         },
         ConnectionError::TimedOut => Closed::TimedOut,
@@ -156,6 +160,9 @@ pub(super) fn refusal_from(error: &ConnectionError, slot: &OnceLock<Refusal>) ->
             None if close.error_code == quinn::TransportErrorCode::CONNECTION_REFUSED => Refusal::ByPeer(
                 "it is ending, or has too many unfinished handshakes; it is tried again".into(),
             ),
+            None if close.error_code == quinn::TransportErrorCode::APPLICATION_ERROR => {
+                Refusal::Handshake(WITHDRAWN.into())
+            }
             None => Refusal::Handshake(format!("the peer's QUIC gave up: {}", close.error_code)),
         },
         ConnectionError::TransportError(e) if alert(e.code) == Some(116) => Refusal::NoCertificate,
