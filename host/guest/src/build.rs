@@ -21,7 +21,7 @@ pub struct BuildOutput {
     pub sources: Vec<PathBuf>,
 }
 
-/// Builds the guest in `dir` into one component and puts a policy file beside it if none is there.
+/// Builds the guest in `dir` into one component and puts its policy beside it.
 ///
 /// Builds of the same project wait for each other, in this process and among processes.
 ///
@@ -33,6 +33,8 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     let wasm = options.out.take().unwrap_or_else(|| project.default_out());
     let mut ctx = BuildCtx::new(&project, &mut options);
     let _lock = ctx.lock(&format!("build-{}-{}", project.name, project.language.name().to_lowercase()))?;
+    // First, so that no new component comes to lie beside an old policy.
+    policy::read_own(&project, &wasm)?;
     sdk::ensure(&project)?;
     let toolchain = project.language.toolchain();
     let inputs = toolchain.inputs(&project, &mut ctx)?;
@@ -63,7 +65,8 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
         let unfit = |detail| BuildError::Component { file: wasm.clone(), detail };
         crate::cache::compiler()?.precompile(&bytes).map_err(unfit)?;
     }
-    Ok(BuildOutput { wasm, policy, cached, language: project.language, sources: inputs.into_trees() })
+    let sources = [inputs.into_trees(), toolchain.imported(&mut ctx)].concat();
+    Ok(BuildOutput { wasm, policy, cached, language: project.language, sources })
 }
 
 /// Copies by way of a neighbour and a rename: whoever runs the old file never sees half a new one.

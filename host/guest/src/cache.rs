@@ -136,7 +136,7 @@ fn tree(hash: &mut Sha256, path: &Path, shown: &Path) -> Result<(), BuildError> 
         names.sort();
         for name in names {
             let child = path.join(&name);
-            if !is_made(&child) && !is_policy(&name.to_string_lossy()) {
+            if !is_made(&child) && !is_for_the_node(&name.to_string_lossy()) {
                 tree(hash, &child, &shown.join(&name))?;
             }
         }
@@ -171,8 +171,8 @@ fn is_circle(path: &Path) -> bool {
     path.is_symlink() && path.canonicalize().is_ok_and(|to| way.any(|passed| passed.starts_with(&to)))
 }
 
-fn is_policy(name: &str) -> bool {
-    name == "policy.toml" || name.ends_with(".policy.toml")
+fn is_for_the_node(name: &str) -> bool {
+    name == "numax.toml" || name == "policy.toml" || name.ends_with(".policy.toml")
 }
 
 /// The cache folder of a project's root: `.numax/cache/components`. Nothing here is an error: a cache that cannot be

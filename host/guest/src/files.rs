@@ -3,9 +3,14 @@
 use crate::{BuildError, Project};
 use numax_policy::Policy;
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+/// The coarsest step in which file systems count time.
+const TICK: Duration = Duration::from_secs(2);
 
 /// Makes the folder beside `wasm` what the project's is that `[http] files` of the policy there names, and answers which that
 /// is.
@@ -17,15 +22,28 @@ pub fn publish(project: &Project, wasm: &Path) -> Result<Option<PathBuf>, BuildE
     let Ok(policy) = Policy::load_beside(wasm) else { return Ok(None) };
     let (Some(folder), Some(to)) = (&policy.http().files, policy.files(wasm)) else { return Ok(None) };
     let from = project.dir.join(folder);
-    if !from.is_dir() {
-        let detail =
-            format!("[http] files names {}, and there is no such folder in the project", folder.display());
+    let wrong = |why: &str| {
         let file = crate::policy::own(project, wasm).unwrap_or_else(|| crate::policy::path_for(wasm));
-        return Err(BuildError::Manifest { file, detail });
+        Err(BuildError::Manifest { file, detail: format!("[http] files names {}, {why}", folder.display()) })
+    };
+    if !from.is_dir() {
+        return wrong("and there is no such folder in the project");
     }
-    let root = from.canonicalize().map_err(BuildError::io("read", &from))?;
+    let real = |path: &Path| path.canonicalize().map_err(BuildError::io("read", path));
+    let root = real(&from)?;
+    match root.strip_prefix(real(&project.dir)?) {
+        Ok(inside) if !inside.iter().any(is_private) && !real(wasm)?.starts_with(&root) => {}
+        Ok(_) => return wrong("which is hidden or holds what is built: everybody could read that"),
+        Err(_) => return wrong("which is a link out of the project: copy the files into it"),
+    }
     copy(&from, &to, &root).map_err(BuildError::io("copy files to", &to))?;
     Ok(Some(from))
+}
+
+/// Whether nobody means to publish something of this name: `.env`, `index.html~`.
+fn is_private(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    (name.starts_with('.') && name != ".well-known") || name.ends_with('~')
 }
 
 /// Copies what has changed, and removes what is gone. Links out of `root` are no files of the module.
@@ -34,22 +52,25 @@ fn copy(from: &Path, to: &Path, root: &Path) -> io::Result<()> {
     let mut names = BTreeSet::new();
     for entry in fs::read_dir(from)? {
         let entry = entry?.path();
+        let name = entry.file_name().filter(|name| !is_private(name));
         // Editors leave links to nowhere beside files that they have open.
-        let (Some(name), Ok(about)) = (entry.file_name(), fs::metadata(&entry)) else { continue };
+        let (Some(name), Ok(about)) = (name, fs::metadata(&entry)) else { continue };
         let there = to.join(name);
         if about.is_dir() && !entry.is_symlink() {
-            // The name may have been a file's, and below a folder's.
+            // A file of this name may have become a folder.
             let _ = fs::remove_file(&there);
             copy(&entry, &there, root)?;
         } else if about.is_file() && entry.canonicalize()?.starts_with(root) {
-            // Times of files move in ticks: a copy of the same time may be older than the last edit.
-            let same =
-                |old: fs::Metadata| Ok(old.len() == about.len() && old.modified()? > about.modified()?);
+            let written = about.modified()?;
+            let same = |old: fs::Metadata| Ok(old.len() == about.len() && old.modified()? == written);
             if !fs::metadata(&there).and_then(same).unwrap_or(false) {
                 let _ = fs::remove_dir_all(&there);
                 // A node may be sending the old one.
                 let part = to.join(".numax-part");
                 fs::copy(&entry, &part)?;
+                // A copy has the time of its file, unless another edit could still get the same.
+                let is_settled = written.elapsed().map_or(true, |since| since > TICK);
+                fs::File::open(&part)?.set_modified(if is_settled { written } else { SystemTime::now() })?;
                 fs::rename(&part, &there)?;
             }
         } else {
@@ -77,7 +98,7 @@ mod tests {
         let project = dir.path().join("app");
         let public = project.join("public");
         fs::create_dir_all(public.join("a/b")).unwrap();
-        for file in ["app.py", "public/index.html", "public/a/b/c.css", "public/old"] {
+        for file in ["app.py", "public/.env", "public/index.html", "public/a/b/c.css", "public/old"] {
             fs::write(project.join(file), file).unwrap();
         }
         fs::write(dir.path().join("secret"), "").unwrap();
@@ -86,7 +107,7 @@ mod tests {
         symlink("..", public.join("circle")).unwrap();
         symlink("nowhere", public.join(".#index.html")).unwrap();
         let wasm = project.join("dist/app.wasm");
-        fs::create_dir(project.join("dist")).unwrap();
+        fs::create_dir(project.join("dist")).and_then(|()| fs::write(&wasm, "")).unwrap();
         fs::write(project.join("dist/app.policy.toml"), "[http]\nfiles = \"public\"\n").unwrap();
         let publish = || publish(&Project::open(&project).unwrap(), &wasm);
 
@@ -112,7 +133,19 @@ mod tests {
         fs::remove_file(public.join("a")).and_then(|()| fs::create_dir(public.join("a"))).unwrap();
         publish().unwrap();
 
+        // As `cp -p` and `tar` leave it.
+        fs::write(public.join("index.html"), "older").unwrap();
+        fs::File::open(public.join("index.html")).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        publish().unwrap();
+        assert_eq!(fs::read_to_string(served.join("index.html")).unwrap(), "older");
+
         fs::remove_dir_all(&public).unwrap();
         assert!(publish().unwrap_err().to_string().contains("there is no such folder"));
+        fs::create_dir(project.join(".numax")).unwrap();
+        for (to, why) in [("..", "a link out"), ("dist", "what is built"), (".numax", "hidden")] {
+            symlink(to, &public).unwrap();
+            assert!(publish().unwrap_err().to_string().contains(why), "{to}");
+            fs::remove_file(&public).unwrap();
+        }
     }
 }

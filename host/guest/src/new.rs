@@ -56,7 +56,8 @@ pub fn new(dir: &Path, lang: Option<&str>, kind: &str) -> Result<Made, BuildErro
     let (mut written, mut kept) = (Vec::new(), Vec::new());
     for (from, to) in files {
         let path = dir.join(&to);
-        if path.exists() {
+        // A link to nowhere would be written through.
+        if path.symlink_metadata().is_ok() {
             kept.push(to);
         } else if there.is_none() || !of_module(&from, kind) {
             written.push(to);

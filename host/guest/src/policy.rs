@@ -26,14 +26,10 @@ pub fn own(project: &Project, wasm: &Path) -> Option<PathBuf> {
 /// cannot be read or written, or when the component is none.
 pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
     let (path, own) = (path_for(wasm), own(project, wasm));
-    let policy = match &own {
-        Some(own) => fs::read_to_string(own).map_err(BuildError::io("read", own))?,
+    let policy = match read_own(project, wasm)? {
+        Some(text) => text,
         None => Artifact::without_policy(wasm)?.least_policy(false),
     };
-    if let Some(own) = &own {
-        // An error in the copy would name a file that nobody should edit.
-        Policy::parse(&policy, &own.display().to_string())?;
-    }
     let there = fs::read_to_string(&path).unwrap_or_default();
     if there.is_empty() || is_as_built(&there) {
         write_changed(&path, &format!("{}{policy}", mark(&policy)))?;
@@ -41,6 +37,14 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
         return Err(BuildError::TwoPolicies { own, beside: path });
     }
     Ok(path)
+}
+
+/// The text of the project's [`own`] policy. It is checked here: an error in the copy would name a file that nobody should edit.
+pub(crate) fn read_own(project: &Project, wasm: &Path) -> Result<Option<String>, BuildError> {
+    let Some(own) = own(project, wasm) else { return Ok(None) };
+    let text = fs::read_to_string(&own).map_err(BuildError::io("read", &own))?;
+    Policy::parse(&text, &own.display().to_string())?;
+    Ok(Some(text))
 }
 
 /// Lines for people that say what the policy beside `wasm` grants, if nobody wrote it.

@@ -14,8 +14,14 @@ use std::time::{Duration, Instant};
 /// Between two looks. It is a part of the time from an edit to the page.
 const PAUSE: Duration = Duration::from_millis(30);
 
-/// A look takes at most this part of the time.
+/// A look takes at most this part of the time, as long as that leaves no longer pause than [`LONG_PAUSE`].
 const SHARE: u32 = 50;
+
+/// Between two looks at a large project, unless a look takes more than a quarter of it.
+const LONG_PAUSE: Duration = Duration::from_millis(250);
+
+/// Looks after which a change counts although files are still being written: one of them may be for ever.
+const PATIENCE: u32 = 10;
 
 /// The files of some folders at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,16 +54,23 @@ impl Files {
     /// with how they are then.
     #[must_use]
     pub fn changed(&mut self) -> Vec<PathBuf> {
-        let mut last = self.clone();
+        let (mut last, mut unsettled) = (self.clone(), 0);
         loop {
             let began = Instant::now();
             let now = Self::of(self.folders.clone());
-            if now == last && now.files != self.files {
+            let differs = now.files != self.files;
+            if differs && (now == last || unsettled >= PATIENCE) {
                 return std::mem::replace(self, now).differ(self);
             }
-            last = now;
-            sleep(PAUSE.max(began.elapsed() * SHARE));
+            (last, unsettled) = (now, if differs { unsettled + 1 } else { 0 });
+            let look = if differs { Duration::ZERO } else { began.elapsed() };
+            sleep((look * SHARE).clamp(PAUSE, LONG_PAUSE).max(look * 4));
         }
+    }
+
+    /// Takes a file as it is now: a tool has written it.
+    pub fn accept(&mut self, file: &Path) {
+        add(file, &mut self.files);
     }
 
     /// Those that are not the same in both.
@@ -108,6 +121,20 @@ mod tests {
             fs::write(dir.join("target/made"), "anew").unwrap();
         };
         assert_eq!(seen(saves), ["main"]);
+    }
+
+    #[test]
+    fn a_file_that_is_written_all_the_time_holds_no_save_back() {
+        let dir = tempfile::tempdir().unwrap();
+        let (mut files, notes) = (Files::of(vec![dir.path().to_owned()]), dir.path().join("notes"));
+        fs::write(dir.path().join("main"), "").unwrap();
+        let watcher = std::thread::spawn(move || files.changed());
+        for length in (0..).take_while(|_| !watcher.is_finished()) {
+            assert!(length < 60_000, "the save is not seen");
+            fs::write(&notes, vec![0; length]).unwrap();
+            sleep(Duration::from_millis(1));
+        }
+        assert!(watcher.join().unwrap().contains(&dir.path().join("main")));
     }
 
     #[test]

@@ -42,7 +42,10 @@ check_system() {
 
 download() {
     url="${DOWNLOAD%/}/$NAME.tar.gz"
-    if has curl; then curl -fsSL -o "$1" "$url"; else wget -q -O "$1" "$url"; fi ||
+    case $url in
+    file://*) cp "${url#file://}" "$1" ;;
+    *) if has curl; then curl -fsSL -o "$1" "$url"; else wget -q -O "$1" "$url"; fi ;;
+    esac ||
         fail "cannot download $url to $prefix: check the network, NUMAX_DOWNLOAD, and the room on the disk"
     sum=$(sha256sum <"$1")
     [ "${sum%% *}" = "$SHA256" ] ||

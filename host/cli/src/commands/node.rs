@@ -48,12 +48,14 @@ pub(crate) fn reload(args: &ReloadArgs) -> Result<(), Failure> {
     }
     let mut left = nodes.iter();
     while let Some(datastore) = left.next() {
-        let mut node = Running::at(datastore)?;
+        let unasked: String =
+            left.clone().map(|node| format!("; {} was not asked", node.display())).collect();
+        let mut node = Running::at(datastore).inspect_err(|_| {
+            left.clone().for_each(|node| eprintln!("{} was not asked", node.display()));
+        })?;
         let reloaded = node.threads.block_on(node.client.reload(module));
         let facts = reloaded.map_err(|error| {
-            let left: Vec<_> =
-                left.clone().map(|node| format!("; {} was not asked", node.display())).collect();
-            let text = format!("{} did not reload {module}: {error}{}", datastore.display(), left.concat());
+            let text = format!("{} did not reload {module}: {error}{unasked}", datastore.display());
             Failure::new(code(&error), text)
         })?;
         match args.node.json {

@@ -253,3 +253,48 @@ fn an_init_without_end_gives_way_to_the_next_save_and_lines_name_their_node() {
     dev.stdin().write_all(b"q").unwrap();
     dev.end().expect(0, &["waiting for the module's `init`"]);
 }
+
+#[test]
+fn all_that_a_module_in_javascript_is_made_of_is_followed() {
+    if !there("node") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (folder, shop) = (folder.path(), folder.path().join("shop"));
+    made(folder, "new shop --lang js").expect(0, &[]);
+    let write = |file: &str, text: &str| fs::write(shop.join(file), text).unwrap();
+    let main = |init: &str| {
+        format!(
+            "import {{ env }} from '@numax/sdk';\nimport a from './public/shared.js';\nimport b from '../beside.js';\n\
+             export function init() {{ {init} }}\nexport default {{ fetch: () => new Response(`${{a}} ${{b}} ${{env.WORD}}`) }};\n"
+        )
+    };
+    write("main.js", &main(""));
+    write("public/shared.js", "export default 'one';");
+    write("../beside.js", "export default 'two';");
+    write(
+        "policy.toml",
+        "[capabilities]\nnetwork.serve = true\nenv = [\"WORD\"]\n[http]\nfiles = \"public\"\n",
+    );
+    write("numax.toml", "[[module]]\npath = \"dist/shop.wasm\"\nenv = { WORD = \"three\" }\n");
+    let mut command = numax(folder);
+    command.args(["dev", "shop", "--http", "127.0.0.1:0", "--nodes", "2"]).envs(home()).stdin(Stdio::piped());
+    let mut dev = Running::of(folder, "dev", command);
+    let (mut keys, address) = (dev.stdin(), &addresses(&mut dev, folder)[0]);
+    until(address, "GET /words", "one two three");
+    assert!(made(folder, "status --data shop/.numax/data").expect(0, &[]).out.contains(address));
+    write("public/shared.js", "export default 'uno';");
+    until(address, "GET /words", "uno two");
+    write("../beside.js", "export default 'due';");
+    until(address, "GET /words", "uno due");
+    write("numax.toml", "[netwrok]\n");
+    dev.line("the last settings stay");
+
+    write("main.js", &main("throw new Error('not today');"));
+    dev.line("does not run, and the last version goes on");
+    keys.write_all(b"2").unwrap();
+    dev.line("node 2 has no module until the next save");
+    until(address, "GET /words", "uno due");
+    keys.write_all(b"q").unwrap();
+    dev.end().expect(0, &[]);
+}

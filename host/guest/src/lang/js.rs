@@ -23,8 +23,14 @@ mod wrap;
 /// The tools of JavaScript.
 pub struct JavaScript;
 
-/// In the work folder: what the last bundle was made of outside of the project, one path a line.
-const OUTSIDE: &str = "outside.txt";
+/// In the work folder: what the last bundle was made of, but for packages; one path a line.
+const IMPORTED: &str = "imported.txt";
+
+/// In the work folder: the packages and versions that the project asked for at the last build.
+const WANTED: &str = "wanted.txt";
+
+/// What npm writes whenever it installs.
+const INSTALLED: &str = "node_modules/.package-lock.json";
 
 /// What `build.mjs` reports.
 #[derive(Deserialize)]
@@ -46,22 +52,27 @@ impl Toolchain for JavaScript {
             inputs.fact(*name, *text);
         }
         // A module may import files beside its folder; which ones is known once it was built.
-        let outside = fs::read_to_string(ctx.work_dir()?.join(OUTSIDE)).unwrap_or_default();
-        for file in outside.lines().map(Path::new).filter(|f| f.exists()) {
+        for file in
+            self.imported(ctx).into_iter().filter(|file| !file.starts_with(&project.dir) && file.exists())
+        {
             inputs.tree(file);
         }
+        let installed = project.dir.ancestors().find_map(|dir| fs::read_to_string(dir.join(INSTALLED)).ok());
+        inputs.fact("installed", installed.unwrap_or_default());
         Ok(inputs)
     }
 
     fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
         let entry = entry::find(&project.dir)?;
         let tools = tools::Tools::ready(ctx)?;
-        let missing = entry::missing(&project.dir)?;
+        let work = ctx.work_dir()?;
+        let (missing, wanted) =
+            entry::missing(&project.dir, fs::read_to_string(work.join(WANTED)).ok().as_deref())?;
         if !missing.is_empty() {
             ctx.step(&format!("npm install ({})", missing.join(", ")));
             tools::npm(&project.dir, &["install", "--no-save"], ctx)?;
         }
-        let work = ctx.work_dir()?;
+        write_changed(&work.join(WANTED), &wanted)?;
         let package = work.join("sdk");
         for (name, text) in sdk::files(Language::JavaScript) {
             write_changed(&package.join(name), text)?;
@@ -79,9 +90,9 @@ impl Toolchain for JavaScript {
         let config = json!({
             "entry": entry, "sdk": package.join("src"), "engine": engine, "wit": world, "work": work,
         });
-        driver::build(project, &tools, &config, ctx)?;
+        driver::build(project, &tools, &config, engine.exists().then_some(super::TOP_LEVEL), ctx)?;
         let report = read_report(&work.join("report.json"))?;
-        keep_outside(&work, project, &package, &report.sources)?;
+        keep_imported(&work, &package, &report.sources)?;
 
         let component = work.join(format!("{}.wasm", project.name));
         let read = |path: &Path| fs::read(path).map_err(BuildError::io("read", path));
@@ -89,6 +100,11 @@ impl Toolchain for JavaScript {
         let bytes = wrap::component(&code, &memory, &report.uses, &report.without, &component)?;
         fs::write(&component, bytes).map_err(BuildError::io("write", &component))?;
         Ok(component)
+    }
+
+    fn imported(&self, ctx: &mut BuildCtx<'_>) -> Vec<PathBuf> {
+        let text = ctx.work_dir().ok().and_then(|work| fs::read_to_string(work.join(IMPORTED)).ok());
+        text.unwrap_or_default().lines().map(PathBuf::from).collect()
     }
 }
 
@@ -98,13 +114,13 @@ fn read_report(path: &Path) -> Result<Report, BuildError> {
         .map_err(|e| BuildError::Wit(format!("the report of the bundler cannot be read: {e}")))
 }
 
-/// Notes the sources that lie neither in the project, nor in the SDK, nor in an installed package.
-fn keep_outside(work: &Path, project: &Project, sdk: &Path, sources: &[PathBuf]) -> Result<(), BuildError> {
+/// Notes the sources that lie neither in the SDK nor in an installed package.
+fn keep_imported(work: &Path, sdk: &Path, sources: &[PathBuf]) -> Result<(), BuildError> {
     let installed = |p: &Path| p.components().any(|c| c.as_os_str() == "node_modules");
-    let outside: String = sources
+    let lines: String = sources
         .iter()
-        .filter(|p| !p.starts_with(&project.dir) && !p.starts_with(sdk) && !installed(p))
+        .filter(|p| !p.starts_with(sdk) && !installed(p))
         .map(|p| format!("{}\n", p.display()))
         .collect();
-    write_changed(&work.join(OUTSIDE), &outside)
+    write_changed(&work.join(IMPORTED), &lines)
 }

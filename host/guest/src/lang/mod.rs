@@ -11,6 +11,9 @@ pub mod js;
 pub mod python;
 pub mod rust;
 
+/// How long a top level may run. Large packages take seconds; a loop without end must not hold up `numax dev` for ever.
+const TOP_LEVEL: std::time::Duration = std::time::Duration::from_secs(60);
+
 /// A language that guests are written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Language {
@@ -78,9 +81,12 @@ impl fmt::Display for Language {
 /// # Errors
 /// [`BuildError::NotAProject`] when none has.
 pub fn detect(dir: &Path) -> Result<Language, BuildError> {
+    // Projects of any language have a `package.json`, for the tools of their page.
+    let shows =
+        |file: &&str| dir.join(file).is_file() && !(*file == "package.json" && dir.join("app.py").is_file());
     Language::ALL
         .into_iter()
-        .find(|l| l.markers().iter().any(|m| dir.join(m).is_file()))
+        .find(|l| l.markers().iter().any(shows))
         .ok_or_else(|| BuildError::NotAProject { dir: dir.to_path_buf() })
 }
 
@@ -104,6 +110,11 @@ pub trait Toolchain: Sync {
     /// # Errors
     /// A tool that is missing or fails; a project that is not a numax guest.
     fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError>;
+
+    /// The files that the last build has read, if the tools tell.
+    fn imported(&self, _: &mut BuildCtx<'_>) -> Vec<PathBuf> {
+        Vec::new()
+    }
 }
 
 #[cfg(test)]

@@ -75,7 +75,7 @@ fn version(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<String, BuildErr
 fn add_target(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<(), BuildError> {
     let mut rustc = Command::new(RUSTC.find()?);
     rustc.current_dir(&project.dir).args(["--print", "target-libdir", "--target", TARGET]);
-    let libdir = ctx.ask(&mut rustc, "This Rust does not know wasm32-wasip2; Rust 1.82 and later do.")?;
+    let libdir = ctx.ask(&mut rustc, "This Rust does not know wasm32-wasip2; update it.")?;
     if Path::new(libdir.trim()).is_dir() {
         return Ok(());
     }

@@ -58,6 +58,12 @@ pub enum ModuleError {
         /// The module's name.
         name: String,
     },
+    /// A later version took its place while it started.
+    #[error("the `init` of this version of {name} had not ended when a later one came")]
+    Overtaken {
+        /// The module's name.
+        name: String,
+    },
     /// It was stopped before it ran.
     #[error("{name} was stopped before it ran")]
     Stopped {

@@ -14,6 +14,9 @@ use super::http::Http;
 use super::load::Loader;
 use crate::config::ModuleConfig;
 
+/// How long a version may take to start before that is said, and a later one takes its place.
+pub(super) const PATIENCE: Duration = Duration::from_secs(3);
+
 /// Hears what came of an attempt.
 pub(super) type First = oneshot::Sender<Result<Module, ModuleError>>;
 
@@ -189,8 +192,11 @@ struct Keeper {
 impl Keeper {
     async fn keep(mut self, mut versions: mpsc::Receiver<Next>) {
         let stop = self.stop.clone();
-        while let Some(next) = self.run(async { stop.run_until_cancelled(versions.recv()).await? }).await {
-            self.replace(next).await;
+        while let Some(mut next) = self.run(async { stop.run_until_cancelled(versions.recv()).await? }).await
+        {
+            while let Some(later) = self.replace(next, &mut versions).await {
+                next = later;
+            }
         }
         if let Some(reactive) = &mut self.reactive {
             reactive.turn_to(None).await;
@@ -288,12 +294,33 @@ impl Keeper {
         Ok(module)
     }
 
-    async fn replace(&mut self, next: Next) {
+    /// Tries the next version. One that takes long gives way to a later one, which is answered.
+    async fn replace(&mut self, next: Next, versions: &mut mpsc::Receiver<Next>) -> Option<Next> {
         let Next { config, module, stop, tell } = next;
-        let entered = match stays(&module) {
-            true => self.enter(&module, &stop).await,
-            false => Err(ModuleError::Command { name: module.name().to_owned() }),
+        let (name, mut later) = (module.name().to_owned(), None);
+        let gives_way = async {
+            tokio::time::sleep(PATIENCE).await;
+            tracing::warn!(
+                module = name,
+                "the new version takes long to start; timers, changes and messages wait for it"
+            );
+            later = versions.recv().await;
+            stop.cancel();
+            std::future::pending().await
         };
+        let entered = tokio::select! {
+            entered = async {
+                match stays(&module) {
+                    true => self.enter(&module, &stop).await,
+                    false => Err(ModuleError::Command { name: name.clone() }),
+                }
+            } => entered,
+            never = gives_way => never,
+        };
+        let entered = entered.map_err(|error| match error {
+            ModuleError::Stopped { name } if later.is_some() => ModuleError::Overtaken { name },
+            other => other,
+        });
         if entered.is_ok() {
             self.config = config;
             self.status.send_modify(|status| {
@@ -306,6 +333,7 @@ impl Keeper {
         }
         // Whoever asked may have gone.
         let _ = tell.send(entered.map(|()| module));
+        later
     }
 
     /// Puts a version in the place of what runs. Until its `init` has succeeded, that goes on.

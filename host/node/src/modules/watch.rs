@@ -8,6 +8,7 @@ use numax_os::files::Stamp;
 use numax_policy::signature;
 
 use super::Modules;
+use super::keeper::PATIENCE;
 use crate::config::ModuleConfig;
 
 /// How often the files are looked at. One that has changed since the last look is still being written.
@@ -30,11 +31,18 @@ impl Modules {
             }
             loaded = now;
             let began = Instant::now();
-            match self.reload(name).await {
-                Ok(_) => tracing::info!(module = name, took = ?began.elapsed(), "reloaded"),
-                Err(error) => {
-                    tracing::error!("{name} was not reloaded, and the old version goes on: {error}")
+            let outdated = async {
+                tokio::time::sleep(PATIENCE).await;
+                while files() == Some(loaded) {
+                    tokio::time::sleep(PAUSE).await;
                 }
+            };
+            tokio::select! {
+                reloaded = self.reload(name) => match reloaded {
+                    Ok(_) => tracing::info!(module = name, took = ?began.elapsed(), "reloaded"),
+                    Err(error) => tracing::error!("{name} was not reloaded, and the old version goes on: {error}"),
+                },
+                () = outdated => {}
             }
         }
     }

@@ -323,3 +323,20 @@ async fn a_first_init_that_never_ends_gives_way_to_the_next_version() {
     first.await.unwrap();
     site.end().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_whose_init_never_ends_gives_way_to_the_next() {
+    let site = Site::new().await;
+    let reactor = site.module("reactor", "reactor", "/none");
+    site.modules.start(reactor.clone()).await.unwrap();
+    let stuck = site.modules.replace(ModuleConfig { env: env("WAIT_IN_INIT", "yes"), ..reactor.clone() });
+    let mended = async {
+        site.node.reaches("initing", 1).await;
+        site.modules.replace(reactor).await
+    };
+    let both = tokio::time::timeout(Duration::from_secs(120), async { tokio::join!(stuck, mended) }).await;
+    let (stuck, mended) = both.expect("the second waits for the first");
+    assert!(stuck.unwrap_err().to_string().contains("a later one came"));
+    mended.unwrap();
+    site.end().await;
+}

@@ -48,8 +48,8 @@ pub(super) struct State {
 
 type Answer = Response<UnsyncBoxBody<Bytes, hyper::Error>>;
 
-/// Serves for as long as it is polled.
-pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>) {
+/// Serves for as long as it is polled. Unless `any_host`, only those who call this machine by its own names.
+pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>, any_host: bool) {
     let _port = listener.local_addr().map(|bound| OwnPort::new(Protocol::Tcp, bound));
     loop {
         let Ok((stream, _)) = listener.accept().await else {
@@ -59,13 +59,28 @@ pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>) 
         // Or the script behind a page waits for the browser to acknowledge that.
         let _ = stream.set_nodelay(true);
         let state = state.clone();
-        let service = service_fn(move |request| {
+        let service = service_fn(move |request: Request<Incoming>| {
             let state = state.clone();
-            async move { Ok::<_, Infallible>(answer(request, state).await) }
+            async move {
+                if any_host || request.headers().get(header::HOST).is_none_or(is_own_name) {
+                    return Ok::<_, Infallible>(answer(request, state).await);
+                }
+                let mut refusal =
+                    whole("text/plain", "ask for localhost; with --http, numax dev answers to any name\n");
+                *refusal.status_mut() = StatusCode::FORBIDDEN;
+                Ok(refusal)
+            }
         });
         // A client that leaves is no trouble.
         tokio::spawn(server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service));
     }
+}
+
+/// Any site can have its own name lead here, and would then read the module's answers and its sources in errors.
+fn is_own_name(host: &HeaderValue) -> bool {
+    let Ok(host) = http::uri::Authority::try_from(host.as_bytes()) else { return false };
+    let name = host.host().trim_matches(['[', ']']);
+    name == "localhost" || name.ends_with(".localhost") || name.parse::<std::net::IpAddr>().is_ok()
 }
 
 async fn answer(mut request: Request<Incoming>, state: watch::Receiver<State>) -> Answer {
@@ -187,5 +202,19 @@ impl<B: Body<Data = Bytes> + Unpin> Body for Longer<B> {
     ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let frame = ready!(Pin::new(&mut self.page).poll_frame(cx));
         Poll::Ready(frame.or_else(|| self.end.take().map(|end| Ok(Frame::data(end)))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_that_strangers_own_are_not_this_machine() {
+        let own = |host| is_own_name(&HeaderValue::from_static(host));
+        assert!(["localhost:8080", "shop.localhost", "127.0.0.1:8080", "[::1]:8080"].into_iter().all(own));
+        assert!(
+            !["evil.example:8080", "localhost.evil.example", "127.0.0.1.evil.example"].into_iter().any(own)
+        );
     }
 }

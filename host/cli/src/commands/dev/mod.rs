@@ -16,7 +16,7 @@ use std::{fs, thread};
 use clap::Args;
 use numax_guest::watch::Files;
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files};
-use numax_node::config::{ModuleConfig, NodeConfig, load};
+use numax_node::config::{Inputs, ModuleConfig, NodeConfig, load};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -70,7 +70,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     let all = nodes.and_then(|nodes| Ok((nodes, threads(Span::none())?)));
     let (nodes, main) = all.inspect_err(|_| screen.leave())?;
     let sites = node::sites(&config, &nodes);
-    let result = main.block_on(Session::run(&screen, project, config, sites, env, denied));
+    let result = main.block_on(Session::run(&screen, project, (inputs, config), sites, env, denied));
     screen.leave();
     // Whatever still waits for files to change, or for a key.
     nodes.into_iter().chain([main]).for_each(Runtime::shutdown_background);
@@ -95,6 +95,8 @@ enum Build {
     /// These files have changed.
     Begins(Vec<PathBuf>),
     Step(String),
+    /// The project's `numax.toml` has.
+    Settings,
     /// These files have changed, which the node serves as they are.
     Served(Vec<PathBuf>),
     Done {
@@ -110,10 +112,13 @@ enum Build {
 struct Session<'a> {
     screen: &'a Arc<Screen>,
     project: Project,
+    inputs: Inputs,
+    /// What the settings say of modules; this one may be among them.
+    described: Vec<ModuleConfig>,
     env: Vec<(String, String)>,
     sites: Vec<Site>,
     runs: Option<ModuleConfig>,
-    /// Of the files of that, if all nodes run the same.
+    /// Of the component and the policy that run, if they are the same on all nodes.
     fingerprint: Option<u64>,
     changed: Vec<PathBuf>,
     /// The step that a build is at.
@@ -125,7 +130,7 @@ impl<'a> Session<'a> {
     async fn run(
         screen: &'a Arc<Screen>,
         project: Project,
-        config: NodeConfig,
+        (inputs, config): (Inputs, NodeConfig),
         sites: Vec<Site>,
         env: Vec<(String, String)>,
         mut denied: UnboundedReceiver<String>,
@@ -135,6 +140,8 @@ impl<'a> Session<'a> {
         let mut session = Session {
             screen,
             project,
+            inputs,
+            described: config.modules.clone(),
             env,
             sites,
             runs: None,
@@ -145,11 +152,12 @@ impl<'a> Session<'a> {
         };
         screen.say(&format!("numax dev: {}, in {}", session.project.name, session.project.language));
         let mut at = config.http.value;
-        for site in &session.sites {
+        for site in &mut session.sites {
             let listener = listen(&mut at, config.http.explicit()).await?;
+            site.is_behind(at);
             screen.say(&format!("  http://{at}"));
             at.set_port(if config.http.value.port() == 0 { 0 } else { at.port().wrapping_add(1) });
-            tokio::spawn(front::serve(listener, site.state.subscribe()));
+            tokio::spawn(front::serve(listener, site.state.subscribe(), config.http.explicit()));
         }
         for number in 0..session.sites.len() {
             session.start(number, number).await?;
@@ -207,6 +215,18 @@ impl<'a> Session<'a> {
                 self.screen.say(&format!("{} {}served", self.screen.paint(32, "✓"), self.changed()));
                 self.renew();
             }
+            Build::Settings => match load(&self.inputs) {
+                Ok(_) => {
+                    self.screen.say("numax.toml changed: most of its settings count from the next start")
+                }
+                Err(error) => {
+                    let why = settings::failure(error).text(self.screen.colour());
+                    self.screen.say(&format!(
+                        "{} numax.toml changed: the last settings stay\n{why}",
+                        self.screen.paint(31, "✗")
+                    ));
+                }
+            },
             Build::Step(step) => {
                 self.tell(&format!("{step} …"));
                 self.doing = step;
@@ -249,7 +269,12 @@ impl<'a> Session<'a> {
             ));
             return self.tell("");
         }
-        let module = ModuleConfig { env: self.env.clone(), ..ModuleConfig::file(&output.wasm) };
+        let is_this =
+            |module: &&ModuleConfig| module.path.canonicalize().ok() == output.wasm.canonicalize().ok();
+        let mut module =
+            self.described.iter().find(is_this).cloned().unwrap_or_else(|| ModuleConfig::file(&output.wasm));
+        module.env.retain(|(name, _)| self.env.iter().all(|(given, _)| given != name));
+        module.env.extend(self.env.clone());
         let began = Instant::now();
         self.fingerprint = None;
         self.tell("starting …");
@@ -318,8 +343,17 @@ impl<'a> Session<'a> {
         let joined = site.joined;
         site.stop().await;
         self.start(number, all).await?;
-        if let (Some(module), Some(site)) = (&self.runs, self.sites.get_mut(number)) {
-            site.take(module).await.map_err(Failure::module)?;
+        if let (Some(module), Some(site)) = (&self.runs, self.sites.get_mut(number))
+            && let Err(error) = site.take(module).await
+        {
+            // Its files are those of the last build, which may be one that did not start.
+            self.fingerprint = None;
+            let why = Failure::module(error).text(self.screen.colour());
+            self.screen.say(&format!(
+                "{} node {} has no module until the next save\n{why}",
+                self.screen.paint(31, "✗"),
+                number + 1
+            ));
         }
         let now = if joined { "is with the others again" } else { "is cut off" };
         self.screen.say(&format!("node {} {now}", number + 1));
@@ -361,10 +395,10 @@ fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) 
             ..BuildOptions::default()
         };
         let built = build(&project.dir, options);
-        if let Ok(output) = &built {
-            files.and(&output.sources);
-        }
-        let wasm = built.as_ref().ok().map(|output| output.wasm.clone());
+        // cargo writes it while it builds.
+        files.accept(&project.dir.join("Cargo.lock"));
+        let output = built.as_ref().ok().cloned();
+        output.iter().for_each(|output| files.and(&output.sources));
         let (_newest, outdated) = oneshot::channel();
         if tell
             .send(Build::Done { built, said: said.iter().collect(), took: began.elapsed(), outdated })
@@ -372,18 +406,29 @@ fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) 
         {
             return;
         }
-        changed = files.changed();
-        while wasm.as_ref().is_some_and(|wasm| only_served(project, wasm, &changed)) {
-            let _ = tell.send(Build::Served(changed));
-            changed = files.changed();
-        }
+        changed = loop {
+            let mut changed = files.changed();
+            if changed.extract_if(.., |file| *file == project.dir.join("numax.toml")).count() > 0 {
+                let _ = tell.send(Build::Settings);
+            }
+            match &output {
+                _ if changed.is_empty() => {}
+                Some(output) if only_served(project, output, &changed) => {
+                    drop(tell.send(Build::Served(changed)))
+                }
+                _ => break changed,
+            }
+        };
     }
 }
 
-/// Puts the files that the node serves beside the component, and says whether no others have changed.
-fn only_served(project: &Project, wasm: &Path, changed: &[PathBuf]) -> bool {
-    let served = files::publish(project, wasm).ok().flatten();
-    served.is_some_and(|folder| changed.iter().all(|file| file.starts_with(&folder)))
+/// Puts the files that the node serves beside the component, and says whether only those have changed, and none of them is in
+/// the component too.
+fn only_served(project: &Project, output: &BuildOutput, changed: &[PathBuf]) -> bool {
+    let served = files::publish(project, &output.wasm).ok().flatten();
+    served.is_some_and(|folder| {
+        changed.iter().all(|file| file.starts_with(&folder) && !output.sources.contains(file))
+    })
 }
 
 /// Listens, on the next free port if nobody asked for this one.

@@ -54,6 +54,11 @@ pub(super) fn sites(config: &NodeConfig, threads: &[Runtime]) -> Vec<Site> {
 }
 
 impl Site {
+    /// Browsers reach it at this address.
+    pub(super) fn is_behind(&mut self, front: SocketAddr) {
+        self.config.http_front = Some(front);
+    }
+
     /// Where others reach it now: each start takes a new port.
     pub(super) fn address(&self) -> Option<SocketAddr> {
         self.running.as_ref()?.0.cluster_address()?.listen

@@ -1,5 +1,5 @@
 //! The process of `build.mjs`. It stays for the next build, since starting Node and compiling the engine there are two thirds
-//! of its work, and ends with its input, so with this process at the latest.
+//! of its work, and ends with its input.
 
 use super::tools::Tools;
 use crate::tools::NODE;
@@ -8,7 +8,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
 
 /// The one that waits for work. Builds at the same time start others.
 static IDLE: Mutex<Option<Driver>> = Mutex::new(None);
@@ -26,17 +29,34 @@ struct Answer {
     said: String,
 }
 
-/// Has a module built; `build.mjs` says what `config` holds.
+/// Has a module built; `build.mjs` says what `config` holds. Node is ended if it takes longer than `limit`.
 pub(super) fn build(
     project: &Project,
     tools: &Tools,
     config: &Value,
+    limit: Option<Duration>,
     ctx: &mut BuildCtx<'_>,
 ) -> Result<(), BuildError> {
     let idle = lock(&IDLE).take().filter(|driver| matches!(lock(&driver.child).try_wait(), Ok(None)));
     let mut driver = idle.map_or_else(|| Driver::start(tools), Ok)?;
-    let Answer { built, said } = driver.ask(config).map_err(BuildError::io("run", &tools.driver))?;
-    *lock(&IDLE) = Some(driver);
+    let ((answered, waits), child) = (mpsc::channel::<()>(), driver.child.clone());
+    let late = thread::spawn(move || {
+        let late = limit.filter(|limit| waits.recv_timeout(*limit) == Err(RecvTimeoutError::Timeout));
+        late.inspect(|_| drop(lock(&child).kill()))
+    });
+    let answer = driver.ask(config);
+    drop(answered);
+    let Answer { built, said } = match late.join().ok().flatten() {
+        Some(limit) => Answer {
+            built: false,
+            said: format!("the module's top level did not end in {} s\n", limit.as_secs()),
+        },
+        None => {
+            let answer = answer.map_err(BuildError::io("run", &tools.driver))?;
+            *lock(&IDLE) = Some(driver);
+            answer
+        }
+    };
     said.lines().for_each(|line| ctx.output(line));
     built.then_some(()).ok_or_else(|| BuildError::ToolFailed {
         command: "the build".into(),

@@ -42,14 +42,23 @@ fn manifest(dir: &Path) -> Result<(Manifest, impl Fn(String) -> BuildError), Bui
     Ok((manifest, wrong))
 }
 
-/// The packages that the project in `dir` depends on and that are not installed, in its folder or one above.
+/// The packages that the project in `dir` depends on and that are not installed, in its folder or one above, or of
+/// which it wants another version than `before`; and what to give as that next time.
 ///
 /// # Errors
 /// When there is a `package.json` that cannot be read.
-pub fn missing(dir: &Path) -> Result<Vec<String>, BuildError> {
+pub fn missing(dir: &Path, before: Option<&str>) -> Result<(Vec<String>, String), BuildError> {
     let installed = |name: &str| dir.ancestors().any(|d| d.join("node_modules").join(name).exists());
     let (manifest, _) = manifest(dir)?;
-    Ok(manifest.dependencies.into_keys().filter(|name| name != SDK && !installed(name)).collect())
+    let (mut missing, mut wanted) = (Vec::new(), String::new());
+    for (name, version) in manifest.dependencies.into_iter().filter(|(name, _)| name != SDK) {
+        let line = format!("{name} {version}");
+        if !installed(&name) || before.is_some_and(|before| !before.lines().any(|old| old == line)) {
+            missing.push(name);
+        }
+        wanted += &(line + "\n");
+    }
+    Ok((missing, wanted))
 }
 
 /// The file that the project in `dir` begins with: `main` of its `package.json`, else the first of the usual ones.
@@ -115,6 +124,9 @@ mod tests {
         let manifest = r#"{"dependencies":{"hono":"4","zod":"4","@numax/sdk":"0.2"}}"#;
         let dir = project("{}", &["node_modules/hono/package.json", "app/package.json"]);
         fs::write(dir.path().join("app/package.json"), manifest).unwrap();
-        assert_eq!(missing(&dir.path().join("app")).unwrap(), ["zod"]);
+        let missing = |before| missing(&dir.path().join("app"), before).unwrap();
+        let (first, wanted) = missing(None);
+        assert_eq!([first, missing(Some(&wanted)).0], [["zod"], ["zod"]]);
+        assert_eq!(missing(Some("hono 3\nzod 4\n")).0, ["hono", "zod"], "another version is wanted");
     }
 }

@@ -14,7 +14,6 @@ use crate::{BuildCtx, BuildError, Language, sdk};
 use numax_runtime::Preinit;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// Bindings are named after their interface; `types` alone would depend on what else is imported.
 const HTTP_TYPES: &str = "wasi:http/types@0.2.12=http_types";
@@ -26,9 +25,6 @@ const LOAD: &str = "  export load: func(report: string) -> result<_, string>;\n"
 /// written last.
 const ENGINE: &str = "engine.wasm";
 const LOADER: &str = "loader.wasm";
-
-/// How long a top level may run. Large packages take seconds; a loop without end must not hold up `numax dev` for ever.
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// The engine, by its folder.
 pub(super) struct Engine(PathBuf);
@@ -89,7 +85,7 @@ impl Engine {
                 ("/python", self.0.join("source/stdlib")),
             ],
             write: &[("/bytecode", bytecode)],
-            limit: LIMIT,
+            limit: crate::lang::TOP_LEVEL,
         });
         done.output.lines().for_each(|line| ctx.output(line));
         done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))
