@@ -34,10 +34,8 @@ impl Supply {
     /// Takes some for a module that has `held` of it.
     pub(crate) fn take(&self, held: &AtomicU64, more: u64) -> bool {
         let has = held.load(Ordering::Relaxed).saturating_add(more);
-        let taken = self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| {
-            free.checked_sub(more)
-                .filter(|left| more == 0 || has <= left.saturating_add(1).saturating_mul(SHARE))
-        });
+        let taken =
+            self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| left(free, has, more));
         if taken.is_ok() {
             held.fetch_add(more, Ordering::Relaxed);
         }
@@ -48,6 +46,11 @@ impl Supply {
         held.fetch_sub(amount, Ordering::Relaxed);
         self.free.fetch_add(amount, Ordering::Relaxed);
     }
+}
+
+/// What is left of `free` if a module may take `more` of it, with which it `has` so much.
+fn left(free: u64, has: u64, more: u64) -> Option<u64> {
+    free.checked_sub(more).filter(|left| more == 0 || has <= left.saturating_add(1).saturating_mul(SHARE))
 }
 
 /// Keeps instances of a module that wait for their next call.
@@ -106,6 +109,22 @@ impl Shares {
         self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
     }
 
+    /// Whether one more instance of a module could grow to twice what any has wanted, or to a quarter of what the module has.
+    /// Idle instances end for that.
+    pub(crate) fn has_headroom(&self, grant: &ModuleGrant) -> bool {
+        let fits = || {
+            let has = grant.held().memory.load(Ordering::Relaxed);
+            let more = grant.held().largest.load(Ordering::Relaxed).saturating_mul(2).min(has / 4);
+            left(self.memory.free.load(Ordering::Relaxed), has.saturating_add(more), more).is_some()
+        };
+        while !fits() {
+            if !self.let_one_go(grant) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// They are free again.
     pub(crate) fn give_back_memory(&self, grant: &ModuleGrant, bytes: u64) {
         self.memory.give_back(&grant.held().memory, bytes);
@@ -134,16 +153,20 @@ impl Shares {
         quota: Quota,
     ) -> bool {
         while !supply.take(held, more) {
-            let pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            let mut pools: Vec<_> = pools.iter().filter_map(Weak::upgrade).collect();
-            // Its own idle instances go first.
-            pools.sort_by_key(|pool| !pool.grant().is_of(grant));
-            if !pools.iter().any(|pool| pool.let_one_go()) {
+            if !self.let_one_go(grant) {
                 grant.exceeded(quota);
                 return false;
             }
         }
         true
+    }
+
+    /// Ends an idle instance, of this module if it has one. False if there is none.
+    fn let_one_go(&self, grant: &ModuleGrant) -> bool {
+        let pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut pools: Vec<_> = pools.iter().filter_map(Weak::upgrade).collect();
+        pools.sort_by_key(|pool| !pool.grant().is_of(grant));
+        pools.iter().any(|pool| pool.let_one_go())
     }
 }
 

@@ -127,6 +127,10 @@ impl Site {
     }
 
     async fn room(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
+        // A guest that has begun cannot wait for memory.
+        while let Some(asker) = asker.filter(|_| !self.runtime.shares().has_headroom(self.module.grant()))
+            && asker.make_room(self.module.grant()).await
+        {}
         loop {
             let fresh = self.fresh().await;
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {

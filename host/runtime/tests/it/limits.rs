@@ -179,6 +179,46 @@ async fn one_client_does_not_keep_another_from_a_module() {
 }
 
 #[tokio::test]
+async fn a_client_with_many_requests_ends_no_event_stream_of_another() {
+    let node = Node::new();
+    let engine = new_engine(20);
+    let module = load_with(&engine, Guest::Web, "limits-upward", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let mut page = Client::connect_as_another(server.addr()).await;
+    page.request("GET", "/events").await;
+    assert_eq!(page.head().await.unwrap().status, 200);
+    let mut greedy = Vec::new();
+    for _ in 0..15 {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/stall").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        greedy.push(client);
+    }
+    assert_eq!(get(server.addr(), "/instance").await.status(), 503);
+}
+
+#[tokio::test]
+async fn event_streams_leave_memory_for_a_request_that_grows() {
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 128 << 20);
+    let module = load_with(&engine, Guest::Web, "limits-growth", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let (mut clients, mut statuses) = (Vec::new(), Vec::new());
+    for streams in [100, 10] {
+        for _ in 0..streams {
+            let mut client = Client::connect(server.addr()).await;
+            client.request("GET", "/events").await;
+            assert_eq!(client.head().await.unwrap().status, 200);
+            clients.push(client);
+        }
+        let mut client = Client::connect(server.addr()).await;
+        client.begin("POST", "/keep?8").await;
+        statuses.push(client.head().await.unwrap().status);
+    }
+    assert_eq!(statuses, [503, 200], "the first shows how much it takes");
+}
+
+#[tokio::test]
 async fn event_streams_give_way_to_requests_of_their_module() {
     let node = Node::new();
     let engine = new_engine(10);

@@ -15,6 +15,8 @@ const FEW: usize = 8;
 pub(super) struct Client {
     /// Its connections, its streams, and guests that go on after answering it.
     pub(super) open: AtomicUsize,
+    /// Its requests that modules have taken.
+    pub(super) requests: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
 }
@@ -23,6 +25,11 @@ impl Client {
     /// Whether it gives way to the other, whatever it is doing. The two do not change places by that.
     pub(super) fn outweighs(&self, other: &Client) -> bool {
         self.open.load(Ordering::Relaxed) > 2 * other.open.load(Ordering::Relaxed) + FEW
+    }
+
+    /// Whether it has so many more requests under way that none of the other's gives way to it.
+    pub(super) fn crowds(&self, other: &Client) -> bool {
+        self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW
     }
 
     /// Larger for one that has much more open.
@@ -59,7 +66,11 @@ impl Clients {
             let there = known.len();
             known.reserve(there);
         }
-        let client = Arc::new(Client { open: 0.into(), spare: Arc::new(Semaphore::new(self.spare)) });
+        let client = Arc::new(Client {
+            open: 0.into(),
+            requests: 0.into(),
+            spare: Arc::new(Semaphore::new(self.spare)),
+        });
         known.insert(address, Arc::downgrade(&client));
         client
     }

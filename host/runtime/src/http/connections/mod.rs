@@ -364,6 +364,7 @@ impl Asker {
     /// oldest endless answer, else a stalled stream, else an upload if most of them are. False if there is none.
     pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>) -> bool {
         let (all, its) = (&self.all, |state: &State| state.is_of(grant));
+        let its_peers = |state: &State| !self.client.crowds(&state.client) && its(state);
         let most_upload = || {
             let open = all.open();
             open.values()
@@ -374,9 +375,9 @@ impl Asker {
         };
         all.close(its, State::idle_since)
             || all.evict(&self.client, its)
-            || all.close(its, State::endless_since)
-            || all.close(its, State::stalled_since)
-            || most_upload() && all.close(its, State::uploads_for)
+            || all.close(its_peers, State::endless_since)
+            || all.close(its_peers, State::stalled_since)
+            || most_upload() && all.close(its_peers, State::uploads_for)
     }
 
     /// The same, and lets it end.
@@ -526,6 +527,7 @@ impl Request {
         state.endless.store(now.saturating_add(time), Ordering::Relaxed);
         state.idle.store(BUSY, Ordering::Relaxed);
         *state.grant() = Some(grant.clone());
+        state.client.requests.fetch_add(1, Ordering::Relaxed);
         if let Some(carrier) = &state.carrier {
             carrier.carried.fetch_add(1, Ordering::Relaxed);
         }
@@ -562,6 +564,7 @@ impl Drop for Request {
     fn drop(&mut self) {
         let Connection { all, state, .. } = &*self.connection;
         if let Some(grant) = state.grant().take() {
+            state.client.requests.fetch_sub(1, Ordering::Relaxed);
             all.quiet.give_back(&grant.held().connections, state.weight());
             if let Some(carrier) = &state.carrier {
                 carrier.idle.store(all.now(), Ordering::Relaxed);
