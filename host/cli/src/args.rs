@@ -184,6 +184,14 @@ pub(crate) enum Command {
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
     },
+    /// Compiles for the node that has started it
+    #[command(hide = true)]
+    Compile {
+        /// Bytes that it may take
+        memory: u64,
+        /// Folder of compiled code
+        cache: Option<PathBuf>,
+    },
 }
 
 #[cfg(test)]

@@ -56,6 +56,9 @@ pub fn main() -> ExitCode {
         Command::Log(args) => commands::tools::log(&args),
         Command::Replay(args) => commands::tools::replay(&args),
         Command::Completions { shell } => commands::manual::completions(shell),
+        Command::Compile { memory, cache } => numax_runtime::compile_for_parent(memory, cache.as_deref())
+            .inspect_err(|why| commands::print(why))
+            .map_err(exit::Failure::failed),
         Command::Man { out } => commands::manual::man(out.as_deref()),
     };
     match result {

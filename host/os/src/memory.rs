@@ -25,6 +25,15 @@ pub fn available() -> u64 {
     limits.chain(installed()).min().unwrap_or(4 << 30)
 }
 
+/// Bytes of memory that this process has now. Only Linux tells; elsewhere it is zero.
+#[must_use]
+pub fn resident() -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let kib =
+        status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.split_whitespace().next()?.parse().ok());
+    kib.unwrap_or(0_u64).saturating_mul(1024)
+}
+
 /// Whether the kernel can find the dirty pages of a range by itself: PAGEMAP_SCAN, Linux 6.7, with
 /// `/proc/self/pagemap` readable (some containers hide it). wasmtime decides for itself in the same way.
 #[must_use]

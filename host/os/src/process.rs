@@ -25,6 +25,20 @@ pub fn raise_open_files() -> u64 {
     u64::MAX
 }
 
+/// The program that this process runs, also if its file has been replaced since.
+#[must_use]
+pub fn own_program() -> Option<std::path::PathBuf> {
+    if cfg!(target_os = "linux") { Some("/proc/self/exe".into()) } else { std::env::current_exe().ok() }
+}
+
+/// Lets other processes have the processors first, and makes this the one that is ended when memory runs out; as far as the
+/// system allows. It counts for threads that are started afterwards.
+pub fn give_way() {
+    #[cfg(unix)]
+    let _ = rustix::process::nice(10);
+    let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
+}
+
 /// Whether a file could not be opened because too many are.
 #[must_use]
 pub fn is_out_of_files(error: &io::Error) -> bool {

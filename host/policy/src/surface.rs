@@ -18,6 +18,8 @@ pub struct Surface {
     pub functions: Vec<String>,
     /// What the host can call.
     pub exports: Vec<String>,
+    /// The most bytes that an instance holds beside its memories and tables: globals, and passive segments.
+    pub overhead: u64,
 }
 
 /// Why bytes are neither a component nor a core module.
@@ -79,9 +81,10 @@ impl Surface {
         if bytes.starts_with(&legacy::HEADER) {
             return Self::of_core(bytes);
         }
-        crate::nesting::check(bytes)?;
+        let overhead = crate::nesting::check(bytes)?;
         let cut = NotWasm::cut;
-        let (mut surface, mut parser, mut rest, mut names) = (Self::default(), Parser::new(0), bytes, 0);
+        let (mut surface, mut parser, mut rest, mut names) =
+            (Self { overhead, ..Self::default() }, Parser::new(0), bytes, 0);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
         loop {
@@ -140,7 +143,8 @@ impl Surface {
     }
 
     fn of_core(bytes: &[u8]) -> Result<Self, NotWasm> {
-        let (mut surface, mut names) = (Self { core: true, ..Self::default() }, 0);
+        let (mut surface, mut names) =
+            (Self { core: true, overhead: crate::nesting::overhead(bytes)?, ..Self::default() }, 0);
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
                 Payload::ImportSection(section) => {

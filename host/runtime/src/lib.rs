@@ -41,7 +41,7 @@ pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};
 pub use bus::{Bus, Message};
 pub use deterministic::Deterministic;
-pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised};
+pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised, compile_for_parent};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
 pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use module::{Artifact, Module, ModuleKind, ModuleOptions};

@@ -3,7 +3,9 @@
 use super::policy::EMPTY;
 use super::program::{Running, run};
 use std::fs;
+use std::io::Write;
 use std::path::Path;
+use std::process::Stdio;
 
 fn module(folder: &Path, bytes: &[u8]) {
     fs::write(folder.join("app.wasm"), bytes).unwrap();
@@ -152,4 +154,32 @@ fn a_variable_that_sets_nothing_is_said() {
         "{}",
         help.out
     );
+}
+
+#[test]
+fn passive_segments_count_as_memory() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = format!(
+        "(module (func (export \"run\")) (memory (export \"memory\") 1) (elem func {}))",
+        "0 ".repeat(70_000)
+    );
+    module(folder.path(), &wat::parse_str(text).unwrap());
+    run(folder.path(), &["run", "app.wasm"]).expect(0, &[]);
+    fs::write(folder.path().join("app.policy.toml"), "[quotas]\nmemory_max_mb = 1\n").unwrap();
+    run(folder.path(), &["run", "app.wasm"]).expect(4, &["memory_max_mb"]);
+}
+
+#[test]
+fn the_process_that_compiles_ends_at_its_limit_and_with_its_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let calls = "(func (call 0))".repeat(100_000);
+    let wasm = wat::parse_str(format!("(module {calls})")).unwrap();
+    for (memory, node_stays) in [("1000000", true), ("4000000000", false)] {
+        let mut compile = super::program::numax(folder.path());
+        let mut compiler = compile.args(["compile", memory]).stdin(Stdio::piped()).spawn().unwrap();
+        let mut input = compiler.stdin.take().unwrap();
+        input.write_all(&[&(wasm.len() as u64).to_le_bytes()[..], &wasm].concat()).unwrap();
+        let _open = node_stays.then_some(input);
+        assert_eq!(compiler.wait().unwrap().code(), Some(99));
+    }
 }

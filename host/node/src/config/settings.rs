@@ -101,6 +101,10 @@ macro_rules! settings {
             pub show_errors: bool,
             /// Where `numax dev` takes requests for this node. No setting either.
             pub http_front: Option<SocketAddr>,
+            /// See [`numax_runtime::EngineConfig::compiler`]. The program names itself.
+            pub compiler: Option<PathBuf>,
+            /// The node is there for one command, and so needs no pool of instances.
+            pub one_command: bool,
             /// The file that was read, or would have been if it were there.
             pub file: PathBuf,
             /// Modules of the file.
@@ -133,6 +137,8 @@ macro_rules! settings {
                     aws: AwsVariables::default(),
                     show_errors: false,
                     http_front: None,
+                    compiler: None,
+                    one_command: false,
                     file: PathBuf::new(),
                     modules: Vec::new(),
                 })

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_policy::Policy;
-use numax_runtime::{Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
+use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
 use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
@@ -24,7 +24,7 @@ pub(super) struct Loader {
     cache: Option<PathBuf>,
     /// Made for the first module.
     runtime: OnceCell<Runtime>,
-    /// Held while a module is loaded: compiling takes all processors, and much memory.
+    /// Held while a module is loaded, unless a program compiles: that takes all processors, and much memory.
     loading: Mutex<()>,
 }
 
@@ -33,20 +33,23 @@ impl Loader {
         Self { node, config, cache, runtime: OnceCell::new(), loading: Mutex::default() }
     }
 
-    /// As [`load`], one module at a time.
+    /// As [`load`]. One module at a time is compiled.
     pub(super) async fn load(
         &self,
         config: &ModuleConfig,
         before: Option<Module>,
     ) -> Result<Module, ModuleError> {
-        let _loading = self.loading.lock().await;
+        // That program keeps its own order, in which modules that are compiled already do not wait.
+        let _loading = if self.config.compiler.is_none() { Some(self.loading.lock().await) } else { None };
         load(self.runtime().await?.engine(), &self.config, config, before).await
     }
 
     pub(super) async fn runtime(&self) -> Result<&Runtime, ModuleError> {
         let make = async {
             let engine = engine(&self.config, self.cache.clone()).await?;
-            tracing::info!("{}", engine.allocation_report());
+            if !self.config.one_command {
+                tracing::info!("{}", engine.allocation_report());
+            }
             Ok(Runtime::new(engine, Arc::new(self.node.clone())))
         };
         self.runtime.get_or_try_init(|| make).await
@@ -62,6 +65,8 @@ async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engin
     let default = EngineConfig::default();
     let settings = EngineConfig {
         cache_dir,
+        compiler: config.compiler.clone(),
+        allocation: if config.one_command { Allocation::OnDemand } else { default.allocation },
         audit: audit_log(config).await?,
         profile_dir: config.profile_guest.value.clone(),
         max_instances: config.max_instances.value.get(),

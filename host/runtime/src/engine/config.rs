@@ -21,6 +21,8 @@ pub enum Allocation {
 pub struct EngineConfig {
     /// Folder of the cache of compiled code; it is created for this user alone. `None` compiles at every load.
     pub cache_dir: Option<PathBuf>,
+    /// A program that compiles within limits, by [`compile_for_parent`](crate::compile_for_parent). `None` compiles here, without any.
+    pub compiler: Option<PathBuf>,
     /// Where the calls of all modules are recorded.
     pub audit: Option<Arc<AuditLog>>,
     /// How instances get their memory.
@@ -53,6 +55,7 @@ impl Default for EngineConfig {
     fn default() -> Self {
         EngineConfig {
             cache_dir: None,
+            compiler: None,
             audit: None,
             allocation: Allocation::Auto,
             max_instances: 1000,

@@ -6,6 +6,7 @@
 //! a module is loaded, with wasmtime's own words for it.
 
 mod cache;
+mod compiler;
 mod config;
 mod pool;
 mod preinit;
@@ -13,6 +14,7 @@ mod profile;
 mod split;
 mod ticker;
 
+pub use compiler::compile_for_parent;
 pub use config::{Allocation, EngineConfig};
 pub use preinit::{Preinit, Preinitialised};
 
@@ -46,6 +48,7 @@ struct Inner {
     connect_timeout: Duration,
     profiles: Option<Profiles>,
     cache: Option<CodeCache>,
+    compiler: Option<compiler::Compiler>,
     linker: OnceLock<Linker<Data>>,
     deterministic: Option<Arc<Deterministic>>,
     // Ends its thread when the engine goes.
@@ -82,6 +85,9 @@ impl Engine {
             },
             Allocation::OnDemand => (Self::on_demand()?, "on-demand instances, as configured".to_owned()),
         };
+        let compiler =
+            |program| compiler::Compiler::new(program, config.cache_dir.clone(), config.max_memory);
+        let compiler = config.compiler.map(compiler);
         let cache = match config.cache_dir {
             None => None,
             Some(dir) => match CodeCache::open(dir, &engine) {
@@ -109,6 +115,7 @@ impl Engine {
                 connect_timeout: config.connect_timeout,
                 profiles: config.profile_dir.map(Profiles::new),
                 cache,
+                compiler,
                 linker: OnceLock::new(),
                 deterministic: config.deterministic,
                 ticker,
@@ -202,6 +209,12 @@ impl Engine {
     /// large module that is new, unless what is large of it is an engine that other modules have, too.
     pub(crate) fn compile(&self, wasm: &[u8]) -> Result<Compiled, wasmtime::Error> {
         let engine = &self.inner.engine;
+        let hash = blake3::hash(wasm);
+        if let Some((compiled, cached)) =
+            self.without_compiling(&hash, wasm, |cache| Self::known(cache, engine, &hash))?
+        {
+            return Ok(Compiled { cached, ..compiled });
+        }
         let Some(cache) = &self.inner.cache else {
             return Ok(Compiled {
                 component: Component::new(engine, wasm)?,
@@ -209,10 +222,6 @@ impl Engine {
                 cached: false,
             });
         };
-        let hash = blake3::hash(wasm);
-        if let Some(compiled) = Self::known(cache, engine, &hash) {
-            return Ok(compiled);
-        }
         if let Some(parts) = split::split(wasm) {
             match Self::parts(cache, engine, &hash, &parts) {
                 Ok(compiled) => return Ok(compiled),
@@ -226,9 +235,25 @@ impl Engine {
 
     /// The core module in these bytes, and whether the cache had it. Blocking.
     pub(crate) fn compile_core(&self, wasm: &[u8]) -> wasmtime::Result<(wasmtime::Module, bool)> {
-        match &self.inner.cache {
-            Some(cache) => cache.get(&self.inner.engine, wasm),
-            None => Ok((wasmtime::Module::new(&self.inner.engine, wasm)?, false)),
+        let (engine, hash) = (&self.inner.engine, blake3::hash(wasm));
+        match (self.without_compiling(&hash, wasm, |cache| cache.find(engine, &hash))?, &self.inner.cache) {
+            (Some(found), _) => Ok(found),
+            (None, Some(cache)) => Ok((cache.compile(engine, &hash, wasm)?, false)),
+            (None, None) => Ok((wasmtime::Module::new(engine, wasm)?, false)),
+        }
+    }
+
+    /// What the cache has, or has after another process has compiled it; and whether it had it before.
+    fn without_compiling<T>(
+        &self,
+        hash: &blake3::Hash,
+        wasm: &[u8],
+        find: impl Fn(&CodeCache) -> Option<T>,
+    ) -> wasmtime::Result<Option<(T, bool)>> {
+        let find = |cached| Some((find(self.inner.cache.as_ref()?)?, cached));
+        match (find(true), &self.inner.compiler) {
+            (None, Some(compiler)) => compiler.compile(hash, wasm).map(|()| find(false)),
+            (found, _) => Ok(found),
         }
     }
 

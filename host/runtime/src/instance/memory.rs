@@ -44,7 +44,8 @@ impl MemoryLimit {
         Ok(())
     }
 
-    fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
+    /// Counts more bytes as the instance's.
+    pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
         let more = u64::try_from(bytes).unwrap_or(u64::MAX);
         let total = self.used.saturating_add(more);
         // A guest told "no" would stop in its allocator without a word about why.
@@ -52,11 +53,11 @@ impl MemoryLimit {
             self.grant.exceeded(Quota::Memory);
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
+        self.grant.held().largest.fetch_max(total, Ordering::Relaxed);
         if !self.shares.take_memory(&self.grant, more) {
             return Err(used_up(&self.shares));
         }
         self.used = total;
-        self.grant.held().largest.fetch_max(total, Ordering::Relaxed);
         Ok(())
     }
 

@@ -221,6 +221,7 @@ impl Artifact {
             files,
             folders,
             kind,
+            overhead: surface.overhead,
             load_time: began.elapsed(),
             cached,
             engine: engine.clone(),

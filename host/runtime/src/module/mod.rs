@@ -71,6 +71,8 @@ struct Inner {
     files: Option<PathBuf>,
     folders: WasiFilesystemCtx,
     kind: ModuleKind,
+    /// See [`Surface::overhead`](numax_policy::Surface::overhead).
+    overhead: u64,
     load_time: Duration,
     cached: bool,
     engine: Engine,
@@ -78,6 +80,10 @@ struct Inner {
 }
 
 impl Module {
+    pub(crate) fn overhead(&self) -> usize {
+        usize::try_from(self.inner.overhead).unwrap_or(usize::MAX)
+    }
+
     /// Reads a component, checks it and compiles it: see [`Artifact`]. Blocking.
     ///
     /// # Errors

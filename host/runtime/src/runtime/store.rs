@@ -25,7 +25,7 @@ const FUEL_SLICE: u64 = 10_000_000;
 /// A store for an instance of a module.
 ///
 /// # Errors
-/// [`RunError::Unavailable`] if the engine does not count fuel and should: a fault of ours.
+/// If there is no memory for it. [`RunError::Unavailable`] if the engine does not count fuel and should: a fault of ours.
 pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Result<Store<Data>, RunError> {
     let engine = runtime.engine();
     let deterministic = engine.deterministic().cloned();
@@ -45,6 +45,8 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let sockets = Sockets::new(&network, &mut context);
     let mut context = context.build();
     context.filesystem().clone_from(module.folders());
+    let mut memory = MemoryLimit::new(runtime.shares().clone(), grant.clone());
+    memory.grow(module.overhead())?;
     let data = Data {
         table,
         wasi: context,
@@ -57,7 +59,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         merger: module.exports().crdt.clone().map(crate::crdts::Merger::Linked),
         outputs: Outputs::default(),
         errors,
-        memory: MemoryLimit::new(runtime.shares().clone(), grant.clone()),
+        memory,
         disk_reserve: engine.disk_reserve(),
         cpu: cpu.clone(),
         deterministic,

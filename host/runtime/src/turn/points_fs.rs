@@ -2,12 +2,13 @@
 //! wasi:io.
 
 use super::point::{Wraps, point};
+use crate::instance::Data;
 use crate::wasi::folders::{answer, may_grow, room};
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView};
 use wasmtime_wasi::p2::bindings::filesystem::types::{
-    DescriptorFlags, ErrorCode, HostDescriptor, NewTimestamp, OpenFlags, PathFlags,
+    DescriptorFlags, DescriptorType, ErrorCode, HostDescriptor, NewTimestamp, OpenFlags, PathFlags,
 };
 
 type Fd = Resource<Descriptor>;
@@ -31,6 +32,13 @@ macro_rules! change {
 /// Whether opening like this can change something.
 fn only_opens(flags: OpenFlags) -> bool {
     !flags.intersects(OpenFlags::CREATE | OpenFlags::TRUNCATE)
+}
+
+/// Whether something is at a path that is no file, folder or link.
+async fn is_special(data: &mut Data, folder: &Fd, flags: PathFlags, path: &str) -> bool {
+    use DescriptorType::{Directory, RegularFile, SymbolicLink};
+    let there = data.filesystem().stat_at(Resource::new_borrow(folder.rep()), flags, path.to_owned()).await;
+    there.is_ok_and(|there| !matches!(there.type_, RegularFile | Directory | SymbolicLink))
 }
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
@@ -71,6 +79,10 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
             }
             if open.contains(OpenFlags::CREATE) && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
+            }
+            // A pipe or a device would hold a thread that rows are read on, for as long as it likes.
+            if is_special(d, &fd, flags, &path).await {
+                return Ok((Err(ErrorCode::NotPermitted),));
             }
             let room = match room(d, 0) {
                 Ok(room) => room,

@@ -33,11 +33,13 @@ async fn files_are_read_and_written_inside_of_their_folders_only() {
     for (link, to) in [("rw/absolute", at("secret")), ("rw/up", "..".into()), ("rw/inside", "file".into())] {
         numax_os::files::symlink(to, at(link)).unwrap();
     }
+    assert!(std::process::Command::new("mkfifo").arg(at("ro/pipe")).status().unwrap().success());
     let server = outside(&node, "folders-inside", &grants).await;
     for (steps, result) in [
+        ("read /ro/pipe", "PermissionDenied"),
         ("read /ro/file", "content"),
         ("read /rw/inside", "content"),
-        ("list /ro", "1"),
+        ("list /ro", "2"),
         ("write /rw/a\nrename /rw/a /rw/b\nread /rw/b", "written"),
         ("read /secret", "NotFound"),
         ("symlink ../secret", "not-permitted"),

@@ -323,6 +323,11 @@ fn a_small_component_that_unfolds_into_gigabytes_is_refused_before_it_is_compile
     let long = format!("(component (import \"{}\" (instance {functions})))", "a".repeat(90_000));
     let look = |text: &str| Artifact::new(wat::parse_str(text).unwrap(), policy(OPEN), named("bomb"));
     look(&doubled(4)).unwrap();
+    let passive =
+        format!("(core module (func) (elem func {})) (core instance (instantiate 0))", "0 ".repeat(99));
+    let twice =
+        format!("(component (component {passive}) (instance (instantiate 0)) (instance (instantiate 0)))");
+    assert_eq!(look(&twice).unwrap().surface().overhead, 2 * 100 * 16);
     for text in [doubled(26), passed, long] {
         assert!(matches!(look(&text), Err(LoadError::TooLarge { .. })), "{text:.100}");
     }

@@ -22,7 +22,7 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
         let level = if args.verbose == 1 { LogLevel::Debug } else { LogLevel::Trace };
         inputs.flags.insert("--log-level", vec![level.to_string()]);
     }
-    let config = load(&inputs).map_err(settings::failure)?;
+    let mut config = load(&inputs).map_err(settings::failure)?;
     logging::start(config.log_level.value, config.log_format.value);
     let modules = modules::wanted(&args, &config)?;
     warn_of_unknown(&inputs, &modules);
@@ -35,6 +35,9 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     if args.seed.is_none() && handed::over(&inputs, &config, &modules, &args.print)? {
         return Ok(());
     }
+    config.compiler = numax_os::process::own_program();
+    config.one_command =
+        matches!(&modules[..], [module] if !config.clustered() && modules::is_small_command(&module.path));
     let threads = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let threads = threads.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
     let result = match args.seed {

@@ -5,7 +5,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use numax_node::config::{ModuleConfig, NodeConfig, own_variables};
-use numax_policy::legacy;
+use numax_policy::{Handler, legacy};
+use numax_runtime::Artifact;
 
 use super::args::RunArgs;
 use crate::commands::build::{BuildArgs, build_with_progress};
@@ -54,6 +55,12 @@ pub(crate) fn distinct(list: &[ModuleConfig]) -> Result<(), Failure> {
         )));
     }
     Ok(())
+}
+
+/// Whether a file is nothing but a command. A large one is not read for that: it would cost what it saves.
+pub(crate) fn is_small_command(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.len() < 4 << 20)
+        && Artifact::without_policy(path).is_ok_and(|artifact| artifact.handlers() == [Handler::Run])
 }
 
 /// Whether a file is a core module. What is wrong with the file is reported when it is loaded.

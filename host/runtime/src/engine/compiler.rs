@@ -1,0 +1,106 @@
+//! Compiling in a process of its own. Nothing can interrupt the compiler, and a few kilobytes that are made for it take
+//! gigabytes or hours; a process can be ended, and its memory is free afterwards.
+//!
+//! That process fills the cache. A node without one compiles the module once more, and knows then that this ends.
+
+use super::{Engine, EngineConfig};
+use numax_policy::legacy;
+use std::collections::HashSet;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// How long compiling may take. The engines of languages take a minute on a slow processor.
+const TIME: Duration = Duration::from_secs(600);
+
+/// Between two looks at what it has taken.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// How the process ends that has taken too much.
+const TOO_MUCH: i32 = 99;
+
+/// What it then says, as wasmtime does of its own limits.
+const EXCEEDS: &str = "compiling it exceeds the configured maximum";
+
+/// A program whose command `compile BYTES [CACHE]` calls [`compile_for_parent`].
+#[derive(Debug)]
+pub(super) struct Compiler {
+    program: PathBuf,
+    cache: Option<PathBuf>,
+    memory: u64,
+    /// Modules that took too much. Held while one is compiled, which takes all processors.
+    refused: Mutex<HashSet<blake3::Hash>>,
+}
+
+impl Compiler {
+    /// It gets as much memory as all guests, but at least what the engines of languages need, and no more than any needs.
+    pub(super) fn new(program: PathBuf, cache: Option<PathBuf>, guests: u64) -> Compiler {
+        Compiler { program, cache, memory: guests.clamp(2 << 30, 4 << 30), refused: Mutex::default() }
+    }
+
+    /// Has a module compiled. Blocking.
+    pub(super) fn compile(&self, hash: &blake3::Hash, wasm: &[u8]) -> wasmtime::Result<()> {
+        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        if !refused.contains(hash) {
+            match self.run(wasm) {
+                Ok((Some(0), _)) => return Ok(()),
+                Ok((Some(TOO_MUCH), _)) => _ = refused.insert(*hash),
+                Ok((Some(_), why)) => wasmtime::bail!("{}", why.trim_end()),
+                Ok((None, _)) => wasmtime::bail!(
+                    "{EXCEEDS}: the system has ended the compiler, most likely for want of memory"
+                ),
+                Err(error) => {
+                    tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
+                    return Ok(());
+                }
+            }
+        }
+        wasmtime::bail!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
+    }
+
+    /// How the process has ended, and what it has said.
+    fn run(&self, wasm: &[u8]) -> io::Result<(Option<i32>, String)> {
+        let mut command = Command::new(&self.program);
+        command.arg("compile").arg(self.memory.to_string()).args(&self.cache);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+        // It stays open: when this process ends, the other one does.
+        let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        // If that fails, how the process ends says why.
+        let _ = input.write_all(&(wasm.len() as u64).to_le_bytes()).and_then(|()| input.write_all(wasm));
+        let ended = child.wait_with_output()?;
+        Ok((ended.status.code(), String::from_utf8_lossy(&ended.stdout).into_owned()))
+    }
+}
+
+/// Compiles the module that a node sends on standard input into its cache, and ends this process if that takes too much.
+///
+/// # Errors
+/// Why it cannot be compiled, which is for standard output.
+pub fn compile_for_parent(memory: u64, cache: Option<&Path>) -> Result<(), String> {
+    compile_input(memory, cache).map_err(|error| format!("{error:#}"))
+}
+
+fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
+    numax_os::process::give_way();
+    let (mut length, mut wasm) = ([0; 8], Vec::new());
+    io::stdin().read_exact(&mut length)?;
+    io::stdin().take(u64::from_le_bytes(length)).read_to_end(&mut wasm)?;
+    let (began, parent) = (Instant::now(), thread::spawn(|| io::stdin().read(&mut [0])));
+    thread::spawn(move || {
+        while !parent.is_finished() && began.elapsed() < TIME && numax_os::memory::resident() < memory {
+            thread::sleep(PAUSE);
+        }
+        std::process::exit(TOO_MUCH);
+    });
+    // With a pool, so that what does not fit into its places is found out here.
+    let cache_dir = cache.map(Path::to_owned);
+    let engine = Engine::new(EngineConfig { cache_dir, max_instances: 4, ..EngineConfig::default() })?;
+    match wasm.starts_with(&legacy::HEADER) {
+        true => drop(engine.compile_core(&wasm)?),
+        false => drop(engine.compile(&wasm)?),
+    }
+    Ok(())
+}
