@@ -249,7 +249,7 @@ async fn accept(
                 continue;
             }
         };
-        let connection = connections.admit(from.ip()).await;
+        let Some(connection) = connections.admit(from.ip()).await else { continue };
         let there = workers.iter().filter(|worker| !worker.sender.is_closed());
         if let Some(worker) = there.min_by_key(|worker| Arc::strong_count(&worker.load)) {
             // An error would mean that it has ended meanwhile, and the client connects again.

@@ -2,14 +2,19 @@
 //!
 //! It decides only who gives way when there is no room. So a proxy, from which all come, may have all there is.
 
+use crate::grant::ModuleGrant;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Instant;
 use tokio::sync::Semaphore;
 
 /// Connections and streams that tell no client from another: a browser opens six.
 const FEW: usize = 8;
+
+/// More than one connection of HTTP/2 with all its streams.
+const LARGE: usize = 128;
 
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
@@ -19,17 +24,34 @@ pub(super) struct Client {
     pub(super) requests: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
+    /// The module that turns it away, and until when.
+    held_back: Mutex<Option<(Arc<ModuleGrant>, Instant)>>,
 }
 
 impl Client {
-    /// Whether it gives way to the other, whatever it is doing. The two do not change places by that.
+    /// Whether its connections give way to the other's, whatever they are doing. The two do not change places by that.
     pub(super) fn outweighs(&self, other: &Client) -> bool {
         self.open.load(Ordering::Relaxed) > 2 * other.open.load(Ordering::Relaxed) + FEW
     }
 
-    /// Whether it has so many more requests under way that none of the other's gives way to it.
+    /// The same for the room of a module, by their requests.
     pub(super) fn crowds(&self, other: &Client) -> bool {
         self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW
+    }
+
+    /// Whether it has more open than a browser does.
+    pub(super) fn is_large(&self) -> bool {
+        self.open.load(Ordering::Relaxed) > LARGE
+    }
+
+    pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
+        *self.held_back.lock().unwrap_or_else(PoisonError::into_inner) = Some((from.clone(), until));
+    }
+
+    pub(super) fn is_held_back(&self, from: &ModuleGrant) -> bool {
+        let mut held_back = self.held_back.lock().unwrap_or_else(PoisonError::into_inner);
+        held_back.take_if(|(_, until)| *until <= Instant::now());
+        held_back.as_ref().is_some_and(|(module, _)| module.is_of(from))
     }
 
     /// Larger for one that has much more open.
@@ -69,6 +91,7 @@ impl Clients {
         let client = Arc::new(Client {
             open: 0.into(),
             requests: 0.into(),
+            held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         });
         known.insert(address, Arc::downgrade(&client));

@@ -238,14 +238,15 @@ impl Connections {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(BUSY - 1)
     }
 
-    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
-    pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
+    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it. If none is, a client
+    /// with many is turned away: all others would wait behind it.
+    pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Option<Connection> {
         let client = self.clients.at(from);
-        let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await;
-        let room = self.take(&self.room, &client, |_| true).await;
+        let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await?;
+        let room = self.take(&self.room, &client, |_| true).await?;
         let mut connection = self.enter(client, Some(room), None);
         connection._socket = Some(socket);
-        connection
+        Some(connection)
     }
 
     /// Takes a permit for a client. While there is none, others are closed of those that may have one.
@@ -254,22 +255,28 @@ impl Connections {
         of: &Arc<Semaphore>,
         client: &Client,
         has: impl Fn(&State) -> bool,
-    ) -> OwnedSemaphorePermit {
+    ) -> Option<OwnedSemaphorePermit> {
         loop {
             if let Ok(permit) = of.clone().try_acquire_owned() {
-                return permit;
+                return Some(permit);
             }
             let now = self.now();
             let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
-            let closing = self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
-            for _ in closing..self.ahead {
-                if !(self.close_stale(may) || self.close(may, State::idle_since) || self.evict(client, &has))
-                {
-                    break;
-                }
+            let peer = |state: &State| may(state) && !client.outweighs(&state.client);
+            let mut closing =
+                self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
+            while closing < self.ahead
+                && (self.close_stale(may, peer)
+                    || self.close(peer, State::idle_since)
+                    || self.evict(|state| state.client.outweighs(client) && has(state)).is_some())
+            {
+                closing += 1;
+            }
+            if closing == 0 && client.is_large() {
+                return None;
             }
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
-                return permit;
+                return Some(permit);
             }
         }
     }
@@ -307,31 +314,27 @@ impl Connections {
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        if !self.close_stale(|_| true) {
+        if !self.close_stale(|_| true, |_| true) {
             self.close(|_| true, State::idle_since);
         }
     }
 
-    /// Closes what has been idle for long, else an idle stream: streams cost their client nothing, and must not push out
+    /// Closes what has been idle for long, else an idle stream of a `peer`: streams cost their client nothing, and must not push out
     /// connections that are about to ask.
-    fn close_stale(&self, may: impl Fn(&State) -> bool) -> bool {
+    fn close_stale(&self, may: impl Fn(&State) -> bool, peer: impl Fn(&State) -> bool) -> bool {
         let now = self.now();
         self.close(
             |state| may(state) && state.idle_since(now).saturating_add(SILENCE) <= now,
             State::idle_since,
-        ) || self.close(|state| may(state) && state.carrier.is_some(), State::idle_since)
+        ) || self.close(|state| peer(state) && state.carrier.is_some(), State::idle_since)
     }
 
-    /// Closes the youngest of a client who has far more open than this one.
-    fn evict(&self, asker: &Client, may: impl Fn(&State) -> bool) -> bool {
-        let may = |state: &State| state.client.outweighs(asker) && may(state);
-        let youngest = self.choose(may, |state, now| now.saturating_sub(state.opened));
-        youngest
-            .inspect(|state| {
-                state.evicted.store(true, Ordering::Relaxed);
-                state.close.notify_one();
-            })
-            .is_some()
+    /// Closes the youngest of these, whatever it is doing.
+    fn evict(&self, may: impl Fn(&State) -> bool) -> Option<Arc<State>> {
+        self.choose(may, |state, now| now.saturating_sub(state.opened)).inspect(|state| {
+            state.evicted.store(true, Ordering::Relaxed);
+            state.close.notify_one();
+        })
     }
 
     fn close(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
@@ -365,6 +368,11 @@ impl Asker {
     pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>) -> bool {
         let (all, its) = (&self.all, |state: &State| state.is_of(grant));
         let its_peers = |state: &State| !self.client.crowds(&state.client) && its(state);
+        let evict = || {
+            let evicted = all.evict(|state| state.client.crowds(&self.client) && its(state));
+            // Or its next request would take the room while this one waits for it.
+            evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
+        };
         let most_upload = || {
             let open = all.open();
             open.values()
@@ -374,7 +382,7 @@ impl Asker {
                 > 0
         };
         all.close(its, State::idle_since)
-            || all.evict(&self.client, its)
+            || evict()
             || all.close(its_peers, State::endless_since)
             || all.close(its_peers, State::stalled_since)
             || most_upload() && all.close(its_peers, State::uploads_for)
@@ -447,7 +455,9 @@ impl Connection {
 
     /// Closes something for one of its streams. False if nothing gives way.
     pub(super) fn close_for_stream(&self) -> bool {
-        self.all.close_stale(|_| true) || self.all.evict(&self.state.client, |_| true)
+        let client = &self.state.client;
+        self.all.close_stale(|_| true, |state| !client.outweighs(&state.client))
+            || self.all.evict(|state| state.client.outweighs(client)).is_some()
     }
 
     /// Lets one of its streams in, if there is room.
@@ -516,6 +526,9 @@ impl Request {
     /// the module's requests makes room. False if none can.
     pub(super) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
+        if state.client.is_held_back(grant) {
+            return false;
+        }
         while !all.quiet.take(&grant.held().connections, state.weight()) {
             if !self.connection.asker().make_room(grant).await {
                 return false;

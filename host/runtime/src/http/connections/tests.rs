@@ -5,7 +5,7 @@ const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 #[tokio::test]
 async fn what_has_not_been_sent_keeps_a_connection_open() {
     let all = Connections::new(1);
-    let connection = Arc::new(all.admit(HERE).await);
+    let connection = Arc::new(all.admit(HERE).await.unwrap());
     let request = connection.begin();
     let policy = numax_policy::Policy::default_denied();
     assert!(request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
@@ -22,7 +22,7 @@ async fn what_has_not_been_sent_keeps_a_connection_open() {
 #[tokio::test]
 async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
     let all = Connections::new(3);
-    let (carrier, young) = (all.admit(HERE).await, all.admit(HERE).await);
+    let (carrier, young) = (all.admit(HERE).await.unwrap(), all.admit(HERE).await.unwrap());
     // However slowly this test runs.
     young.state.idle.store(BUSY / 2, Ordering::Relaxed);
     carrier.state.idle.store(BUSY / 4, Ordering::Relaxed);
@@ -40,20 +40,20 @@ async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
 #[tokio::test]
 async fn the_one_that_has_been_idle_longest_makes_room() {
     let all = Connections::new(2);
-    let first = Arc::new(all.admit(HERE).await);
+    let first = Arc::new(all.admit(HERE).await.unwrap());
     let busy = first.begin();
     let policy = numax_policy::Policy::default_denied();
     assert!(busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
-    let second = Arc::new(all.admit(HERE).await);
+    let second = Arc::new(all.admit(HERE).await.unwrap());
     let third = tokio::spawn({
         let all = all.clone();
-        async move { all.admit(HERE).await }
+        async move { all.admit(HERE).await.unwrap() }
     });
     second.closed().await;
     drop(second);
     let third = third.await.unwrap();
     // Both are taken: the new one is idle, the first has its request.
-    let fourth = tokio::spawn(async move { all.admit(HERE).await });
+    let fourth = tokio::spawn(async move { all.admit(HERE).await.unwrap() });
     third.closed().await;
     drop((third, busy, first));
     fourth.await.unwrap();
@@ -63,7 +63,7 @@ async fn the_one_that_has_been_idle_longest_makes_room() {
 async fn connections_that_are_about_to_ask_leave_room_for_streams() {
     let (all, mut open) = (Connections::new(64), Vec::new());
     let mut cx = Context::from_waker(std::task::Waker::noop());
-    while let Poll::Ready(young) = std::pin::pin!(all.admit(HERE)).poll(&mut cx) {
+    while let Poll::Ready(Some(young)) = std::pin::pin!(all.admit(HERE)).poll(&mut cx) {
         young.state.idle.store(BUSY / 2, Ordering::Relaxed);
         open.push(young);
     }
@@ -73,7 +73,7 @@ async fn connections_that_are_about_to_ask_leave_room_for_streams() {
 #[tokio::test]
 async fn an_upload_that_moves_outlasts_streams_that_came_later() {
     let all = Connections::new(3);
-    let carrier = all.admit(HERE).await;
+    let carrier = all.admit(HERE).await.unwrap();
     let [upload, silent] = [(); 2].map(|()| carrier.room_for_stream().unwrap());
     tokio::time::sleep(Duration::from_millis(2)).await;
     upload.silence(Side::Request).moved();
@@ -85,10 +85,10 @@ async fn an_upload_that_moves_outlasts_streams_that_came_later() {
 #[tokio::test]
 async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests() {
     let all = Connections::new(10);
-    let carrier = all.admit(HERE).await;
+    let carrier = all.admit(HERE).await.unwrap();
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
     let [upload, stream] =
-        [all.admit(HERE).await, carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
+        [all.admit(HERE).await.unwrap(), carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
     for request in [&upload, &stream] {
         assert!(request.claim(&grant, Duration::MAX).await);
     }
@@ -106,4 +106,35 @@ async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests()
     drop(stream);
     assert!(carrier.asker().close_request(&grant));
     upload.connection().closed().await;
+}
+
+#[tokio::test]
+async fn a_large_client_neither_holds_the_door_nor_ends_the_streams_of_a_small_one() {
+    let (all, mut large) = (Connections::new(256), Vec::new());
+    let small = all.admit([127, 0, 0, 2].into()).await.unwrap();
+    let upload = small.room_for_stream().unwrap();
+    for state in [&small.state, &upload.state] {
+        state.idle.store(BUSY / 2, Ordering::Relaxed);
+    }
+    while let Some(busy) = all.admit(HERE).await {
+        busy.state.idle.store(BUSY, Ordering::Relaxed);
+        large.push(busy);
+    }
+    assert!(!large[0].close_for_stream() && !upload.state.closing.load(Ordering::Relaxed));
+    assert!(small.close_for_stream());
+}
+
+#[tokio::test]
+async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
+    let all = Connections::new(100);
+    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let mut large = Vec::new();
+    for _ in 0..10 {
+        large.push(Arc::new(all.admit(HERE).await.unwrap()).begin());
+        assert!(large.last().unwrap().claim(&grant, Duration::MAX).await);
+    }
+    let (small, next) = (all.admit([127, 0, 0, 2].into()).await.unwrap(), all.admit(HERE).await.unwrap());
+    let before = Instant::now();
+    assert!(small.asker().close_request(&grant));
+    assert!(!Arc::new(next).begin().claim(&grant, Duration::MAX).await || before.elapsed() >= 3 * RETRY);
 }
