@@ -24,7 +24,7 @@ pub(super) struct Loader {
     cache: Option<PathBuf>,
     /// Made for the first module.
     runtime: OnceCell<Runtime>,
-    /// Held while a module is loaded, unless a program compiles: that takes all processors, and much memory.
+    /// Held while a module is loaded: each takes a thread, and compiling all processors and much memory.
     loading: Mutex<()>,
 }
 
@@ -39,9 +39,17 @@ impl Loader {
         config: &ModuleConfig,
         before: Option<Module>,
     ) -> Result<Module, ModuleError> {
-        // That program keeps its own order, in which modules that are compiled already do not wait.
-        let _loading = if self.config.compiler.is_none() { Some(self.loading.lock().await) } else { None };
-        load(self.runtime().await?.engine(), &self.config, config, before).await
+        let turn = self.loading.lock().await;
+        let engine = self.runtime().await?.engine();
+        let mut loading = std::pin::pin!(load(engine, &self.config, config, before));
+        if self.config.compiler.is_some() {
+            if let Ok(loaded) = tokio::time::timeout(SOON, &mut loading).await {
+                return loaded;
+            }
+            // That program takes one at a time, and modules that are compiled already need not wait for it.
+            drop(turn);
+        }
+        loading.await
     }
 
     pub(super) async fn runtime(&self) -> Result<&Runtime, ModuleError> {
