@@ -1,9 +1,10 @@
 //! Memory that the table of headers of an HTTP/2 connection may keep alive.
 //!
-//! h2 stores the entries of that table as slices of the buffers they came in, so 4 KiB of entries can hold megabytes, also
-//! on an idle connection. Nothing tells which ones do. So the frames are counted on their way in, each head as if it had left
-//! an entry. A connection whose count outgrows its room is asked to end, and its client makes another.
+//! h2 stores the pseudo-headers in that table as slices of the buffers they came in, so 4 KiB of entries can hold megabytes, also
+//! on an idle connection. Nothing tells which ones do. So the frames are counted on their way in, each head that may
+//! leave one as if it had. A connection whose count outgrows its room is asked to end, and its client makes another.
 
+use super::hpack::may_add_pseudo_header;
 use std::io::{Error, IoSlice, Result};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -29,6 +30,11 @@ const HEADERS: u8 = 1;
 /// No client may send it, and h2 decodes it before it says so.
 const PUSH_PROMISE: u8 = 5;
 const CONTINUATION: u8 = 9;
+
+const END_HEADERS: u8 = 0x04;
+const PADDED: u8 = 0x08;
+/// Five bytes stand before the headers.
+const PRIORITY: u8 = 0x20;
 
 /// Steps that a connection keeps when room is scarce. What it has borrowed comes back only when it ends.
 const MODEST: usize = 16;
@@ -90,11 +96,16 @@ impl Count {
                 bytes[skipped..].split_at((9 - self.header.len()).min(bytes.len() - skipped));
             self.header.extend_from_slice(header);
             (self.skip, bytes) = (self.skip - skipped, rest);
-            let [high, middle, low, kind, _, _, _, _, _] = self.header[..] else { return Ok(()) };
+            let [high, middle, low, kind, flags, _, _, _, _] = self.header[..] else { return Ok(()) };
             self.header.clear();
             self.skip = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
+            let whole = bytes.get(if flags & PRIORITY == 0 { 0 } else { 5 }..self.skip);
+            let whole = whole.filter(|_| flags & (END_HEADERS | PADDED) == END_HEADERS);
             match kind {
                 // Buffers grow by doubling.
+                HEADERS if whole.is_some_and(|block| !may_add_pseudo_header(block)) => {
+                    self.between = BUFFER.min(self.between + 2 * (9 + self.skip));
+                }
                 HEADERS | PUSH_PROMISE | CONTINUATION => self.head(2 * (9 + self.skip))?,
                 _ => self.between = BUFFER.min(self.between + 9 + self.skip),
             }
@@ -218,5 +229,19 @@ mod tests {
             count.head(BUFFER).unwrap();
         }
         (0..100).try_for_each(|_| count.head(BUFFER)).unwrap();
+    }
+
+    #[test]
+    fn a_browsers_uploads_need_no_room() {
+        let (Pinned { mut count, .. }, full) = Pinned::new((), spare(0, 0));
+        count.read(&[0; PREFACE]).unwrap();
+        let head = frame(
+            HEADERS,
+            END_HEADERS | PRIORITY,
+            1,
+            &[0x80, 0, 0, 0, 0xdb, 0x83, 0xbe, 0x04, 1, b'/', 0x5c, 1, b'9'],
+        );
+        count.read(&[head, frame(0, 1, 1, &[0; 16_000])].concat().repeat(1000)).unwrap();
+        assert!(!full.load(Ordering::Relaxed));
     }
 }

@@ -13,14 +13,11 @@ use tokio::sync::Semaphore;
 /// Connections and streams that tell no client from another: a browser opens six.
 const FEW: usize = 8;
 
-/// More than one connection of HTTP/2 with all its streams.
-const LARGE: usize = 128;
-
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
     /// Its connections, its streams, and guests that go on after answering it.
     pub(super) open: AtomicUsize,
-    /// Its requests that modules have taken.
+    /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
@@ -39,9 +36,9 @@ impl Client {
         self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW
     }
 
-    /// Whether it has more open than a browser does.
-    pub(super) fn is_large(&self) -> bool {
-        self.open.load(Ordering::Relaxed) > LARGE
+    /// Whether it has more open than so many, and than a browser does.
+    pub(super) fn has_more_than(&self, open: usize) -> bool {
+        self.open.load(Ordering::Relaxed) > open.max(FEW)
     }
 
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {

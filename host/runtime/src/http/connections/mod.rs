@@ -266,13 +266,17 @@ impl Connections {
             let mut closing =
                 self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
             while closing < self.ahead
-                && (self.close_stale(may, peer)
-                    || self.close(peer, State::idle_since)
-                    || self.evict(|state| state.client.outweighs(client) && has(state)).is_some())
+                && (self.close_stale(may)
+                    || self.evict(|state| state.client.outweighs(client) && has(state)).is_some()
+                    || self.close_stream(peer)
+                    || self.close(peer, State::idle_since))
             {
                 closing += 1;
             }
-            if closing == 0 && client.is_large() {
+            // One that is merely new gives way in a moment.
+            let is_new =
+                |state: &Arc<State>| has(state) && state.idle_since(now) != BUSY && state.opened + NEW > now;
+            if closing == 0 && client.has_more_than(4 * self.ahead) && !self.open().values().any(is_new) {
                 return None;
             }
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
@@ -314,19 +318,23 @@ impl Connections {
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        if !self.close_stale(|_| true, |_| true) {
+        if !self.close_stale(|_| true) && !self.close_stream(|_| true) {
             self.close(|_| true, State::idle_since);
         }
     }
 
-    /// Closes what has been idle for long, else an idle stream of a `peer`: streams cost their client nothing, and must not push out
-    /// connections that are about to ask.
-    fn close_stale(&self, may: impl Fn(&State) -> bool, peer: impl Fn(&State) -> bool) -> bool {
+    /// Closes what has been idle for long.
+    fn close_stale(&self, may: impl Fn(&State) -> bool) -> bool {
         let now = self.now();
         self.close(
             |state| may(state) && state.idle_since(now).saturating_add(SILENCE) <= now,
             State::idle_since,
-        ) || self.close(|state| peer(state) && state.carrier.is_some(), State::idle_since)
+        )
+    }
+
+    /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
+    fn close_stream(&self, may: impl Fn(&State) -> bool) -> bool {
+        self.close(|state| may(state) && state.carrier.is_some(), State::idle_since)
     }
 
     /// Closes the youngest of these, whatever it is doing.
@@ -404,6 +412,7 @@ impl Asker {
         entry.state.idle.store(BUSY, Ordering::Relaxed);
         entry.state.endless.store(self.all.now(), Ordering::Relaxed);
         *entry.state.grant() = Some(grant.clone());
+        self.client.requests.fetch_add(1, Ordering::Relaxed);
         entry.closed().await;
     }
 }
@@ -456,8 +465,9 @@ impl Connection {
     /// Closes something for one of its streams. False if nothing gives way.
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
-        self.all.close_stale(|_| true, |state| !client.outweighs(&state.client))
+        self.all.close_stale(|_| true)
             || self.all.evict(|state| state.client.outweighs(client)).is_some()
+            || self.all.close_stream(|state| !client.outweighs(&state.client))
     }
 
     /// Lets one of its streams in, if there is room.
@@ -512,6 +522,10 @@ impl Drop for Connection {
     fn drop(&mut self) {
         self.all.open().remove(&self.id);
         self.state.client.open.fetch_sub(1, Ordering::Relaxed);
+        // Only a guest that goes on after its answer still has one: a request has given it back.
+        if self.state.grant().is_some() {
+            self.state.client.requests.fetch_sub(1, Ordering::Relaxed);
+        }
     }
 }
 
