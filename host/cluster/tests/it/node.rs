@@ -329,7 +329,7 @@ impl Node {
             knows: self.vector.clone(),
             needs: lacks.map(|(origin, seq)| (*origin, seq)).collect(),
             abridged: true,
-            finishing: last + 1 == PAGES,
+            finishing: last + 1 >= PAGES,
             waits: !transfer.pages.iter().all(|page| transfer.most.covers_vector(page)),
         }
     }
