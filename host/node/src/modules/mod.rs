@@ -81,8 +81,8 @@ impl Modules {
     }
 
     /// Reads a module's files anew and puts what is there in the place of what runs. That goes on until the new version is
-    /// compiled and its `init` has run, and if that fails, behind it; during `init` only its requests do. Requests under way end on the old version; values,
-    /// counters and what is used of quotas stay.
+    /// compiled and its `init` has run, and if that fails, behind it; during `init` only its requests do.
+    /// Requests under way end on the old version; values, counters and what is used of quotas stay.
     ///
     /// # Errors
     /// Why the new one cannot start.
