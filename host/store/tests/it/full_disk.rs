@@ -100,12 +100,15 @@ fn writes_stop_before_the_disk_is_full_and_everything_stays_readable() {
         assert!(store.dir.join("ballast").exists());
         let (mut n, mut synced) = (0, BTreeMap::new());
         let refused = loop {
-            match store.commit(&[(n, 20_000)]) {
-                Ok(()) => n += 1,
-                Err(error) => break error,
+            if let Err(error) = store.commit(&[(n, 20_000)]) {
+                break error;
             }
+            n += 1;
             if n.is_multiple_of(20) {
-                store.engine.sync().unwrap();
+                // The engine's work in the background may have taken the room since.
+                if let Err(error) = store.engine.sync() {
+                    break error;
+                }
                 synced = store.want.clone();
             }
         };
