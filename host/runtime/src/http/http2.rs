@@ -52,6 +52,8 @@ pub(super) async fn serve(
     let (stream, full) = Pinned::new(stream, connection.spare());
     let handshake = Builder::new()
         .max_concurrent_streams(STREAMS)
+        // See `Pinned`.
+        .header_table_size(0)
         // A browser that leaves a page cancels all that it has just asked for.
         .max_pending_accept_reset_streams(STREAMS as usize)
         .max_header_list_size(u32::try_from(worker.config.max_head).unwrap_or(u32::MAX))

@@ -12,7 +12,6 @@ mod config;
 mod connections;
 mod files;
 mod heavy;
-mod hpack;
 mod http2;
 mod pinned;
 mod protocol;
