@@ -61,6 +61,7 @@ pub fn main() -> ExitCode {
             .map_err(exit::Failure::failed),
         Command::Man { out } => commands::manual::man(out.as_deref()),
     };
+    logging::end();
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(),

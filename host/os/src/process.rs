@@ -25,6 +25,18 @@ pub fn raise_open_files() -> u64 {
     u64::MAX
 }
 
+/// Whether a short write to standard error would return at once, as far as the system tells.
+#[must_use]
+pub fn stderr_has_room() -> bool {
+    #[cfg(unix)]
+    {
+        use rustix::event::{PollFd, PollFlags, Timespec, poll};
+        poll(&mut [PollFd::new(&io::stderr(), PollFlags::OUT)], Some(&Timespec::default())) != Ok(0)
+    }
+    #[cfg(not(unix))]
+    true
+}
+
 /// The program that this process runs, also if its file has been replaced since.
 #[must_use]
 pub fn own_program() -> Option<std::path::PathBuf> {

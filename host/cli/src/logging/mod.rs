@@ -1,5 +1,8 @@
 //! Logs: to stderr, for people or as one JSON object a line.
 
+mod backlog;
+
+use std::io::Write;
 use std::sync::OnceLock;
 
 use numax_node::config::{LogFormat, LogLevel, NodeConfig};
@@ -11,6 +14,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Registry, reload};
 
 use crate::exit::coloured;
+use backlog::Stderr;
 
 /// By which the level of the process's one log changes.
 static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
@@ -20,12 +24,18 @@ pub(crate) fn start(level: LogLevel, format: LogFormat) {
     let (filter, handle) = reload::Layer::new(filter(level));
     FILTER.get_or_init(|| handle);
     let registry = tracing_subscriber::registry().with(filter);
-    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
+    let layer = tracing_subscriber::fmt::layer().with_writer(Stderr::IMPORTANT);
     // A second call, in tests, leaves the first in place.
     let _ = match format {
         LogFormat::Text => registry.with(layer.with_ansi(coloured()).with_target(false)).try_init(),
         LogFormat::Json => registry.with(layer.json().flatten_event(true)).try_init(),
     };
+}
+
+/// Lets the log's reader catch up, before the process ends.
+pub(crate) fn end() {
+    // It cannot fail.
+    let _ = { Stderr::IMPORTANT }.flush();
 }
 
 /// Our own crates and the guests log at `level`; the libraries below them warn.
@@ -61,11 +71,12 @@ pub(crate) async fn follow(mut settings: watch::Receiver<NodeConfig>) {
 /// Says something that scripts wait for, such as an address: a line of its own, and as a record
 /// of the log when that is JSON.
 pub(crate) fn announce(format: LogFormat, text: &str) {
-    match format {
-        LogFormat::Text => eprintln!("{text}"),
+    let line = match format {
+        LogFormat::Text => format!("{text}\n"),
         LogFormat::Json => {
-            let record = serde_json::json!({ "level": "INFO", "message": text, "target": "numax" });
-            eprintln!("{record}");
+            format!("{}\n", serde_json::json!({ "level": "INFO", "message": text, "target": "numax" }))
         }
-    }
+    };
+    // It cannot fail.
+    let _ = { Stderr::IMPORTANT }.write_all(line.as_bytes());
 }
