@@ -75,6 +75,8 @@ fn resident(product: &Product, home: &Path, wasm: &Path, count: usize) -> Result
     loop {
         let said = std::fs::read_to_string(&log)?;
         if said.matches("has begun").count() >= count {
+            // The threads that have loaded them end after 10 s.
+            std::thread::sleep(Duration::from_secs(12));
             return node.anonymous_kib();
         }
         ensure!(start.elapsed() < Duration::from_secs(60), "the modules do not begin:\n{said}");
