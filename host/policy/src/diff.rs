@@ -25,6 +25,17 @@ impl Diff {
         let changed = both.map(|((name, old), (_, new))| format!("{name}: {old} -> {new}")).collect();
         Self { won: beyond(new, old), lost: beyond(old, new), changed }
     }
+
+    /// Whether a module may do less under the new policy: it has lost a grant, or a quota is tighter.
+    #[must_use]
+    pub fn restricts(old: &Policy, new: &Policy) -> bool {
+        let limits = |policy: &Policy| {
+            let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec } = policy.quotas;
+            [cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec]
+                .map(|limit| limit.unwrap_or(u64::MAX))
+        };
+        limits(new).iter().zip(limits(old)).any(|(new, old)| *new < old) || !beyond(old, new).is_empty()
+    }
 }
 
 /// The lines of what `policy` grants and `other` does not.
@@ -136,6 +147,16 @@ mod tests {
             ("sets.read = ['a']", "sets.read = ['a*']", r#"sets = { read = ["a*"] }"#),
             ("messaging.publish = ['a.*']", "messaging.publish = ['a.>']", r#"messaging.publish = ["a.>"]"#),
             ("network.tcp = ['a:1']", "network.tcp = ['a:2', 'a:1']", r#"network.tcp = ["a:2"]"#),
+            (
+                "network.tcp = ['10.1.0.0/16:1']",
+                "network.tcp = ['10.0.0.0/8:1']",
+                r#"network.tcp = ["10.0.0.0/8:1"]"#,
+            ),
+            (
+                "network.tcp = ['*.a.b.org:1']",
+                "network.tcp = ['*.b.org:1']",
+                r#"network.tcp = ["*.b.org:1"]"#,
+            ),
             ("[http]\nroutes = ['/a']", "", r#"http.routes = ["/*"]"#),
             (
                 "fs = [{ host = 'a', guest = '/a' }]",
@@ -145,6 +166,14 @@ mod tests {
         ] {
             assert_eq!(diff(narrow, wide), Diff { won: vec![line.into()], ..Diff::default() });
             assert_eq!(diff(wide, narrow), Diff { lost: vec![line.into()], ..Diff::default() });
+        }
+    }
+
+    #[test]
+    fn a_tighter_quota_restricts_as_a_lost_grant_does() {
+        let policies = ["capabilities.time = true", "", "quotas.ops_per_sec = 9", "quotas.ops_per_sec = 1"];
+        for pair in policies.map(|text| Policy::parse(text, "").unwrap()).windows(2) {
+            assert!(Diff::restricts(&pair[0], &pair[1]) && !Diff::restricts(&pair[1], &pair[0]));
         }
     }
 }

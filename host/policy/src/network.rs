@@ -111,7 +111,7 @@ impl Host {
     pub fn covers(&self, one: &Self) -> bool {
         match (self, one) {
             (Self::Name(own), Self::Name(name)) => own == name,
-            (Self::Below(domain), Self::Name(name)) => {
+            (Self::Below(domain), Self::Name(name) | Self::Below(name)) => {
                 name.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.'))
             }
             (Self::Address(own), Self::Address(address)) => destination(*own) == destination(*address),
@@ -119,6 +119,10 @@ impl Host {
                 let address = destination(*address);
                 let mut around = SPECIAL.iter().filter(|special| special.contains(&address));
                 range.contains(&address) && around.all(|special| special.contains(range))
+            }
+            (Self::Range(own), Self::Range(range)) => {
+                let mut around = SPECIAL.iter().filter(|special| special.contains(range));
+                own.contains(range) && around.all(|special| special.contains(own))
             }
             _ => false,
         }

@@ -5,10 +5,12 @@ use std::path::{Component, Path, PathBuf};
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
 
+const MAX_SHORT: usize = 100;
+
 use crate::capability::{Access, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
-use crate::policy::{BUILT, Http, Policy, Quotas, Reuse, WasiVersion};
+use crate::policy::{BUILT, Http, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
 use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::TomlError;
@@ -40,8 +42,10 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
             policy.quotas = quotas(&value);
         }
         let own = Path::new(file).with_file_name("");
+        // What was shipped has the line too, and no project around it.
+        let is_output = |folder: PathBuf| OUTPUT.iter().any(|name| folder.ends_with(name));
         let base = match own.file_name() {
-            _ if !text.starts_with(BUILT) => own,
+            _ if !text.starts_with(BUILT) || !std::path::absolute(own.join(".")).is_ok_and(is_output) => own,
             // Not by `..`, which leads anywhere if the folder of what is built is a link.
             Some(_) => own.with_file_name(""),
             None => own.join(".."),
@@ -59,7 +63,7 @@ pub(crate) fn routes(text: &str) -> Vec<KeyPattern> {
         sections.filter_map(|(_, section)| section.get_ref().as_table()).flat_map(|table| table.values());
     let words = values.filter_map(|value| value.get_ref().as_array()).flatten();
     let paths = words.filter_map(|word| word.get_ref().as_str()).filter(|word| word.starts_with('/'));
-    let routes: Vec<_> = paths.filter_map(|path| KeyPattern::parse(path).ok()).collect();
+    let routes: Vec<_> = paths.filter_map(|path| KeyPattern::parse(path).ok()).take(MAX_SHORT).collect();
     if routes.is_empty() { Http::default().routes } else { routes }
 }
 
@@ -104,7 +108,7 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
     policy.random = section.flag("random");
     policy.time = section.flag("time");
     policy.env = section.get("env").map(|v| patterns(&v)).unwrap_or_default();
-    if let Some(list) = section.get("fs").and_then(|v| v.list()) {
+    if let Some(list) = section.get("fs").and_then(|v| short_list(&v)) {
         policy.fs = list.iter().filter_map(folder).collect();
     }
 }
@@ -221,9 +225,19 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
     Some(FsGrant { base: PathBuf::new(), host, guest: guest.text, write: section.flag("write") })
 }
 
+/// A list whose entries cost the whole node: each folder is an open file, and each request is compared with the routes.
+fn short_list<'a>(value: &Value<'a>) -> Option<Vec<Value<'a>>> {
+    let list = value.list()?;
+    if list.len() > MAX_SHORT {
+        value.report(format!("`{}` has more than {MAX_SHORT} entries", value.name()), None);
+        return None;
+    }
+    Some(list)
+}
+
 fn http(section: &Section<'_>) -> Http {
     let mut http = Http::default();
-    if let Some(list) = section.get("routes").and_then(|v| v.list()) {
+    if let Some(list) = section.get("routes").and_then(|v| short_list(&v)) {
         http.routes.clear();
         for value in list {
             let Some(route) = pattern(&value) else { continue };

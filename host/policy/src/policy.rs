@@ -10,6 +10,9 @@ use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
 /// How a policy begins that `numax build` has put beside a component.
 pub const BUILT: &str = "# Written by `numax build`";
 
+/// The folders of a project that it builds into.
+pub const OUTPUT: [&str; 2] = ["target", "dist"];
+
 /// Which WASI a module may use.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum WasiVersion {
@@ -172,12 +175,6 @@ impl Policy {
         &self.stores
     }
 
-    /// True if the module may answer HTTP.
-    #[must_use]
-    pub fn network_serve(&self) -> bool {
-        self.serve
-    }
-
     /// Where the module may call out to over HTTP.
     #[must_use]
     pub fn outbound(&self) -> &[Outbound] {
@@ -194,12 +191,6 @@ impl Policy {
     #[must_use]
     pub fn udp(&self) -> &[Endpoint] {
         &self.udp
-    }
-
-    /// True if random numbers may be had.
-    #[must_use]
-    pub fn random(&self) -> bool {
-        self.random
     }
 
     /// True if clocks may be read and ticks asked for.

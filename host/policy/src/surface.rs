@@ -18,7 +18,7 @@ pub struct Surface {
     pub functions: Vec<String>,
     /// What the host can call.
     pub exports: Vec<String>,
-    /// The most bytes that an instance holds beside its memories and tables: globals, and passive segments.
+    /// The most bytes that an instance holds beside its memories and tables: imports, exports, globals and segments.
     pub overhead: u64,
 }
 
@@ -56,6 +56,10 @@ fn push(names: &mut Vec<String>, name: String, bytes: &mut usize) -> Result<(), 
     *bytes += size_of::<String>() + name.len();
     if *bytes > MAX_NAMES {
         return Err(NotWasm::TooLarge("it imports or exports too many names".into()));
+    }
+    // Names are shown on terminals.
+    if name.contains(char::is_control) {
+        return Err(NotWasm::Corrupt("the name of an import or export has a control character".into()));
     }
     names.push(name);
     Ok(())

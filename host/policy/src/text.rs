@@ -26,18 +26,6 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| format!("`{text}` is longer than a duration can be"))
 }
 
-/// Writes a duration in the largest unit that holds it exactly, so that it reads back equal.
-#[must_use]
-pub fn format_duration(duration: Duration) -> String {
-    let millis = duration.as_millis();
-    for (unit, size) in [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000)] {
-        if millis >= size && millis.is_multiple_of(size) {
-            return format!("{}{unit}", millis / size);
-        }
-    }
-    format!("{millis}ms")
-}
-
 /// A TOML basic string with its quotes.
 #[must_use]
 pub fn quote(text: &str) -> String {
@@ -98,9 +86,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_read_back_as_written() {
-        for text in ["0ms", "250ms", "1s", "30s", "5m", "2h", "7d", "1500ms"] {
-            assert_eq!(format_duration(parse_duration(text).unwrap()), text);
+    fn durations_have_a_whole_number_and_a_unit() {
+        for (text, millis) in [
+            ("0ms", 0),
+            ("1500ms", 1500),
+            ("30s", 30_000),
+            ("5m", 300_000),
+            ("2h", 7_200_000),
+            ("1d", 86_400_000),
+        ] {
+            assert_eq!(parse_duration(text).unwrap().as_millis(), millis);
         }
         for text in
             ["", "5", "s", "-1s", "1.5s", "5 parsecs", "99999999999999999999s", "18446744073709551615d"]

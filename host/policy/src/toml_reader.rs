@@ -93,11 +93,6 @@ impl<'a> Section<'a> {
         self.span.clone()
     }
 
-    /// Reports something about the section as a whole.
-    pub fn report(&self, issue: Issue) {
-        self.sink.push(issue);
-    }
-
     /// The value of a key, if it is set.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<Value<'a>> {
@@ -123,12 +118,6 @@ impl<'a> Section<'a> {
     #[must_use]
     pub fn flag(&self, key: &str) -> bool {
         self.get(key).and_then(|value| value.bool()).unwrap_or(false)
-    }
-
-    /// A list of strings; absent or wrong reads as empty.
-    #[must_use]
-    pub fn strings(&self, key: &str) -> Vec<Word> {
-        self.get(key).and_then(|value| value.strings()).unwrap_or_default()
     }
 
     /// Keys and values in the order of their names, for tables whose keys are the user's.

@@ -55,28 +55,6 @@ impl TomlError {
         Self { file: file.to_owned(), source: source.to_owned(), issues }
     }
 
-    /// The issues, in the order of the file.
-    #[must_use]
-    pub fn issues(&self) -> &[Issue] {
-        &self.issues
-    }
-
-    /// The file's name as it was given.
-    #[must_use]
-    pub fn file(&self) -> &str {
-        &self.file
-    }
-
-    /// Line and column of an issue, from 1; columns count characters.
-    #[must_use]
-    pub fn place(&self, issue: &Issue) -> (usize, usize) {
-        let start = floor_char_boundary(&self.source, issue.span.start);
-        let before = self.source.get(..start).unwrap_or_default();
-        let line = before.matches('\n').count() + 1;
-        let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-        (line, column)
-    }
-
     /// The full text, with or without terminal colours. Ends without a line break.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
@@ -87,8 +65,9 @@ impl TomlError {
     }
 
     fn group<'a>(&'a self, issue: &'a Issue) -> Group<'a> {
-        let start = floor_char_boundary(&self.source, issue.span.start);
-        let end = floor_char_boundary(&self.source, issue.span.end.max(start));
+        // Spans come from the parser, but one that is off must not end the program.
+        let start = self.source.floor_char_boundary(issue.span.start);
+        let end = self.source.floor_char_boundary(issue.span.end.max(start));
         let mut place = AnnotationKind::Primary.span(start..end);
         if !issue.label.is_empty() {
             place = place.label(&issue.label);
@@ -110,25 +89,9 @@ impl fmt::Display for TomlError {
 
 impl std::error::Error for TomlError {}
 
-/// Spans come from the parser, but an index that is off must not end the program.
-fn floor_char_boundary(text: &str, index: usize) -> usize {
-    let mut index = index.min(text.len());
-    while !text.is_char_boundary(index) {
-        index -= 1;
-    }
-    index
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn places_count_characters_from_one() {
-        let source = "a = 1\nbé = 2\n";
-        let error = TomlError::new("x.toml", source, vec![Issue::new(10..11, "no")]);
-        assert_eq!(error.place(&error.issues()[0]), (2, 4));
-    }
 
     #[test]
     fn a_span_outside_the_file_is_harmless() {

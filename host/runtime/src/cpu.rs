@@ -9,22 +9,29 @@
 //!
 //! At each tick a long call lets others go first. Of one module only as many compute at a time as there are processors, and
 //! as many new ones begin: otherwise each of a thousand would hold up a neighbour's request for a tick.
+//!
+//! One instruction can fill hundreds of megabytes, and nothing interrupts it. A module that has missed ticks like that gets half of
+//! the processors.
 
 use numax_os::process::thread_time;
 use std::cell::Cell;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::task::JoinError;
+use tokio_util::sync::PollSemaphore;
 
 /// Processor time of one call from which on its module is heavy. Less than a tick: it is also how long a module can make
 /// its neighbours wait with every call.
 const HEAVY: Duration = Duration::from_millis(2);
 
-/// Calls for which it stays so. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
+/// Processor time of one poll from which on its module stalls: three ticks.
+const STALL: Duration = Duration::from_millis(15);
+
+/// Calls for which it stays either. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
 /// The processors, as the calls of one module share them.
@@ -45,6 +52,9 @@ pub(crate) struct Processors {
     longest: AtomicU64,
     /// New calls until the module is not heavy any more.
     heavy: AtomicUsize,
+    /// The same until it does not count as stalling, and the polls that it may have at a time meanwhile.
+    stalling: AtomicUsize,
+    polls: Arc<Semaphore>,
 }
 
 impl Default for Processors {
@@ -60,6 +70,8 @@ impl Default for Processors {
             spent: 0.into(),
             longest: 0.into(),
             heavy: 0.into(),
+            stalling: 0.into(),
+            polls: Arc::new(Semaphore::new(count.div_ceil(2))),
         }
     }
 }
@@ -77,7 +89,6 @@ impl Processors {
 
     /// A call has computed for so long, and has so much of its quota now.
     fn count(&self, time: Duration, used: Duration) {
-        let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         self.spent.fetch_add(nanos(time), Ordering::Relaxed);
         self.longest.fetch_max(nanos(used), Ordering::Relaxed);
         if used.max(time) >= HEAVY {
@@ -103,8 +114,10 @@ impl Processors {
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self) -> Option<SemaphorePermit<'_>> {
-        // An error means that it is not heavy.
-        let _ = self.heavy.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
+        for calls in [&self.heavy, &self.stalling] {
+            // An error means that it is neither.
+            let _ = calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
+        }
         if self.long.load(Ordering::Relaxed) < self.count {
             return None;
         }
@@ -114,6 +127,10 @@ impl Processors {
         tokio::task::yield_now().await;
         slice
     }
+}
+
+fn nanos(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// Measures the calls of one instance.
@@ -127,6 +144,8 @@ pub(crate) struct CpuMeter {
     /// The engine's ticks, and their number when the running poll began.
     ticks: Arc<AtomicU64>,
     polled: AtomicU64,
+    /// Nanoseconds on the thread's CPU clock when it began.
+    began: AtomicU64,
 }
 
 /// A long call.
@@ -135,8 +154,6 @@ struct Call {
     /// It is one of those that want a processor.
     computes: bool,
     used: Duration,
-    /// The thread's CPU clock when the running poll began.
-    poll_began: Duration,
     /// Its slice on a processor.
     slice: Option<OwnedSemaphorePermit>,
     /// It waits for its next slice.
@@ -158,6 +175,7 @@ impl CpuMeter {
             call: Mutex::default(),
             ticks,
             polled: 0.into(),
+            began: 0.into(),
         }
     }
 
@@ -179,12 +197,9 @@ impl CpuMeter {
     /// # Errors
     /// The quota, if it is used up.
     pub(crate) fn check(&self) -> Result<(), Duration> {
-        let now = thread_time();
-        let mut call = self.call();
-        if !self.long.swap(true, Ordering::Relaxed) {
-            call.poll_began = now;
-        }
-        let used = call.used + now.saturating_sub(call.poll_began);
+        let (now, call) = (thread_time(), self.call());
+        self.long.store(true, Ordering::Relaxed);
+        let used = call.used + self.since_poll_began(now);
         self.quota.filter(|quota| used > *quota).map_or(Ok(()), Err)
     }
 
@@ -214,13 +229,8 @@ impl CpuMeter {
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
-        {
-            let mut call = self.call();
-            if !self.long.swap(true, Ordering::Relaxed) {
-                call.poll_began = thread_time();
-            }
-            call.queues = true;
-        }
+        self.long.store(true, Ordering::Relaxed);
+        self.call().queues = true;
         let (permit, processors) = (self.processors.elsewhere().await, self.processors.clone());
         let done = tokio::task::spawn_blocking(move || {
             // It goes on when the call is dropped, so it keeps its permit and counts itself.
@@ -243,14 +253,16 @@ impl CpuMeter {
             call.used =
                 call.used.saturating_sub(Duration::try_from_secs_f64(earned).unwrap_or(Duration::MAX));
         }
-        call.poll_began = thread_time();
     }
 
-    /// Gives how much of its quota the call has now.
-    fn poll_ends(&self, now: Duration) -> Duration {
+    fn since_poll_began(&self, now: Duration) -> Duration {
+        now.saturating_sub(Duration::from_nanos(self.began.load(Ordering::Relaxed)))
+    }
+
+    /// Gives how much of its quota the call has now, after a poll of so long.
+    fn poll_ends(&self, time: Duration) -> Duration {
         let mut call = self.call();
-        let slice = now.saturating_sub(call.poll_began);
-        call.used += slice;
+        call.used += time;
         call.slice = None;
         if !call.queues {
             self.rests(&mut call);
@@ -294,28 +306,41 @@ impl Stopwatch {
 
 /// Polls the making of an instance, or a call to it, under its meter. Each has a full bucket.
 pub(crate) fn metered<F: Future + Unpin>(meter: &Arc<CpuMeter>, call: F) -> Metered<F> {
-    Metered { meter: meter.clone(), call }
+    Metered { meter: meter.clone(), call, queue: None }
 }
 
 /// See [`metered`].
 pub(crate) struct Metered<F> {
     meter: Arc<CpuMeter>,
     call: F,
+    /// There while its module stalls.
+    queue: Option<PollSemaphore>,
 }
 
 impl<F: Future + Unpin> Future for Metered<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        if self.meter.is_long() {
-            self.meter.poll_begins();
+        let Metered { meter, call, queue } = &mut *self;
+        let processors = &meter.processors;
+        let _permit = match processors.stalling.load(Ordering::Relaxed) {
+            0 => queue.take().and(None),
+            _ => ready!(
+                queue.get_or_insert_with(|| PollSemaphore::new(processors.polls.clone())).poll_acquire(cx)
+            ),
+        };
+        if meter.is_long() {
+            meter.poll_begins();
         }
-        self.meter.polled.store(self.meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
+        meter.polled.store(meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
         let watch = Stopwatch::start();
-        let result = Pin::new(&mut self.call).poll(cx);
+        meter.began.store(nanos(watch.before), Ordering::Relaxed);
+        let result = Pin::new(call).poll(cx);
         let time = watch.stop();
-        let used = if self.meter.is_long() { self.meter.poll_ends(thread_time()) } else { time };
-        self.meter.processors.count(time, used);
+        processors.count(time, if meter.is_long() { meter.poll_ends(time) } else { time });
+        if time >= STALL {
+            processors.stalling.store(HEAVY_CALLS, Ordering::Relaxed);
+        }
         result
     }
 }

@@ -244,7 +244,11 @@ impl std::fmt::Display for ImportReport {
 /// What is wrong, one import a line. What is provided is left out: it is most of a list that is read for its errors.
 fn list(imports: &[ImportReport]) -> String {
     let wrong = imports.iter().filter(|i| i.status != ImportStatus::Provided);
-    wrong.map(|i| format!("  {i}")).collect::<Vec<_>>().join("\n")
+    let mut lines: Vec<_> = wrong.clone().take(20).map(|i| format!("  {i}")).collect();
+    if let more @ 1.. = wrong.count() - lines.len() {
+        lines.push(format!("  and {more} more; `numax check` lists them"));
+    }
+    lines.join("\n")
 }
 
 /// A run of a guest ended badly. Its open turn has left nothing behind.

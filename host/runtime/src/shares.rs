@@ -8,6 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 /// the rest.
 const SHARE: u64 = 4;
 
+/// All of the node, where parts of it are compared.
+pub(crate) const WHOLE: u64 = 1024;
+
 /// Tables that come with a place: a component that wit-component built has two or more.
 pub(crate) const TABLES: u32 = 4;
 
@@ -17,7 +20,7 @@ pub(crate) fn largest_share(total: u64) -> u64 {
 }
 
 /// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
-const BUFFERS: u64 = 256 << 10;
+pub(crate) const BUFFERS: u64 = 256 << 10;
 
 /// One thing that there is a limited number of.
 #[derive(Debug)]
@@ -110,7 +113,7 @@ impl Shares {
     }
 
     /// Whether one more instance of a module could grow to twice what any has wanted, or to a quarter of what the module has.
-    /// Idle instances end for that.
+    /// Its own idle instances end for that.
     pub(crate) fn has_headroom(&self, grant: &ModuleGrant) -> bool {
         let fits = || {
             let has = grant.held().memory.load(Ordering::Relaxed);
@@ -118,11 +121,30 @@ impl Shares {
             left(self.memory.free.load(Ordering::Relaxed), has.saturating_add(more), more).is_some()
         };
         while !fits() {
-            if !self.let_one_go(grant) {
+            if !self.let_go(|of| of.is_of(grant)) {
                 return false;
             }
         }
         true
+    }
+
+    /// Whether less than an eighth of the places or of the memory is free. Idle instances end for that.
+    pub(crate) fn is_short(&self, grant: &ModuleGrant) -> bool {
+        let short = |supply: &Supply| supply.free.load(Ordering::Relaxed) < supply.total / 8;
+        while short(&self.places) || short(&self.memory) {
+            if !self.let_one_go(grant) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// How much of [`WHOLE`] a module has, of the places or of the memory.
+    pub(crate) fn part(&self, grant: &ModuleGrant) -> u64 {
+        let of = |supply: &Supply, held: &AtomicU64| {
+            held.load(Ordering::Relaxed).saturating_mul(WHOLE) / supply.total.max(1)
+        };
+        of(&self.places, &grant.held().places).max(of(&self.memory, &grant.held().memory))
     }
 
     /// They are free again.
@@ -163,10 +185,12 @@ impl Shares {
 
     /// Ends an idle instance, of this module if it has one. False if there is none.
     fn let_one_go(&self, grant: &ModuleGrant) -> bool {
+        self.let_go(|of| of.is_of(grant)) || self.let_go(|_| true)
+    }
+
+    fn let_go(&self, of: impl Fn(&ModuleGrant) -> bool) -> bool {
         let pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let mut pools: Vec<_> = pools.iter().filter_map(Weak::upgrade).collect();
-        pools.sort_by_key(|pool| !pool.grant().is_of(grant));
-        pools.iter().any(|pool| pool.let_one_go())
+        pools.iter().filter_map(Weak::upgrade).any(|pool| of(pool.grant()) && pool.let_one_go())
     }
 }
 

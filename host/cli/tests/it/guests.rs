@@ -147,3 +147,42 @@ fn requests_for_a_module_that_does_not_run_do_not_go_to_its_neighbour() {
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
     }
 }
+
+#[test]
+fn a_module_keeps_the_routes_that_it_ran_with_whatever_becomes_of_its_policy() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    fs::copy(folder.path().join("web.wasm"), folder.path().join("shop.wasm")).unwrap();
+    let args = ["run", "web.wasm", "shop.wasm", "--http", "127.0.0.1:0", "--http-first-body", "0B"];
+    for (routes, status) in [("http.routes = ['/instance']", 200), ("http.routes = 7", 503)] {
+        let policy = format!("capabilities.network.serve = true\n{routes}");
+        fs::write(folder.path().join("shop.policy.toml"), policy).unwrap();
+        let mut node = Running::start(folder.path(), &format!("node-{status}"), &args);
+        let (answer, _) = ask(&mut node, "POST /instance");
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
+        node.signal("TERM");
+        node.end();
+    }
+}
+
+#[test]
+fn a_log_that_nobody_reads_holds_up_no_request() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    let mut command = super::program::numax(folder.path());
+    command.args(["run", "web.wasm", "--http", "127.0.0.1:0", "--call-cpu", "100ms"]);
+    let mut node = command.stderr(std::process::Stdio::piped()).spawn().unwrap();
+    let mut log =
+        std::io::BufRead::lines(std::io::BufReader::new(node.stderr.take().unwrap())).map(Result::unwrap);
+    let address = log.find_map(|line| Some(line.split_once("listening on http://")?.1.to_owned())).unwrap();
+    let status = |path: &str| {
+        let mut stream = TcpStream::connect(&address)?;
+        stream.set_read_timeout(Some(std::time::Duration::from_secs(60)))?;
+        stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
+        std::io::read_to_string(stream).map(|answer| answer[9..12].to_owned())
+    };
+    // It prints several times what a pipe holds.
+    let statuses = ["/shout", "/instance"].map(|path| status(path).ok());
+    node.kill().and_then(|()| node.wait()).unwrap();
+    assert_eq!(statuses, ["500", "200"].map(|status| Some(status.to_owned())));
+}

@@ -3,17 +3,20 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 
-use numax_policy::{KeyPattern, Policy};
+use numax_policy::{Capability, KeyPattern, Policy};
 use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
 use tokio::sync::{Mutex, RwLock};
 
 use super::ModuleError;
-use crate::config::{ByteSize, ModuleConfig, NodeConfig};
+use super::last_routes::LastRoutes;
+use crate::config::{ByteSize, NodeConfig};
 
 #[derive(Default)]
 pub(super) struct Http {
+    datastore: PathBuf,
     server: Mutex<Option<HttpServer>>,
     address: OnceLock<SocketAddr>,
     /// Versions that answer, or will when their `init` has run.
@@ -25,18 +28,37 @@ pub(super) struct Http {
 }
 
 impl Http {
-    /// Keeps the requests for a module from other modules until it has [`arrived`](Self::arrived). It counts from this call on.
-    pub(super) fn announce(self: &Arc<Self>, config: ModuleConfig) -> impl Future<Output = ()> + use<> {
+    pub(super) fn new(datastore: PathBuf) -> Self {
+        Self { datastore, ..Self::default() }
+    }
+
+    /// Keeps the requests for a module from other modules until it has [`arrived`](Self::arrived): those of the routes that it last had,
+    /// and of those in a policy, if one is given. It counts from this call on.
+    pub(super) fn announce(
+        self: &Arc<Self>,
+        name: String,
+        policy: Option<PathBuf>,
+    ) -> impl Future<Output = ()> + use<> {
         let (http, announcing) = (self.clone(), self.announcing.clone().try_read_owned());
+        let last = LastRoutes::of(&self.datastore, &name);
+        // What is wrong with the policy is said when the module is loaded.
+        let routes =
+            move || [last.read(), policy.as_deref().map(Policy::meant_routes).unwrap_or_default()].concat();
         async move {
-            let name = config.name();
-            // What is wrong with the policy is said when the module is loaded.
-            if let Ok(routes) =
-                tokio::task::spawn_blocking(move || Policy::meant_routes(&config.policy_path())).await
-            {
+            if let Ok(routes) = tokio::task::spawn_blocking(routes).await {
                 http.change_awaited(|all| all.insert(name, routes)).await;
             }
             drop(announcing);
+        }
+    }
+
+    /// Notes the routes of a version that runs, for the next start.
+    pub(super) async fn remember(&self, module: &Module) {
+        let (last, policy) = (LastRoutes::of(&self.datastore, module.name()), module.grant().policy());
+        let serves = module.kind().http && policy.allows(Capability::Serve, "");
+        let routes = if serves { policy.http().routes.clone() } else { Vec::new() };
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || last.write(&routes)).await {
+            tracing::debug!(module = module.name(), %error, "cannot note the module's routes");
         }
     }
 

@@ -4,6 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use numax_policy::Diff;
 use numax_runtime::{Module, Reactive, RunError};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -127,9 +128,12 @@ impl Kept {
         let _ = self.status.wait_for(|status| !comes(status)).await;
     }
 
-    /// Loads another version, by default from the same files, and puts it in the place of what runs. That goes on if this
-    /// fails or its future is dropped.
-    pub(super) async fn replace(&self, config: Option<ModuleConfig>) -> Result<Module, ModuleError> {
+    /// Loads another version, by default from the same files, and begins to put it in the place of what runs. That goes on if this
+    /// fails or either future is dropped.
+    pub(super) async fn offer(
+        self,
+        config: Option<ModuleConfig>,
+    ) -> Result<impl Future<Output = Result<Module, ModuleError>>, ModuleError> {
         let stopped = || ModuleError::Stopped { name: self.name.clone() };
         // Before the files are read, so that an older version never overtakes a newer one.
         let place = self.next.reserve().await.map_err(|_| stopped())?;
@@ -137,14 +141,17 @@ impl Kept {
         let config = config.or(now.config).ok_or_else(stopped)?;
         let module = self.loader.load(&config, now.module).await?;
         let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
-        let _waits = stop.clone().drop_guard();
+        let waits = stop.clone().drop_guard();
         place.send(Next { config, module, stop, tell });
-        // What is sent to a task that has ended is neither taken nor dropped.
-        tokio::select! {
-            biased;
-            Ok(told) = told => told,
-            () = self.next.closed() => Err(stopped()),
-        }
+        Ok(async move {
+            let _waits = waits;
+            // What is sent to a task that has ended is neither taken nor dropped.
+            tokio::select! {
+                biased;
+                Ok(told) = told => told,
+                () = self.next.closed() => Err(ModuleError::Stopped { name: self.name.clone() }),
+            }
+        })
     }
 
     /// Ends the module and waits for that.
@@ -167,7 +174,7 @@ pub(super) fn keep(
     let (next, versions) = mpsc::channel(1);
     let kept = Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen };
     let (first, reactive, running, backoff) = (Some(first), None, None, Backoff::new());
-    let announced = http.announce(config.clone());
+    let announced = http.announce(config.name(), Some(config.policy_path()));
     let keeper = Keeper { loader, http, config, first, stop, status, reactive, running, backoff };
     (kept, async move {
         announced.await;
@@ -192,7 +199,8 @@ struct Keeper {
 impl Keeper {
     async fn keep(mut self, mut versions: mpsc::Receiver<Next>) {
         let stop = self.stop.clone();
-        while let Some(mut next) = self.run(async { stop.run_until_cancelled(versions.recv()).await? }).await
+        while let Some(mut next) =
+            self.run(async { stop.run_until_cancelled(wanted(&mut versions)).await? }).await
         {
             while let Some(later) = self.replace(next, &mut versions).await {
                 next = later;
@@ -275,9 +283,10 @@ impl Keeper {
             Some(module) => module,
             None => {
                 let module = self.loader.load(&self.config, None).await;
-                if matches!(module, Err(ModuleError::Signature(_))) {
-                    // A policy that is refused takes no paths from others.
-                    self.http.arrived(&self.config.name()).await;
+                let unsigned = module.is_err() && self.loader.config.require_signature.value;
+                if unsigned || matches!(module, Err(ModuleError::Signature(_))) {
+                    // A policy that nobody may have signed takes no paths from others.
+                    self.http.announce(self.config.name(), None).await;
                 }
                 let module = module?;
                 self.status.send_modify(|status| status.module = Some(module.clone()));
@@ -294,7 +303,7 @@ impl Keeper {
         Ok(module)
     }
 
-    /// Tries the next version. One that takes long gives way to a later one, which is answered.
+    /// Tries the next version. One that takes long gives way to a later one, which is returned.
     async fn replace(&mut self, next: Next, versions: &mut mpsc::Receiver<Next>) -> Option<Next> {
         let Next { config, module, stop, tell } = next;
         let (name, mut later) = (module.name().to_owned(), None);
@@ -304,7 +313,7 @@ impl Keeper {
                 module = name,
                 "the new version takes long to start; timers, changes and messages wait for it"
             );
-            later = versions.recv().await;
+            later = wanted(versions).await;
             stop.cancel();
             std::future::pending().await
         };
@@ -319,6 +328,15 @@ impl Keeper {
         };
         let entered = entered.map_err(|error| match error {
             ModuleError::Stopped { name } if later.is_some() => ModuleError::Overtaken { name },
+            error @ ModuleError::Run { .. } if self.restricts(&module) => {
+                // A module can fail on purpose, to keep what it has.
+                let trouble = format!(
+                    "{error}; the old version still has what the new policy takes away, until a reload succeeds or the node is restarted"
+                );
+                tracing::error!(module = name, "{trouble}");
+                self.status.send_modify(|status| status.trouble = Some(trouble));
+                error
+            }
             other => other,
         });
         if entered.is_ok() {
@@ -334,6 +352,10 @@ impl Keeper {
         // Whoever asked may have gone.
         let _ = tell.send(entered.map(|()| module));
         later
+    }
+
+    fn restricts(&self, new: &Module) -> bool {
+        self.running.as_ref().is_some_and(|old| Diff::restricts(old.grant().policy(), new.grant().policy()))
     }
 
     /// Puts a version in the place of what runs. Until its `init` has succeeded, that goes on.
@@ -357,6 +379,7 @@ impl Keeper {
             }
             false => None,
         };
+        self.http.remember(module).await;
         let same = self.running.as_ref().is_some_and(|old| Arc::ptr_eq(old.grant(), module.grant()));
         match &self.running {
             _ if same => {}
@@ -369,6 +392,16 @@ impl Keeper {
         self.running = Some(claim);
         self.backoff.started(Instant::now());
         Ok(())
+    }
+}
+
+/// The next version that somebody still waits for.
+async fn wanted(versions: &mut mpsc::Receiver<Next>) -> Option<Next> {
+    loop {
+        let next = versions.recv().await?;
+        if !next.stop.is_cancelled() {
+            return Some(next);
+        }
     }
 }
 

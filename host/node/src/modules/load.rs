@@ -46,7 +46,7 @@ impl Loader {
             if let Ok(loaded) = tokio::time::timeout(SOON, &mut loading).await {
                 return loaded;
             }
-            // That program takes one at a time, and modules that are compiled already need not wait for it.
+            // The compiler has a queue of its own, and modules that are compiled already need not wait for it.
             drop(turn);
         }
         loading.await
@@ -113,7 +113,7 @@ pub async fn load(
 ) -> Result<Module, ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
-    let verifier = Verifier::new(node);
+    let (verifier, datastore) = (Verifier::new(node), node.datastore.value.clone());
     let loading = blocking(move || {
         let name = config.name();
         let (policy, policy_path) = (config.read_policy(), config.policy_path());
@@ -133,9 +133,25 @@ pub async fn load(
             before,
             ..ModuleOptions::default()
         };
-        let artifact = Artifact::read(&config.path, policy?, options)?;
-        let (module, policy) = (artifact.bytes(), artifact.policy());
-        let verified = verifier.verify(Subject { name: &name, module, policy, policy_path: &policy_path })?;
+        let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
+        let verified = verifier.verify(Subject {
+            name: &name,
+            module: &bytes,
+            policy: &policy,
+            policy_path: &policy_path,
+        })?;
+        if let Ok(datastore) = datastore.canonicalize() {
+            let granted = policy.fs().iter().filter_map(|folder| folder.path().canonicalize().ok());
+            for folder in
+                granted.filter(|folder| datastore.starts_with(folder) || folder.starts_with(&datastore))
+            {
+                tracing::warn!(
+                    "{name} is granted {}, and with it the datastore, which has the node's key",
+                    folder.display()
+                );
+            }
+        }
+        let artifact = Artifact::of_file(&config.path, bytes, policy, options)?;
         let module = artifact.signed(verified.is_some()).load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.
         if let Some(verified) = verified {

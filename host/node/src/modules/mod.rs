@@ -7,6 +7,7 @@ mod backoff;
 mod error;
 mod http;
 mod keeper;
+mod last_routes;
 mod load;
 mod watch;
 
@@ -54,7 +55,7 @@ impl Modules {
     pub fn new(node: &Node, config: &NodeConfig, cache: Option<PathBuf>) -> Self {
         Self(Arc::new(Inner {
             loader: Arc::new(Loader::new(node.clone(), config.clone(), cache)),
-            http: Arc::default(),
+            http: Arc::new(Http::new(config.datastore.value.clone())),
             kept: Mutex::default(),
             commands: Mutex::default(),
             started: SystemTime::now(),
@@ -80,14 +81,14 @@ impl Modules {
         async move { first.await.unwrap_or(Err(ModuleError::Stopped { name })) }
     }
 
-    /// Reads a module's files anew and puts what is there in the place of what runs. That goes on until the new version is
-    /// compiled and its `init` has run, and if that fails, behind it; during `init` only its requests do.
+    /// Reads a module's files anew and puts what is there in the place of what runs. The old version answers requests until
+    /// the new one is compiled and its `init` has run, and goes on if either fails.
     /// Requests under way end on the old version; values, counters and what is used of quotas stay.
     ///
     /// # Errors
     /// Why the new one cannot start.
     pub async fn reload(&self, name: &str) -> Result<Module, ModuleError> {
-        self.kept(name)?.replace(None).await
+        self.kept(name)?.offer(None).await?.await
     }
 
     /// The same with other files, or another environment.
@@ -95,7 +96,7 @@ impl Modules {
     /// # Errors
     /// As [`Modules::reload`].
     pub async fn replace(&self, config: ModuleConfig) -> Result<Module, ModuleError> {
-        self.kept(&config.name())?.replace(Some(config)).await
+        self.kept(&config.name())?.offer(Some(config)).await?.await
     }
 
     fn kept(&self, name: &str) -> Result<Kept, ModuleError> {

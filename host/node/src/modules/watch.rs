@@ -37,8 +37,11 @@ impl Modules {
                     tokio::time::sleep(PAUSE).await;
                 }
             };
+            // Compiling is not given up: it would go on all the same, and the next version would wait behind it.
+            let offered = async { self.kept(name)?.offer(None).await }.await;
             tokio::select! {
-                reloaded = self.reload(name) => match reloaded {
+                biased;
+                reloaded = async { offered?.await } => match reloaded {
                     Ok(_) => tracing::info!(module = name, took = ?began.elapsed(), "reloaded"),
                     Err(error) => tracing::error!("{name} was not reloaded, and the old version goes on: {error}"),
                 },

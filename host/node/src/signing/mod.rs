@@ -30,7 +30,7 @@ pub struct SignatureError {
 
 #[derive(Debug, thiserror::Error)]
 enum Reason {
-    #[error("there is none, and one is required; make it with `numax policy sign`")]
+    #[error("there is none; make it with `numax policy sign`")]
     Absent,
     // Without the parser's excerpt: the file may be a link to a secret.
     #[error("{} is damaged; make it again with `numax policy sign`", .0.display())]
@@ -45,7 +45,9 @@ enum Reason {
     Untrusted(NodeId),
     #[error("it is for a module called {0:?}; run the module under that name, or sign it with --name")]
     OtherName(String),
-    #[error("the {0} has changed since it was signed; if that is intended, run `numax policy sign` again")]
+    #[error(
+        "the {0} has changed since it was signed; if that is intended, run `numax policy sign` again, or delete the signature where none is required"
+    )]
     Changed(&'static str),
     #[error(
         "it has the serial {serial}, and this node has accepted another one with {accepted}; to go back to these files, sign \

@@ -76,7 +76,7 @@ fn a_handler_that_uses_no_family_hears_of_all_below_its_own_name() {
         let access = policy.access(kind);
         assert!(access.can_read(b"m:x") && !access.can_read(b"n:x") && !access.can_write(b"m:x"), "{kind:?}");
     }
-    assert!(!policy.network_serve());
+    assert!(!policy.allows(numax_policy::Capability::Serve, ""));
 }
 
 #[test]

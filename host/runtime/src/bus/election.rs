@@ -33,6 +33,12 @@ impl Candidacy {
         let [a, b, c, d, ..] = *blake3::hash(module.as_bytes()).as_bytes();
         let candidacy = Self { bus: bus.clone(), node, mark: [a, b, c, d] };
         candidacy.change(|marks| marks.push(candidacy.mark));
+        if !candidacy.is_in(&bus.0.facts.borrow()) {
+            tracing::warn!(
+                module,
+                "more than {MAX_MARKS} modules have timers for one node; those of some go off on every node"
+            );
+        }
         candidacy
     }
 

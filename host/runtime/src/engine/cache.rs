@@ -20,6 +20,11 @@ use wasmtime::{Engine, Module, Result};
 /// Bytes of all entries: dozens of modules in the languages with the largest ones.
 const MAX_BYTES: u64 = 2 << 30;
 
+/// Bytes of machine code that any module may become, and how many more for each of its own. The images of memories and tables are
+/// part of it, and a few bytes can ask for megabytes of those.
+const CODE: usize = 32 << 20;
+const GROWTH: usize = 16;
+
 /// What a file with a checksum is called behind its entry's name.
 const SUM: &str = "sum";
 
@@ -64,7 +69,13 @@ macro_rules! code {
     ($($kind:ty)*) => {$(
         impl Code for $kind {
             fn compile(engine: &Engine, wasm: &[u8]) -> Result<Self> {
-                Self::new(engine, wasm)
+                let code = Self::new(engine, wasm)?;
+                let image = code.image_range();
+                let (bytes, most) = (image.end.addr() - image.start.addr(), CODE + GROWTH * wasm.len());
+                if bytes > most {
+                    wasmtime::bail!("its code of {} MiB exceeds the configured maximum of {} MiB", bytes >> 20, most >> 20);
+                }
+                Ok(code)
             }
 
             fn code(&self) -> Result<Vec<u8>> {

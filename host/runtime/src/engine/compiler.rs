@@ -5,16 +5,22 @@
 
 use super::{Engine, EngineConfig};
 use numax_policy::legacy;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 /// How long compiling may take. The engines of languages take a minute on a slow processor.
 const TIME: Duration = Duration::from_secs(600);
+
+/// How long a module waits for another before it is compiled beside it: that one may be made to take all of its time.
+const WAIT: Duration = Duration::from_secs(60);
+
+/// How long a module that could not be compiled is refused without another try. The machine may have been busy.
+const REFUSAL: Duration = Duration::from_secs(3600);
 
 /// Between two looks at what it has taken.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -31,34 +37,63 @@ pub(super) struct Compiler {
     program: PathBuf,
     cache: Option<PathBuf>,
     memory: u64,
-    /// Modules that took too much. Held while one is compiled, which takes all processors.
-    refused: Mutex<HashSet<blake3::Hash>>,
+    /// Held while a module is compiled, which takes all processors. The second is for those that have waited long.
+    turns: [Mutex<()>; 2],
+    /// Modules that could not be compiled: when, and why.
+    refused: Mutex<HashMap<blake3::Hash, (Instant, String)>>,
 }
 
 impl Compiler {
     /// It gets as much memory as all guests, but at least what the engines of languages need, and no more than any needs.
     pub(super) fn new(program: PathBuf, cache: Option<PathBuf>, guests: u64) -> Compiler {
-        Compiler { program, cache, memory: guests.clamp(2 << 30, 4 << 30), refused: Mutex::default() }
+        Compiler {
+            program,
+            cache,
+            memory: guests.clamp(2 << 30, 4 << 30),
+            turns: Default::default(),
+            refused: Mutex::default(),
+        }
     }
 
     /// Has a module compiled. Blocking.
     pub(super) fn compile(&self, hash: &blake3::Hash, wasm: &[u8]) -> wasmtime::Result<()> {
-        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        if !refused.contains(hash) {
-            match self.run(wasm) {
-                Ok((Some(0), _)) => return Ok(()),
-                Ok((Some(TOO_MUCH), _)) => _ = refused.insert(*hash),
-                Ok((Some(_), why)) => wasmtime::bail!("{}", why.trim_end()),
-                Ok((None, _)) => wasmtime::bail!(
-                    "{EXCEEDS}: the system has ended the compiler, most likely for want of memory"
-                ),
-                Err(error) => {
-                    tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
-                    return Ok(());
+        let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        refused().retain(|_, (since, _)| since.elapsed() < REFUSAL);
+        let _turn = self.turn();
+        if let Some((_, why)) = refused().get(hash) {
+            wasmtime::bail!("{why}");
+        }
+        let why = match self.run(wasm) {
+            Ok((Some(0), _)) => return Ok(()),
+            Ok((Some(TOO_MUCH), _)) => {
+                format!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
+            }
+            Ok((None, _)) => {
+                format!("{EXCEEDS}: the system has ended the compiler, most likely for want of memory")
+            }
+            Ok((Some(code), why)) if why.is_empty() => format!("the compiler has failed with status {code}"),
+            Ok((Some(_), why)) => why.trim_end().to_owned(),
+            Err(error) => {
+                tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
+                return Ok(());
+            }
+        };
+        refused().insert(*hash, (Instant::now(), why.clone()));
+        wasmtime::bail!("{why}")
+    }
+
+    fn turn(&self) -> MutexGuard<'_, ()> {
+        let began = Instant::now();
+        loop {
+            for turn in self.turns.iter().take(1 + usize::from(began.elapsed() > WAIT)) {
+                match turn.try_lock() {
+                    Ok(turn) => return turn,
+                    Err(TryLockError::Poisoned(turn)) => return turn.into_inner(),
+                    Err(TryLockError::WouldBlock) => {}
                 }
             }
+            thread::sleep(PAUSE);
         }
-        wasmtime::bail!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
     }
 
     /// How the process has ended, and what it has said.

@@ -22,7 +22,7 @@ use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::error::StartError;
 use crate::instance::Data;
-use cache::CodeCache;
+use cache::{Code, CodeCache};
 use numax_os::process::raise_open_files;
 use profile::Profiles;
 use std::sync::atomic::AtomicU64;
@@ -217,7 +217,7 @@ impl Engine {
         }
         let Some(cache) = &self.inner.cache else {
             return Ok(Compiled {
-                component: Component::new(engine, wasm)?,
+                component: Code::compile(engine, wasm)?,
                 engines: Vec::new(),
                 cached: false,
             });
@@ -239,7 +239,7 @@ impl Engine {
         match (self.without_compiling(&hash, wasm, |cache| cache.find(engine, &hash))?, &self.inner.cache) {
             (Some(found), _) => Ok(found),
             (None, Some(cache)) => Ok((cache.compile(engine, &hash, wasm)?, false)),
-            (None, None) => Ok((wasmtime::Module::new(engine, wasm)?, false)),
+            (None, None) => Ok((Code::compile(engine, wasm)?, false)),
         }
     }
 

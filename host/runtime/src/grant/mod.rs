@@ -2,6 +2,7 @@
 
 mod bucket;
 mod error;
+mod last_room;
 mod locks;
 mod quota;
 
@@ -78,6 +79,7 @@ struct Lasting {
     log: Bucket,
     messages: Bucket,
     committing: Semaphore,
+    last_room: Mutex<last_room::LastRoom>,
     locks: Arc<Locks>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -124,6 +126,7 @@ impl ModuleGrant {
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
+            last_room: Mutex::new(last_room::LastRoom::new(Instant::now())),
             committing: Semaphore::new(COMMITTING as usize),
             locks: Arc::default(),
             counters: Counters::default(),
@@ -201,6 +204,16 @@ impl ModuleGrant {
         self.module.committing.acquire_many(bytes).await.ok()
     }
 
+    /// Whether it may commit so many bytes to a disk that has only so many left. With none left the datastore refuses all alike.
+    pub(crate) fn may_fill(&self, bytes: usize, left: u64) -> bool {
+        let mut room = self.module.last_room.lock().unwrap_or_else(PoisonError::into_inner);
+        let may = left == 0 || room.take(bytes as u64, left, Instant::now());
+        if !may {
+            self.exceeded(Quota::Disk);
+        }
+        may
+    }
+
     /// Waits until a message of so many bytes may go to other nodes.
     pub(crate) async fn pace_message(&self, bytes: usize) {
         while let Err(wait) = self.module.messages.take(bytes as u64, Instant::now()) {
@@ -276,6 +289,11 @@ impl ModuleGrant {
         line
     }
 
+    /// Records a denial that comes before its subject is known.
+    pub(crate) fn audit_denial(&self, capability: Capability) {
+        self.audit.iter().for_each(|log| log.record(&self.name, capability, "", false));
+    }
+
     /// Notes a denial for which no exact policy line can be named, and logs it if it is new.
     pub(crate) fn refuse(&self, what: &'static str) {
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
@@ -300,7 +318,7 @@ impl ModuleGrant {
             self.exceeded(quota);
             let quota = quota.name();
             SessionError::Quota(format!(
-                "{quota} = {}; try again in {} ms",
+                "{quota} = {}; try again in {} ms, and write no more than that in one turn",
                 bucket.per_second(),
                 wait.as_millis() + 1
             ))

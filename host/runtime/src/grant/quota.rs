@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 pub enum Quota {
     /// Processor time of one call. Used: the most that a call has had.
     Cpu,
-    /// Memories and tables of one instance. Used: the most that an instance has had.
+    /// Memories and tables of one instance. Used: the most that an instance has wanted within the limit.
     Memory,
     /// Writes a second.
     Ops,
@@ -25,7 +25,7 @@ pub enum Quota {
     Open,
     /// Its share of the connections of clients.
     Connections,
-    /// The disks of its folders, down to their reserve.
+    /// The disks of its folders, down to their reserve, and its part of the datastore's last room.
     Disk,
 }
 
@@ -59,7 +59,7 @@ impl Quota {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
-            Quota::Disk => Some("the disk of a folder is nearly full; make room, or see guests.disk_reserve"),
+            Quota::Disk => Some("a disk is nearly full; make room, or for folders see guests.disk_reserve"),
             _ => None,
         }
     }
@@ -83,7 +83,7 @@ pub struct QuotaUse {
 pub(crate) struct Held {
     pub(crate) places: AtomicU64,
     pub(crate) memory: AtomicU64,
-    /// The most memory that one of its instances has had.
+    /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,

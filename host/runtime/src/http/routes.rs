@@ -43,8 +43,8 @@ impl Routes {
         Routes { runtime, workers, table: ArcSwap::default(), changing: Mutex::default() }
     }
 
-    /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on; if it had
-    /// grants that this one lacks, only for a while.
+    /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on; if it could
+    /// do more than this one, only for a while.
     pub(super) fn add(&self, module: &Module) -> Result<(), StartError> {
         // So that the log names a missing line at the start; each request is refused by itself.
         let _ = module.grant().authorise(Capability::Serve, "", Cost::Free);
@@ -52,11 +52,7 @@ impl Routes {
         self.change(|served| {
             let before = served.extract_if(.., |served| served.module.name() == module.name()).next();
             let grants = match before {
-                Some(before)
-                    if Diff::between(before.module.grant().policy(), module.grant().policy())
-                        .lost
-                        .is_empty() =>
-                {
+                Some(before) if !Diff::restricts(before.module.grant().policy(), module.grant().policy()) => {
                     before.withdrawn
                 }
                 before => {

@@ -6,7 +6,7 @@ use crate::error::RunError;
 use crate::grant::ModuleGrant;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
-use crate::shares::IdlePool;
+use crate::shares::{IdlePool, WHOLE};
 use crate::turn::{Gate, Tag};
 use crate::wasi::Stdio;
 use http::Request;
@@ -38,7 +38,7 @@ pub(super) struct Head {
 pub(super) struct Site {
     pub(super) module: Module,
     pub(super) runtime: Runtime,
-    /// Cancelled when a later version lacks a grant that this one has.
+    /// Cancelled when a later version may do less than this one.
     pub(super) withdrawn: CancellationToken,
     idle: Mutex<VecDeque<Idle>>,
 }
@@ -127,16 +127,22 @@ impl Site {
     }
 
     async fn room(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
+        let (shares, grant) = (self.runtime.shares(), self.module.grant());
+        // Event streams never end by themselves, so those of a few modules would keep all that shares allow from the others.
+        while let Some(asker) = asker.filter(|_| shares.is_short(grant))
+            && asker.end_endless(|other| shares.part(other), shares.part(grant).max(WHOLE / 32)).await
+        {
+        }
         // A guest that has begun cannot wait for memory.
-        while let Some(asker) = asker.filter(|_| !self.runtime.shares().has_headroom(self.module.grant()))
-            && asker.make_room(self.module.grant()).await
+        while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant))
+            && asker.make_room(grant).await
         {}
         loop {
             let fresh = self.fresh().await;
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };
-            if !asker.make_room(self.module.grant()).await {
+            if !asker.make_room(grant).await {
                 return fresh;
             }
         }
@@ -149,7 +155,13 @@ impl Site {
         };
         let mut slot = self.runtime.slot(&self.module, Stdio::Log)?;
         let meter = slot.store.data().cpu.clone();
-        let proxy = metered(&meter, Box::pin(http.instantiate_async(&mut slot.store))).await;
+        let making = async {
+            let proxy = http.instantiate_async(&mut slot.store).await?;
+            // Its start functions may have ended without a look at the time.
+            slot.store.data_mut().session.preempt().await?;
+            wasmtime::Result::<_>::Ok(proxy)
+        };
+        let proxy = metered(&meter, Box::pin(making)).await;
         let proxy = proxy.map_err(|e| classify(e, &self.module))?;
         Ok(Idle { slot, proxy, uses: 0, since: Instant::now() })
     }

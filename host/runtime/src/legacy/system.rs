@@ -2,7 +2,7 @@
 //!
 //! Clocks and random bytes come from the WASI context, so that a deterministic run controls them.
 
-use super::call::{Answer, Call, Failure, INTERNAL, Listing, MAX_BUFFER, Span, invalid};
+use super::call::{Answer, Call, Failure, INTERNAL, Listing, MAX_BUFFER, Span, invalid, with_room};
 use crate::backend::PeerState;
 use crate::bindings::host::{info, messaging};
 use crate::grant::Cost;
@@ -126,7 +126,8 @@ pub(super) async fn event_emit(c: Call<'_>, name: Span, payload: Span) -> Answer
     }
     let (payload, grant) = (c.memory.bytes("payload", payload, MAX_PAYLOAD)?, c.data.session.grant());
     if grant.policy().allows(Capability::Publish, name) {
-        messaging::Host::publish(&mut c.data.session, name.to_owned(), payload.to_vec()).await?;
+        messaging::Host::publish(with_room(&mut c.data.session).await?, name.to_owned(), payload.to_vec())
+            .await?;
     } else if grant.may_log() {
         tracing::info!(target: "numax::guest", module = %grant.name(), event = name, payload_len = payload.len());
     }

@@ -10,10 +10,9 @@ use numax_os::files::read_regular;
 use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion, init};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Instant;
 
-/// Bytes of a module's file: the most that the parser of WebAssembly takes.
-const MAX_MODULE: u64 = 1 << 30;
+/// Bytes of a module's file, which is in memory as a whole before anything is known of it.
+const MAX_MODULE: u64 = 256 << 20;
 
 /// A component with its policy. Nothing of it is compiled, so that it can be looked at within milliseconds.
 #[derive(Clone, Debug)]
@@ -36,12 +35,31 @@ impl Artifact {
     ///
     /// # Errors
     /// If there is none, or as [`Artifact::new`].
-    pub fn read(path: &Path, policy: Policy, mut options: ModuleOptions) -> Result<Artifact, LoadError> {
+    pub fn read(path: &Path, policy: Policy, options: ModuleOptions) -> Result<Artifact, LoadError> {
+        Artifact::of_file(path, Artifact::read_bytes(path)?, policy, options)
+    }
+
+    /// Its first half, for those who verify the bytes before anything looks into them.
+    ///
+    /// # Errors
+    /// If there is no such file.
+    pub fn read_bytes(path: &Path) -> Result<Vec<u8>, LoadError> {
+        read_regular(path, MAX_MODULE).map_err(|source| LoadError::Read { path: path.to_owned(), source })
+    }
+
+    /// Its second half.
+    ///
+    /// # Errors
+    /// As [`Artifact::new`].
+    pub fn of_file(
+        path: &Path,
+        component: Vec<u8>,
+        policy: Policy,
+        mut options: ModuleOptions,
+    ) -> Result<Artifact, LoadError> {
         if options.name.is_empty() {
             options.name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         }
-        let component = read_regular(path, MAX_MODULE)
-            .map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
         let files = policy.files(path).map(|folder| with_real_parent(&folder).unwrap_or(folder));
         Ok(Artifact { files, path: Some(path.to_owned()), ..Artifact::new(component, policy, options)? })
     }
@@ -196,7 +214,6 @@ impl Artifact {
     /// # Errors
     /// As [`Artifact::check`], and if it is invalid inside. Nothing of the module has run.
     pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
-        let began = Instant::now();
         self.check()?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         let (exports, cached) = if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine) }?;
@@ -222,7 +239,6 @@ impl Artifact {
             folders,
             kind,
             overhead: surface.overhead,
-            load_time: began.elapsed(),
             cached,
             engine: engine.clone(),
             exports,

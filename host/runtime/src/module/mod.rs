@@ -11,7 +11,6 @@ use crate::grant::ModuleGrant;
 use numax_policy::Policy;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 use wasmtime_wasi::filesystem::WasiFilesystemCtx;
 
 pub use artifact::Artifact;
@@ -73,7 +72,6 @@ struct Inner {
     kind: ModuleKind,
     /// See [`Surface::overhead`](numax_policy::Surface::overhead).
     overhead: u64,
-    load_time: Duration,
     cached: bool,
     engine: Engine,
     exports: Exports,
@@ -112,9 +110,9 @@ impl Module {
         &self.inner.grant
     }
 
-    /// How long loading took, and whether compiled code came from the cache.
-    pub fn load_time(&self) -> (Duration, bool) {
-        (self.inner.load_time, self.inner.cached)
+    /// Whether its compiled code came from the cache.
+    pub fn was_cached(&self) -> bool {
+        self.inner.cached
     }
 
     /// The environment that its policy lets it see.

@@ -149,15 +149,20 @@ pub(crate) fn expire(data: &mut Data) -> Result<()> {
 /// Room for a new socket. Which address is meant shows only later, so a denial cannot name the exact line.
 fn admit(network: &Network, protocol: Protocol) -> SocketResult<Open> {
     let policy = network.grant.policy();
-    let (granted, denial) = match protocol {
-        Protocol::Tcp => {
-            (policy.tcp(), "opens a TCP socket; list where to, as network.tcp = [\"HOST:PORT\"]")
-        }
-        Protocol::Udp => {
-            (policy.udp(), "opens a UDP socket; list where to, as network.udp = [\"HOST:PORT\"]")
-        }
+    let (capability, granted, denial) = match protocol {
+        Protocol::Tcp => (
+            Capability::Tcp,
+            policy.tcp(),
+            "opens a TCP socket; list where to, as network.tcp = [\"HOST:PORT\"]",
+        ),
+        Protocol::Udp => (
+            Capability::Udp,
+            policy.udp(),
+            "opens a UDP socket; list where to, as network.udp = [\"HOST:PORT\"]",
+        ),
     };
     if granted.is_empty() {
+        network.grant.audit_denial(capability);
         network.grant.refuse(denial);
     }
     if granted.is_empty() || !network.exists() {

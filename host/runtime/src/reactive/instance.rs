@@ -184,7 +184,8 @@ impl Instance {
 
 /// An error for the operator, with room for a stack.
 fn shortened(error: String) -> String {
-    error[..error.floor_char_boundary(8 * MAX_LOGGED)].to_owned()
+    error[..error.floor_char_boundary(8 * MAX_LOGGED)]
+        .replace(|c: char| c.is_control() && c != '\n' && c != '\t', " ")
 }
 
 /// A change as a guest gets it; none for a key that is not UTF-8.

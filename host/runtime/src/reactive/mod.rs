@@ -168,6 +168,7 @@ impl Reactive {
             (self.feed, self.missed) = (None, None);
         }
         if let Some(old) = std::mem::replace(&mut self.current, next) {
+            self.current.iter_mut().for_each(|next| next.schedule.follow(&old.schedule));
             // Whoever comes now may do better, and watch something else.
             self.attempts = 0;
             self.missed = self.missed.take().map(|_| self.every());

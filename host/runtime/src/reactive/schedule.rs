@@ -52,6 +52,18 @@ impl Schedule {
         }
     }
 
+    /// Takes over the times of cron timers that have come for the version before, and that it was not called for.
+    pub(super) fn follow(&mut self, before: &Schedule) {
+        for (timer, at) in &mut self.timers {
+            if let Some((_, Due::Wall(missed))) = before.timers.iter().find(|(old, _)| old.name == timer.name)
+                && *missed <= self.wall
+                && matches!(at, Due::Wall(_))
+            {
+                *at = Due::Wall(*missed);
+            }
+        }
+    }
+
     /// Of timers that are due, the one that has been for longest comes first, then the one that was set first.
     pub(super) fn next(&mut self, now @ (instant, wall): Now) -> Next {
         if std::mem::replace(&mut self.wall, wall).duration_since(wall).is_ok_and(|back| back > CORRECTION) {
@@ -119,5 +131,17 @@ mod tests {
         };
         let times: Vec<u64> = [59, 60, 59, 60, 9_000, 9_001, 70, 120].into_iter().filter(goes_off).collect();
         assert_eq!(times, [60, 9_000, 120]);
+    }
+
+    #[test]
+    fn a_time_that_comes_during_a_reload_is_not_lost() {
+        let start = Instant::now();
+        let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
+        let hourly = [timer(When::Cron(Cron::parse("0 * * * *").unwrap()))];
+        for (reloaded, due) in [(59, false), (61, true)] {
+            let mut new = Schedule::new(&hourly, at(reloaded));
+            new.follow(&Schedule::new(&hourly, at(0)));
+            assert_eq!(new.next(at(reloaded)) == Next::Timer(0), due);
+        }
     }
 }

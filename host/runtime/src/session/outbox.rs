@@ -35,6 +35,9 @@ impl Session {
     /// # Errors
     /// Denied; no topic; beyond a limit or a quota.
     pub async fn publish(&mut self, topic: String, payload: Bytes) -> Result<(), SessionError> {
+        if topic.is_empty() {
+            return Err(SessionError::Invalid("the topic is empty".to_owned()));
+        }
         // A denial is said first, and what cannot be sent costs nothing.
         let valid = self.check_message(&topic, &payload).and_then(|()| self.count_memory());
         let cost = if valid.is_ok() { Cost::Write(topic.len() + payload.len()) } else { Cost::Free };
@@ -57,6 +60,11 @@ impl Session {
             return Err(SessionError::Invalid(what));
         }
         Ok(())
+    }
+
+    /// Whether the next message may not fit.
+    pub(super) fn is_outbox_full(&self) -> bool {
+        self.outbox.len() >= MAX_MESSAGES || self.outbox_bytes() + MAX_PAYLOAD > MAX_BYTES
     }
 
     pub(super) fn outbox_bytes(&self) -> usize {

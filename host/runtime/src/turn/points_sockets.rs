@@ -4,6 +4,7 @@
 use super::point::{Wraps, point};
 use crate::outbound::lookup;
 use crate::outbound::sockets::{answer, connects};
+use crate::shares::BUFFERS;
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::p2::bindings::sockets::network::{IpSocketAddress, Network};
@@ -26,6 +27,12 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
             d.session.wait_durable().await?;
             let handle = socket.rep();
+            // Without a size the system takes megabytes for a peer that does not read. If this fails, so does connecting.
+            let _ = HostTcpSocket::set_send_buffer_size(
+                &mut d.sockets(),
+                Resource::new_borrow(handle),
+                BUFFERS / 2,
+            );
             let r = HostTcpSocket::start_connect(&mut d.sockets(), socket, net, to);
             if r.is_ok() {
                 connects(d, handle)?;

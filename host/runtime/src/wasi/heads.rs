@@ -8,13 +8,17 @@ use crate::wrap::{WASI, must_exist};
 use std::collections::hash_map::Entry;
 use wasmtime::component::{Linker, Resource};
 use wasmtime::{Result, StoreContextMut};
+use wasmtime_wasi_http::p2::HeaderResult;
 use wasmtime_wasi_http::p2::bindings::http::types::{self, HostFields, HostOutgoingRequest, Method};
 use wasmtime_wasi_http::{FieldMap, WasiHttpCtx, WasiHttpView};
 
 /// Bytes of a set of headers, with what the host needs to keep them apart.
 pub(crate) const HEADERS: usize = 64 << 10;
 
-/// The same and the longest path, which a request has beside them.
+/// Entries of one. Thousands of tiny ones would take several times those bytes, also after they are deleted.
+const ENTRIES: usize = 500;
+
+/// Bytes of a set and of the longest path, which a request has beside them.
 const HEAD: u64 = 2 * (64 << 10);
 
 /// Bytes of a method, and of a server's name: wasi:http itself takes any number.
@@ -36,6 +40,8 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         "[constructor]fields",
         "[static]fields.from-list",
         "[method]fields.clone",
+        "[method]fields.set",
+        "[method]fields.append",
         "[method]future-incoming-response.get",
         "[method]future-trailers.get",
         "[method]outgoing-request.set-method",
@@ -70,6 +76,24 @@ pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Resul
     Ok(fields)
 }
 
+/// Ends a guest whose set has too many entries.
+fn few(data: &Data, fields: u32) -> Result<()> {
+    let entries = data.table.get(&Fields::new_borrow(fields))?.len();
+    wasmtime::ensure!(entries <= ENTRIES, "a message has more than {ENTRIES} headers");
+    Ok(())
+}
+
+fn added(
+    data: &mut Data,
+    fields: u32,
+    done: HeaderResult<()>,
+) -> Result<(std::result::Result<(), types::HeaderError>,)> {
+    Ok((match done {
+        Ok(()) => Ok(few(data, fields)?),
+        Err(e) => Err(types::Host::convert_header_error(&mut data.http(), e)?),
+    },))
+}
+
 fn sets(l: &mut Linker<Data>, interface: &str) -> Result<()> {
     let mut l = l.instance(interface)?;
     l.func_wrap("[constructor]fields", |mut cx: StoreContextMut<'_, Data>, (): ()| {
@@ -81,11 +105,26 @@ fn sets(l: &mut Linker<Data>, interface: &str) -> Result<()> {
         "[static]fields.from-list",
         |mut cx: StoreContextMut<'_, Data>, (entries,): (Vec<(String, Vec<u8>)>,)| {
             let d = cx.data_mut();
-            let made = HostFields::from_list(&mut d.http(), entries);
-            Ok((match made {
-                Ok(made) => Ok(counted(d, made)?),
+            Ok((match HostFields::from_list(&mut d.http(), entries) {
+                Ok(made) => few(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
                 Err(e) => Err(types::Host::convert_header_error(&mut d.http(), e)?),
             },))
+        },
+    )?;
+    l.func_wrap(
+        "[method]fields.set",
+        |mut cx: StoreContextMut<'_, Data>, (fields, name, values): (Fields, String, Vec<Vec<u8>>)| {
+            let (d, handle) = (cx.data_mut(), fields.rep());
+            let done = HostFields::set(&mut d.http(), fields, name, values);
+            added(d, handle, done)
+        },
+    )?;
+    l.func_wrap(
+        "[method]fields.append",
+        |mut cx: StoreContextMut<'_, Data>, (fields, name, value): (Fields, String, Vec<u8>)| {
+            let (d, handle) = (cx.data_mut(), fields.rep());
+            let done = HostFields::append(&mut d.http(), fields, name, value);
+            added(d, handle, done)
         },
     )?;
     l.func_wrap("[method]fields.clone", |mut cx: StoreContextMut<'_, Data>, (fields,): (Fields,)| {

@@ -84,10 +84,11 @@ async fn folders_count_from_the_policy_or_from_its_project() {
         fs::write(&file, format!("{first}{OPEN}fs = [{{ host = 'ro', guest = '/' }}]")).unwrap();
         Module::load(&engine(), Guest::Outside.path(), Policy::load(&file).unwrap(), ModuleOptions::default())
     };
-    for module in [load("policy.toml", ""), load("rw/policy.toml", BUILT)] {
+    fs::create_dir(root.path().join("dist")).unwrap();
+    for module in [load("policy.toml", ""), load("dist/policy.toml", BUILT), load("shipped.toml", BUILT)] {
         assert_eq!(does(&serve(&node, module.unwrap()).await, "read /file").await, "content");
     }
-    let error = load("rw/policy.toml", "").unwrap_err().to_string();
+    let error = load("dist/policy.toml", "").unwrap_err().to_string();
     assert!(error.contains("cannot be given the folder"), "{error}");
 }
 

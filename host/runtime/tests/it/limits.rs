@@ -219,6 +219,32 @@ async fn event_streams_leave_memory_for_a_request_that_grows() {
 }
 
 #[tokio::test]
+async fn event_streams_of_some_modules_leave_memory_for_another() {
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 128 << 20);
+    let module = |name: &str, route: &str| {
+        let policy = format!("{OPEN}\n[http]\nroutes = [\"{route}\"]\n");
+        load_with(&engine, Guest::Web, name, &policy, ModuleOptions::default())
+    };
+    let modules = vec![
+        module("limits-first", "/events"),
+        module("limits-second", "/events/2"),
+        module("limits-third", "/*"),
+    ];
+    let server = serve_on(engine, &node, modules, |_| {}).await;
+    let mut clients = Vec::new();
+    for path in [&["/events"; 100][..], &["/events/2"; 30]].concat() {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", path).await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        clients.push(client);
+    }
+    let mut client = Client::connect(server.addr()).await;
+    client.begin("POST", "/keep?8").await;
+    assert_eq!(client.head().await.unwrap().status, 200);
+}
+
+#[tokio::test]
 async fn event_streams_give_way_to_requests_of_their_module() {
     let node = Node::new();
     let engine = new_engine(10);

@@ -249,7 +249,7 @@ fn caching(dir: &Path) -> Engine {
 /// Whether a module came from the cache.
 fn cached(engine: &Engine) -> bool {
     let module = Module::load(engine, Guest::Web.path(), Policy::default_denied(), named("web")).unwrap();
-    module.load_time().1
+    module.was_cached()
 }
 
 /// Fills a cache with one module and returns its folder.
@@ -327,8 +327,32 @@ fn a_small_component_that_unfolds_into_gigabytes_is_refused_before_it_is_compile
         format!("(core module (func) (elem func {})) (core instance (instantiate 0))", "0 ".repeat(99));
     let twice =
         format!("(component (component {passive}) (instance (instantiate 0)) (instance (instantiate 0)))");
-    assert_eq!(look(&twice).unwrap().surface().overhead, 2 * 100 * 16);
-    for text in [doubled(26), passed, long] {
+    assert_eq!(look(&twice).unwrap().surface().overhead, 2 * 100 * 48);
+    let imports = format!("(core module $m {})", "(import \"\" \"\" (func))".repeat(2000));
+    let often = "(core instance (instantiate $m))".repeat(50);
+    let linked = format!("(component {imports} {often})");
+    let lent = format!(
+        "(component {imports} (component (core module) (alias outer 1 0 (core module $m)) {often}) (instance (instantiate 0)))"
+    );
+    for text in [doubled(26), passed, long, linked, lent] {
         assert!(matches!(look(&text), Err(LoadError::TooLarge { .. })), "{text:.100}");
     }
+    // A section of 300,003 bytes: an instance's type that holds another, and so on.
+    let deep =
+        [&b"\0asm\x0d\0\x01\0\x07\xe3\xa7\x12\x01"[..], &[0x42, 1, 1].repeat(100_000), &[0x42, 0]].concat();
+    assert!(matches!(Artifact::new(deep, policy(OPEN), named("bomb")), Err(LoadError::TooLarge { .. })));
+}
+
+#[test]
+fn a_few_bytes_do_not_become_hundreds_of_megabytes_of_code() {
+    let sparse = r#"(core module (memory 256) (data (i32.const 0) "a") (data (i32.const 16000000) "z"))"#;
+    let text = format!(
+        r#"(component {} (core module $main (func (export "run") (result i32) (i32.const 0)))
+            (core instance $main (instantiate $main))
+            (func $run (result (result)) (canon lift (core func $main "run")))
+            (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#,
+        sparse.repeat(3)
+    );
+    let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy(OPEN), named("sparse")).unwrap();
+    assert!(matches!(artifact.load(&engine()), Err(LoadError::TooLarge { .. })));
 }

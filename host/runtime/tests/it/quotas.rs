@@ -48,6 +48,7 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
             "quota=bytes_written_per_sec",
         ),
         ("/write?20000000", "", None, "a request failed"),
+        ("/many-headers", "", None, "more than 500 headers"),
         ("/recurse", "", None, "call stack exhausted"),
     ];
     for (n, (path, quotas, exceeds, logged)) in attacks.into_iter().enumerate() {
@@ -194,4 +195,16 @@ async fn calls_in_a_row_without_a_loop_are_held_to_the_quota() {
         let ended = Runtime::new(engine.clone(), node.backend()).run_command(&module).await;
         assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{name}: {ended:?}");
     }
+}
+
+#[tokio::test]
+async fn what_a_guest_computes_before_it_is_first_interrupted_counts() {
+    let text = r#"(module (import "nx" "time_now" (func $now (result i64))) (memory (export "memory") 3000)
+        (func (export "run") (memory.fill (i32.const 0) (i32.const 1) (i32.const 196000000)) (drop (call $now))))"#;
+    let policy = policy("capabilities.time = true\nquotas.cpu_ms_per_run = 8");
+    let (node, engine) = (Node::new(), new_engine(10));
+    let module =
+        Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default()).unwrap().load(&engine);
+    let ended = Runtime::new(engine, node.backend()).run_command(&module.unwrap()).await;
+    assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{ended:?}");
 }

@@ -74,7 +74,12 @@ pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
     args.subject.read(|node, subject| {
         let key = match args.key.as_ref().or(node.tls_key.value.as_ref()) {
             Some(file) => NodeKey::from_file(file),
-            None => NodeKey::load_or_create(&node.datastore.value),
+            None => {
+                if !node.datastore.value.exists() {
+                    eprintln!("{} is no datastore yet: it gets a new key", node.datastore.value.display());
+                }
+                NodeKey::load_or_create(&node.datastore.value)
+            }
         };
         let key = key.map_err(|error| match error {
             IdentityError::BadKey { path, detail } if args.key.is_some() => Failure::failed(format!(

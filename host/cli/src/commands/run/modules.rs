@@ -106,7 +106,7 @@ fn present(module: &ModuleConfig, must_be_signed: bool) -> Result<(), Failure> {
 /// The guest project that a file in its output folder would come from.
 fn project_of(wasm: &Path) -> Option<PathBuf> {
     let folder = wasm.parent()?;
-    let output = ["target", "dist"].iter().any(|name| folder.ends_with(name));
+    let output = numax_policy::OUTPUT.iter().any(|name| folder.ends_with(name));
     let project = folder.parent().filter(|_| output)?;
     let project = if project.as_os_str().is_empty() { Path::new(".") } else { project };
     numax_guest::detect(project).is_ok().then(|| project.to_path_buf())

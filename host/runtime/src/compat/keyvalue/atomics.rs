@@ -9,20 +9,30 @@ use crate::instance::Data;
 use crate::session::{Cost, Session, SessionError};
 use crate::shares::Lent;
 use bytes::Bytes;
-use std::hash::{BuildHasher, RandomState};
-use std::sync::LazyLock;
-use tokio::sync::{Mutex, MutexGuard};
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
+use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
 
-/// Locks that all keys share. No guest runs while it holds one.
-const STRIPES: usize = 256;
-
-/// Commits the turn, and then locks a key against other atomic calls.
-async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<MutexGuard<'static, ()>> {
-    static LOCKS: [Mutex<()>; STRIPES] = [const { Mutex::const_new(()) }; STRIPES];
-    // Random, so that a module cannot aim at the lock of a neighbour's key.
-    static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+/// Commits the turn, and then locks a key against other atomic calls. No guest runs while it holds the lock, but it waits behind
+/// its module's other commits. So no two keys share one.
+async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<OwnedMutexGuard<()>> {
+    static LOCKS: LazyLock<Mutex<HashMap<blake3::Hash, Weak<Lock<()>>>>> = LazyLock::new(Mutex::default);
     session.commit().await?;
-    Ok(LOCKS[HASHER.hash_one((bucket.map.as_bytes(), key)) as usize % STRIPES].lock().await)
+    let store = blake3::hash(bucket.map.as_bytes());
+    let name = blake3::keyed_hash(store.as_bytes(), key.as_bytes());
+    let lock = {
+        let mut locks = LOCKS.lock().unwrap_or_else(PoisonError::into_inner);
+        if locks.len() == locks.capacity() {
+            locks.retain(|_, lock| lock.strong_count() > 0);
+            // So that as many new ones come before the next pass.
+            let held = locks.len();
+            locks.reserve(held);
+        }
+        let lock = locks.get(&name).and_then(Weak::upgrade).unwrap_or_default();
+        locks.insert(name, Arc::downgrade(&lock));
+        lock
+    };
+    Ok(lock.lock_owned().await)
 }
 
 /// Adds to a number, and answers the sum as this node knows it. `N` is the draft's type of numbers.

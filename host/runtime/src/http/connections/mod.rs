@@ -5,7 +5,7 @@ mod client;
 
 use super::pinned::Spare;
 use crate::grant::ModuleGrant;
-use crate::shares::Supply;
+use crate::shares::{Supply, WHOLE};
 use bytes::Bytes;
 use client::{Client, Clients};
 use http_body::{Body, Frame, SizeHint};
@@ -49,7 +49,6 @@ pub(super) struct Connections {
     ahead: usize,
     /// See [`Spare`].
     spare: Arc<Semaphore>,
-    scarce: usize,
     clients: Clients,
     /// Those that are not busy, for modules to share.
     quiet: Supply,
@@ -220,7 +219,6 @@ impl Connections {
             sockets: Arc::new(Semaphore::new(sockets)),
             ahead: limit.div_ceil(128),
             spare: Arc::new(Semaphore::new(limit / 4)),
-            scarce: limit / 8,
             clients: Clients::new(limit.div_ceil(32)),
             quiet: Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX)),
             open: Mutex::default(),
@@ -396,7 +394,21 @@ impl Asker {
             || most_upload() && all.close(its_peers, State::uploads_for)
     }
 
-    /// The same, and lets it end.
+    /// Closes an endless answer of the module that has the largest part of the node, and lets it end. Only modules count that have so
+    /// much at least. False if they have none.
+    pub(super) async fn end_endless(&self, part: impl Fn(&ModuleGrant) -> u64, least: u64) -> bool {
+        let part = |state: &State| state.grant().as_deref().map_or(0, &part);
+        let may = |state: &State| !self.client.crowds(&state.client) && part(state) >= least;
+        // Parts are small, and times far from 2⁴⁸ ms.
+        let order = |state: &State, now| (WHOLE.saturating_sub(part(state)) << 48) | state.endless_since(now);
+        let closes = self.all.close(may, order);
+        if closes {
+            tokio::time::sleep(RETRY).await;
+        }
+        closes
+    }
+
+    /// Closes one of a module's requests, and lets it end.
     pub(super) async fn make_room(&self, grant: &Arc<ModuleGrant>) -> bool {
         let closes = self.close_request(grant);
         if closes {
@@ -455,11 +467,7 @@ impl Connection {
 
     /// What it may borrow.
     pub(super) fn spare(&self) -> Spare {
-        Spare {
-            all: self.all.spare.clone(),
-            scarce: self.all.scarce,
-            client: self.state.client.spare.clone(),
-        }
+        Spare { all: self.all.spare.clone(), client: self.state.client.spare.clone() }
     }
 
     /// Closes something for one of its streams. False if nothing gives way.

@@ -50,7 +50,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let all: Vec<_> = (0..1000).map(|_| OutgoingResponse::new(full()).headers()).collect();
                 answer(out, 200, &all.len().to_string());
             }
-            "/events" => events("text/event-stream", out),
+            "/events" | "/events/2" => events("text/event-stream", out),
             "/stall" => events("text/plain", out),
             "/leak" => loop {
                 std::mem::forget(wasip2::cli::stdout::get_stdout());
@@ -58,6 +58,11 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             "/timers" => loop {
                 std::mem::forget(monotonic_clock::subscribe_duration(3_600_000_000_000));
             },
+            "/many-headers" => {
+                let headers = Fields::new();
+                (0..600).for_each(|_| headers.append("a", b"").expect("append"));
+                answer(out, 200, "");
+            }
             "/recurse" => recurse(),
             "/shout" => {
                 let (stdout, text) = (wasip2::cli::stdout::get_stdout(), vec![b'x'; 64 << 10]);
