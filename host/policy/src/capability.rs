@@ -76,8 +76,6 @@ pub enum Capability {
     Time,
     /// See an environment variable. Subject: its name.
     Env,
-    /// Files. Subject: the guest's path.
-    Fs,
 }
 
 /// What a [`Capability`] is used on.

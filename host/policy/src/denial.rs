@@ -18,7 +18,6 @@ pub fn line(capability: Capability, subject: &str) -> String {
         Capability::Cluster | Capability::Serve | Capability::Random | Capability::Time => {
             format!("{capability} = true")
         }
-        Capability::Fs => format!("fs = [{{ host = \".\", guest = {subject}, write = false }}]"),
         _ => format!("{capability} = [{subject}]"),
     }
 }

@@ -58,7 +58,6 @@ impl Display for Capability {
             Self::Random => "random",
             Self::Time => "time",
             Self::Env => "env",
-            Self::Fs => "fs",
         })
     }
 }

@@ -159,41 +159,32 @@ fn patterns(value: &Value<'_>) -> KeyPatterns {
 }
 
 fn pattern(value: &Value<'_>) -> Option<KeyPattern> {
-    let word = value.string()?;
-    let parsed = KeyPattern::parse(&word.text);
-    parsed
-        .inspect_err(|error| {
-            value.report(format!("{} is not a pattern", quote(&word.text)), Some(&error.to_string()))
-        })
-        .ok()
-}
-
-fn topic(value: &Value<'_>) -> Option<TopicPattern> {
-    let word = value.string()?;
-    let parsed = TopicPattern::parse(&word.text);
-    parsed
-        .inspect_err(|error| {
-            value.report(format!("{} is not a topic pattern", quote(&word.text)), Some(&error.to_string()))
-        })
-        .ok()
+    parse_string(value, "is not a pattern", KeyPattern::parse)
 }
 
 fn topics(section: &Section<'_>, key: &str) -> Vec<TopicPattern> {
     let list = section.get(key).and_then(|v| v.list()).unwrap_or_default();
-    list.iter().filter_map(topic).collect()
+    list.iter()
+        .filter_map(|value| parse_string(value, "is not a topic pattern", TopicPattern::parse))
+        .collect()
 }
 
 /// A list of strings, each through its own parser.
 fn parsed<T>(section: &Section<'_>, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
     let list = section.get(key).and_then(|v| v.list()).unwrap_or_default();
-    let one = |value: &Value<'_>| {
-        let word = value.string()?;
-        let result = parse(&word.text);
-        result
-            .inspect_err(|help| value.report(format!("{} cannot be granted", quote(&word.text)), Some(help)))
-            .ok()
-    };
-    list.iter().filter_map(one).collect()
+    list.iter().filter_map(|value| parse_string(value, "cannot be granted", &parse)).collect()
+}
+
+/// The parser's error is the help to what is wrong.
+fn parse_string<T, E: ToString>(
+    value: &Value<'_>,
+    wrong: &str,
+    parse: impl Fn(&str) -> Result<T, E>,
+) -> Option<T> {
+    let text = value.string()?;
+    parse(&text)
+        .inspect_err(|help| value.report(format!("{} {wrong}", quote(&text)), Some(&help.to_string())))
+        .ok()
 }
 
 fn name(text: &str) -> Result<Host, String> {
@@ -218,11 +209,11 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
     let host = section.require("host", "the folder on this machine")?.string()?;
     let guest_value = section.require("guest", "where the guest sees it, such as \"/assets\"")?;
     let guest = guest_value.string()?;
-    if !guest.text.starts_with('/') {
+    if !guest.starts_with('/') {
         guest_value.report(format!("`{}` must be an absolute path", guest_value.name()), None);
     }
-    let host = PathBuf::from(host.text);
-    Some(FsGrant { base: PathBuf::new(), host, guest: guest.text, write: section.flag("write") })
+    let host = PathBuf::from(host);
+    Some(FsGrant { base: PathBuf::new(), host, guest, write: section.flag("write") })
 }
 
 /// A list whose entries cost the whole node: each folder is an open file, and each request is compared with the routes.
@@ -250,9 +241,9 @@ fn http(section: &Section<'_>) -> Http {
     if let Some(value) = section.get("files")
         && let Some(word) = value.string()
     {
-        let folder = PathBuf::from(&word.text);
+        let folder = PathBuf::from(&word);
         let inside = folder.components().all(|part| matches!(part, Component::Normal(_)));
-        if word.text.is_empty() || !inside {
+        if word.is_empty() || !inside {
             let help = "everybody can read what is in it: write its name, such as \"public\"";
             value.report(format!("`{}` must be a folder inside of the project", value.name()), Some(help));
         }

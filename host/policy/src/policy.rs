@@ -159,7 +159,6 @@ impl Policy {
             Capability::Random => self.random,
             Capability::Time => self.time,
             Capability::Env => self.env.matches(name().as_bytes()),
-            Capability::Fs => self.fs.iter().any(|granted| granted.guest == name()),
         }
     }
 

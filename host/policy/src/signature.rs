@@ -72,7 +72,7 @@ impl Signed {
             let field = |name| root.require(name, "`numax policy sign` writes it");
             field("version").and_then(|value| value.integer(1..=1));
             let statement = Statement {
-                module: field("module").and_then(|value| Some(value.string()?.text)).unwrap_or_default(),
+                module: field("module").and_then(|value| value.string()).unwrap_or_default(),
                 serial: field("serial").and_then(|value| value.integer(0..=MAX_SERIAL)).unwrap_or_default(),
                 module_sha256: bytes(field("module_sha256")),
                 policy_sha256: bytes(field("policy_sha256")),
@@ -85,7 +85,7 @@ impl Signed {
 fn bytes<T: hex::FromHex<Error = hex::FromHexError> + Default>(value: Option<toml_reader::Value<'_>>) -> T {
     let read = |value: toml_reader::Value<'_>| {
         let wrong = |error| value.report(format!("`{}` is damaged: {error}", value.name()), None);
-        T::from_hex(value.string()?.text).map_err(wrong).ok()
+        T::from_hex(value.string()?).map_err(wrong).ok()
     };
     value.and_then(read).unwrap_or_default()
 }

@@ -134,15 +134,6 @@ impl<'a> Section<'a> {
     }
 }
 
-/// A string and where it stands.
-#[derive(Debug, Clone)]
-pub struct Word {
-    /// The string.
-    pub text: String,
-    /// Its place, quotes included.
-    pub span: Range<usize>,
-}
-
 /// A value and its name.
 #[derive(Debug)]
 pub struct Value<'a> {
@@ -187,9 +178,9 @@ impl<'a> Value<'a> {
 
     /// A string.
     #[must_use]
-    pub fn string(&self) -> Option<Word> {
+    pub fn string(&self) -> Option<String> {
         match self.value.get_ref() {
-            DeValue::String(text) => Some(Word { text: text.to_string(), span: self.span() }),
+            DeValue::String(text) => Some(text.to_string()),
             _ => {
                 self.expected("a string");
                 None
@@ -203,7 +194,7 @@ impl<'a> Value<'a> {
         match self.value.get_ref() {
             DeValue::Integer(_) => Some(self.integer(0..=u64::MAX)?.to_string()),
             DeValue::Boolean(value) => Some(value.to_string()),
-            _ => Some(self.string()?.text),
+            _ => self.string(),
         }
     }
 
@@ -243,7 +234,7 @@ impl<'a> Value<'a> {
     #[must_use]
     pub fn duration(&self) -> Option<Duration> {
         let word = self.string()?;
-        match text::parse_duration(&word.text) {
+        match text::parse_duration(&word) {
             Ok(duration) => Some(duration),
             Err(wrong) => {
                 self.report(format!("`{}`: {wrong}", self.path), None);
@@ -256,11 +247,11 @@ impl<'a> Value<'a> {
     #[must_use]
     pub fn one_of<T: Copy>(&self, choices: &[(&str, T)]) -> Option<T> {
         let word = self.string()?;
-        if let Some((_, choice)) = choices.iter().find(|(name, _)| *name == word.text) {
+        if let Some((_, choice)) = choices.iter().find(|(name, _)| *name == word) {
             return Some(*choice);
         }
         let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
-        let help = match text::suggest(&word.text, &names) {
+        let help = match text::suggest(&word, &names) {
             Some(near) => format!("did you mean {}?", text::quote(near)),
             None => {
                 format!(
@@ -269,7 +260,7 @@ impl<'a> Value<'a> {
                 )
             }
         };
-        self.report(format!("`{}` cannot be {}", self.path, text::quote(&word.text)), Some(&help));
+        self.report(format!("`{}` cannot be {}", self.path, text::quote(&word)), Some(&help));
         None
     }
 
@@ -297,7 +288,7 @@ impl<'a> Value<'a> {
 
     /// A list of strings.
     #[must_use]
-    pub fn strings(&self) -> Option<Vec<Word>> {
+    pub fn strings(&self) -> Option<Vec<String>> {
         match self.value.get_ref() {
             DeValue::Array(_) => Some(self.list()?.iter().filter_map(|element| element.string()).collect()),
             _ => {

@@ -62,7 +62,7 @@ pub(crate) fn read(root: &Section<'_>, path: &Path) -> FileLayer {
 
 fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {
     if key.many && !value.is_string() {
-        return Some(value.strings()?.into_iter().map(|word| word.text).collect());
+        return value.strings();
     }
     let text = value.scalar()?;
     // A URL counts from nowhere.
@@ -72,8 +72,8 @@ fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {
 
 fn module(value: &Value<'_>, folder: &Path) -> Option<ModuleConfig> {
     let section = value.section(&["path", "policy", "name", "build", "env"])?;
-    let path = section.require("path", "the component, such as \"target/app.wasm\"")?.string()?.text;
-    let text = |key: &str| section.get(key).and_then(|value| value.string()).map(|word| word.text);
+    let path = section.require("path", "the component, such as \"target/app.wasm\"")?.string()?;
+    let text = |key: &str| section.get(key).and_then(|value| value.string());
     Some(ModuleConfig {
         path: folder.join(path),
         policy: text("policy").map(|policy| folder.join(policy)),
@@ -88,5 +88,5 @@ fn env(value: &Value<'_>) -> Vec<(String, String)> {
     let Some(names) = value.keys() else { return Vec::new() };
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let Some(section) = value.section(&names) else { return Vec::new() };
-    section.entries().into_iter().filter_map(|(name, value)| Some((name, value.string()?.text))).collect()
+    section.entries().into_iter().filter_map(|(name, value)| Some((name, value.string()?))).collect()
 }

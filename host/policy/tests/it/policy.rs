@@ -26,7 +26,6 @@ fn doors() -> Vec<(Capability, &'static str)> {
         (Capability::Random, ""),
         (Capability::Time, ""),
         (Capability::Env, "HOME"),
-        (Capability::Fs, "/assets"),
     ];
     for values in Values::ALL {
         doors.push((Capability::Read(values), "visits"));

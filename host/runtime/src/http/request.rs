@@ -15,7 +15,7 @@ use crate::grant::{ModuleGrant, Quota};
 use crate::runtime::FRAME;
 use crate::turn::Gate;
 use http::uri::Authority;
-use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Version, header};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
 use http_body::Body;
 use http_body_util::BodyExt;
 use numax_replica::Seldom;
@@ -86,7 +86,7 @@ impl Worker {
         {
             return if connection.claim(grant, limit).await { file } else { self.full(grant) };
         }
-        let bodiless = *request.method() == Method::HEAD;
+        let (target, bodiless) = (request.uri().clone(), *request.method() == Method::HEAD);
         let (parts, body) = request.into_parts();
         let request = match begun(body, &self.config, connection.connection().silence(Side::Request)).await {
             Ok(body) => Request::from_parts(parts, body),
@@ -104,7 +104,7 @@ impl Worker {
         let run = Box::pin(schedule(self.heavy.clone(), site.clone(), move |site| {
             site.run(request, tls, head, Some(asker))
         }));
-        let mut answer = self.first_of(site, connection.connection(), run, response, bodiless).await;
+        let mut answer = self.first_of(site, connection.connection(), run, response, target, bodiless).await;
         if missing {
             batch::forget(answer.headers_mut());
         }
@@ -114,12 +114,16 @@ impl Worker {
     /// The module has all connections that it may have.
     fn full(&self, grant: &ModuleGrant) -> Response<WasiBody> {
         grant.exceeded(Quota::Connections);
-        self.fail(grant, &RunError::Busy(format!("{} connections", self.config.max_connections)))
+        self.fail(
+            grant,
+            &Uri::default(),
+            &RunError::Busy(format!("{} connections", self.config.max_connections)),
+        )
     }
 
     /// Logs a failure and answers it. A 500 has the id of its line in the log.
-    fn fail(&self, grant: &ModuleGrant, error: &RunError) -> Response<WasiBody> {
-        let (id, answer) = (say(grant, error, &self.busy), failed(error));
+    fn fail(&self, grant: &ModuleGrant, target: &Uri, error: &RunError) -> Response<WasiBody> {
+        let (id, answer) = (say(grant, target, error, &self.busy), failed(error));
         let Some(id) = id.filter(|_| answer.status() == StatusCode::INTERNAL_SERVER_ERROR) else {
             return answer;
         };
@@ -160,6 +164,7 @@ impl Worker {
         connection: &connections::Connection,
         mut run: Pin<Box<impl Future<Output = Result<(), RunError>> + Send + 'static>>,
         response: oneshot::Receiver<Head>,
+        target: Uri,
         bodiless: bool,
     ) -> Response<WasiBody> {
         let mut response = pin!(response);
@@ -191,7 +196,7 @@ impl Worker {
         let running = match ended {
             None => {
                 let (grant, busy, over) = (grant.clone(), self.busy.clone(), Arc::new(Notify::new()));
-                let (after, asker) = (over.clone(), connection.asker());
+                let (after, asker, target) = (over.clone(), connection.asker(), target.clone());
                 let (withdrawn, drain) = (site.withdrawn.clone(), self.config.drain);
                 let task = self.guests.spawn(async move {
                     let late = async {
@@ -213,14 +218,14 @@ impl Worker {
                         had = late => Err(RunError::Late(had)),
                     };
                     if let Err(e) = ended {
-                        say(&grant, &e, &busy);
+                        say(&grant, &target, &e, &busy);
                     }
                 });
                 Some(Running { guest: task.abort_handle(), over, ended: false })
             }
             Some(Ok(())) => None,
             Some(Err(e)) => {
-                let answer = self.fail(grant, &e);
+                let answer = self.fail(grant, &target, &e);
                 if head.is_none() || matches!(e, RunError::Commit(_)) && !passed(&head) {
                     return answer;
                 }
@@ -228,7 +233,7 @@ impl Worker {
             }
         };
         let Some(Head { tag, written, gate, errors, response }) = head else {
-            return self.fail(grant, &RunError::NoAnswer);
+            return self.fail(grant, &target, &RunError::NoAnswer);
         };
         if !gate.wait(tag).await {
             return failed(&RunError::Commit("the log failed".to_owned()));
@@ -252,7 +257,7 @@ impl Worker {
             && content_length(response.headers()) == Some(0)
             && let Err(e) = empty(response.body_mut(), &gate, limit).await
         {
-            return self.fail(grant, &e);
+            return self.fail(grant, &target, &e);
         }
         if let Some(written) = written {
             batch::name(response.headers_mut(), written);
@@ -305,7 +310,7 @@ pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// One line for a run that failed, unless clients make it fail too often. Gives the id of a line that is its own.
-fn say(grant: &ModuleGrant, error: &RunError, busy: &Seldom) -> Option<String> {
+fn say(grant: &ModuleGrant, target: &Uri, error: &RunError, busy: &Seldom) -> Option<String> {
     let module = grant.name();
     match error {
         // Said by the session, where it happened.
@@ -319,7 +324,9 @@ fn say(grant: &ModuleGrant, error: &RunError, busy: &Seldom) -> Option<String> {
         }
         _ if grant.may_log_bytes(error.to_string().len()) => {
             let id = format!("{:016x}", rand::random::<u64>());
-            tracing::warn!(module, id, %error, "a request failed");
+            // Without the query, which may have secrets.
+            let path = format!("{:.200}", target.path());
+            tracing::warn!(module, id, path, %error, "a request failed");
             return Some(id);
         }
         _ => {}

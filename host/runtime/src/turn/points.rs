@@ -89,34 +89,29 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
     Ok(())
 }
 
+/// A call of an output stream, once the stream may be written to.
+macro_rules! written {
+    ($d:ident, $o:ident, $call:expr) => {{
+        let r = match may_write($d, &$o).await {
+            Ok(()) => $call,
+            Err(e) => Err(e),
+        };
+        stream(&mut $d.table, r)
+    }};
+}
+
 fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/streams", "[method]output-stream.write", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        if let Err(e) = may_write(d, &o).await {
-            return stream(&mut d.table, Err(e));
-        }
-        let r = Out::write(&mut d.table, o, b);
-        stream(&mut d.table, r)
+        written!(d, o, Out::write(&mut d.table, o, b))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.write-zeroes", unless stdio(d, &o), |d, o: Output, n: u64| {
-        if let Err(e) = may_write(d, &o).await {
-            return stream(&mut d.table, Err(e));
-        }
-        let r = Out::write_zeroes(&mut d.table, o, n);
-        stream(&mut d.table, r)
+        written!(d, o, Out::write_zeroes(&mut d.table, o, n))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        if let Err(e) = may_write(d, &o).await {
-            return stream(&mut d.table, Err(e));
-        }
-        let r = Out::blocking_write_and_flush(&mut d.table, o, b).await;
-        stream(&mut d.table, r)
+        written!(d, o, Out::blocking_write_and_flush(&mut d.table, o, b).await)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
-        if let Err(e) = may_write(d, &o).await {
-            return stream(&mut d.table, Err(e));
-        }
-        let r = Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await;
-        stream(&mut d.table, r)
+        written!(d, o, Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.flush", unless stdio(d, &o), |d, o: Output| {
         let r = Out::flush(&mut d.table, o);
@@ -128,22 +123,14 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     });
     // A splice into a standard stream waits for the other side like any read: it stays a point.
     point!(l, "wasi:io/streams", "[method]output-stream.splice", |d, o: Output, i: Input, n: u64| {
-        if let Err(e) = may_write(d, &o).await {
-            return stream(&mut d.table, Err(e));
-        }
-        let r = Out::splice(&mut d.table, o, i, n);
-        stream(&mut d.table, r)
+        written!(d, o, Out::splice(&mut d.table, o, i, n))
     });
     point!(
         l,
         "wasi:io/streams",
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
-            if let Err(e) = may_write(d, &o).await {
-                return stream(&mut d.table, Err(e));
-            }
-            let r = Out::blocking_splice(&mut d.table, o, i, n).await;
-            stream(&mut d.table, r)
+            written!(d, o, Out::blocking_splice(&mut d.table, o, i, n).await)
         }
     );
     Ok(())

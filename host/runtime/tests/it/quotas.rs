@@ -47,7 +47,7 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
             Some((Quota::Bytes, 99)),
             "quota=bytes_written_per_sec",
         ),
-        ("/write?20000000", "", None, "a request failed"),
+        ("/write?20000000", "", None, "path=/write "),
         ("/many-headers", "", None, "more than 500 headers"),
         ("/recurse", "", None, "call stack exhausted"),
     ];
