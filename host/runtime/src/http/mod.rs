@@ -12,6 +12,7 @@ mod config;
 mod connections;
 mod files;
 mod heavy;
+mod hpack;
 mod http2;
 mod pinned;
 mod protocol;

@@ -2,8 +2,9 @@
 //!
 //! h2 stores the pseudo-headers in that table as slices of the buffers they came in, so 4 KiB of entries can hold megabytes, also
 //! on an idle connection. So the server asks for a table of no size, but h2 lets a client ignore that. Until a client has emptied its
-//! table, frames are counted on their way in, each head as if it had left an entry. A connection whose count outgrows its room is asked to end.
+//! table, frames are counted on their way in, each head that may leave an entry as if it had. A connection whose count outgrows its room is asked to end.
 
+use super::hpack::may_add_pseudo_header;
 use std::io::{Error, IoSlice, Result};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ const PUSH_PROMISE: u8 = 5;
 const CONTINUATION: u8 = 9;
 
 const ACK: u8 = 0x01;
+const END_HEADERS: u8 = 0x04;
 const PADDED: u8 = 0x08;
 /// Five bytes stand before the headers.
 const PRIORITY: u8 = 0x20;
@@ -113,6 +115,12 @@ fn empties_table(start: &[u8]) -> bool {
     }
 }
 
+/// Whether a frame is a whole head, and one that puts no pseudo-header into the table.
+fn adds_nothing(flags: u8, frame: &[u8]) -> bool {
+    let block = frame.get(if flags & PRIORITY == 0 { 0 } else { 5 }..);
+    flags & (END_HEADERS | PADDED) == END_HEADERS && block.is_some_and(|block| !may_add_pseudo_header(block))
+}
+
 impl Count {
     /// True when there is no more to count.
     fn read(&mut self, mut bytes: &[u8]) -> Result<bool> {
@@ -131,7 +139,14 @@ impl Count {
             self.skip = length - first.len();
             match kind {
                 HEADERS if self.agreed && empties_table(&self.start[4..]) => return Ok(true),
-                // Buffers grow by doubling.
+                // Buffers grow by doubling. Java's client keeps no table, and never says so again.
+                HEADERS
+                    if bytes
+                        .get(..self.skip)
+                        .is_some_and(|rest| adds_nothing(flags, &[first, rest].concat())) =>
+                {
+                    self.between = BUFFER.min(self.between + 2 * (9 + length));
+                }
                 HEADERS | PUSH_PROMISE | CONTINUATION => self.head(2 * (9 + length))?,
                 _ => self.between = BUFFER.min(self.between + 9 + length),
             }
@@ -282,5 +297,13 @@ mod tests {
             later.concat().chunks(7).try_for_each(|piece| pinned.read(piece)).unwrap();
             assert!(!full.load(Ordering::Relaxed) && all.available_permits() == 1);
         }
+    }
+
+    #[test]
+    fn uploads_of_a_client_that_never_uses_its_table_need_no_room() {
+        let (mut pinned, full) = Pinned::new((), spare(0, 0));
+        let upload = [frame(HEADERS, 4, 1, &[0x83, 0x04, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
+        pinned.read(&[vec![0; PREFACE], upload.repeat(1000)].concat()).unwrap();
+        assert!(!full.load(Ordering::Relaxed));
     }
 }

@@ -6,7 +6,7 @@ use crate::error::RunError;
 use crate::grant::ModuleGrant;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
-use crate::shares::{IdlePool, WHOLE};
+use crate::shares::IdlePool;
 use crate::turn::{Gate, Tag};
 use crate::wasi::Stdio;
 use http::Request;
@@ -22,6 +22,9 @@ use wasmtime_wasi_http::{WasiBody, WasiHttpView};
 
 /// Instances that one worker keeps waiting for one module. More come from a burst and would only hold memory.
 const MAX_IDLE: usize = 64;
+
+/// Requests that end at most for one, when the node is short of room. An interpreter is as large as several small guests.
+const RELIEF: usize = 8;
 
 /// What a guest hands over as its response, with the number of the batch before it.
 pub(super) struct Head {
@@ -128,10 +131,12 @@ impl Site {
 
     async fn room(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
         let (shares, grant) = (self.runtime.shares(), self.module.grant());
-        // Event streams never end by themselves, so those of a few modules would keep all that shares allow from the others.
-        while let Some(asker) = asker.filter(|_| shares.is_short(grant))
-            && asker.end_endless(|other| shares.part(other), shares.part(grant).max(WHOLE / 32)).await
-        {
+        // Event streams and deaf clients stay, so those of a few modules would keep all that shares allow from the others.
+        for _ in 0..RELIEF {
+            let Some(asker) = asker.filter(|_| shares.is_short(grant)) else { break };
+            if !asker.relieve(|other| shares.part(other), shares.part(grant)).await {
+                break;
+            }
         }
         // A guest that has begun cannot wait for memory.
         while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant))

@@ -198,6 +198,25 @@ async fn a_client_with_many_requests_ends_no_event_stream_of_another() {
 }
 
 #[tokio::test]
+async fn open_pages_give_way_to_a_browser_that_makes_many_calls_at_once() {
+    let node = Node::new();
+    let engine = new_engine(100);
+    let module = load_with(&engine, Guest::Web, "limits-burst", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let mut clients = Vec::new();
+    for (page, path) in (0..100).map(|n| (n, if n < 80 { "/events" } else { "/stall" })) {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 1, page.min(80) + 1], 0).into()).unwrap();
+        let mut stream = socket.connect(server.addr()).await.unwrap();
+        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: test\r\n\r\n").as_bytes()).await.unwrap();
+        let mut status = [0; 12];
+        tokio::io::AsyncReadExt::read_exact(&mut stream, &mut status).await.unwrap();
+        assert_eq!(&status, b"HTTP/1.1 200", "{page}");
+        clients.push(stream);
+    }
+}
+
+#[tokio::test]
 async fn event_streams_leave_memory_for_a_request_that_grows() {
     let node = Node::new();
     let engine = engine_with(|config| config.max_memory = 128 << 20);

@@ -17,6 +17,8 @@ const FEW: usize = 8;
 pub(super) struct Client {
     /// Its connections, its streams, and guests that go on after answering it.
     pub(super) open: AtomicUsize,
+    /// Its connections alone.
+    pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
     /// Its part of what connections may borrow.
@@ -31,9 +33,14 @@ impl Client {
         self.open.load(Ordering::Relaxed) > 2 * other.open.load(Ordering::Relaxed) + FEW
     }
 
-    /// The same for the room of a module, by their requests.
-    pub(super) fn crowds(&self, other: &Client) -> bool {
-        self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW
+    /// The same by their sockets. Streams take none, and a browser whose connection is cut sends its requests again.
+    pub(super) fn has_far_more_sockets(&self, other: &Client) -> bool {
+        self.sockets.load(Ordering::Relaxed) > 2 * other.sockets.load(Ordering::Relaxed) + FEW
+    }
+
+    /// The same for the room of a module, by their requests; so many more make no difference.
+    pub(super) fn crowds(&self, other: &Client, slack: usize) -> bool {
+        self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW + slack
     }
 
     /// Whether it has more open than so many, and than a browser does.
@@ -87,6 +94,7 @@ impl Clients {
         }
         let client = Arc::new(Client {
             open: 0.into(),
+            sockets: 0.into(),
             requests: 0.into(),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),

@@ -39,6 +39,9 @@ const STALL: u64 = 200;
 /// For how long no other takes the room of a new socket, in milliseconds: its request may still be on its way.
 const NEW: u64 = 250;
 
+/// The part of the node from which on a module makes room for others.
+const LARGE_PART: u64 = WHOLE / 32;
+
 /// All connections of a server.
 pub(super) struct Connections {
     room: Arc<Semaphore>,
@@ -129,6 +132,12 @@ impl State {
     fn uploads_for(&self, now: u64) -> u64 {
         let since = long(&self.claimed, SILENCE, now);
         if self.uploads() && since != BUSY { now.saturating_sub(since) } else { BUSY }
+    }
+
+    /// Whether it ends for a client, whatever it is doing.
+    fn gives_way_to(&self, client: &Client) -> bool {
+        self.client.outweighs(client)
+            && (self.carried.load(Ordering::Relaxed) == 0 || self.client.has_far_more_sockets(client))
     }
 
     fn is_of(&self, grant: &Arc<ModuleGrant>) -> bool {
@@ -242,8 +251,9 @@ impl Connections {
         let client = self.clients.at(from);
         let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await?;
         let room = self.take(&self.room, &client, |_| true).await?;
+        client.sockets.fetch_add(1, Ordering::Relaxed);
         let mut connection = self.enter(client, Some(room), None);
-        connection._socket = Some(socket);
+        connection.socket = Some(socket);
         Some(connection)
     }
 
@@ -265,7 +275,7 @@ impl Connections {
                 self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
             while closing < self.ahead
                 && (self.close_stale(may)
-                    || self.evict(|state| state.client.outweighs(client) && has(state)).is_some()
+                    || self.evict(|state| state.gives_way_to(client) && has(state)).is_some()
                     || self.close_stream(peer)
                     || self.close(peer, State::idle_since))
             {
@@ -311,7 +321,7 @@ impl Connections {
         });
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.open().insert(id, state.clone());
-        Connection { all: self.clone(), id, state, _room: room, _socket: None }
+        Connection { all: self.clone(), id, state, _room: room, socket: None }
     }
 
     /// Closes the connection that has been idle longest, if one is.
@@ -361,6 +371,11 @@ impl Connections {
     }
 }
 
+/// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
+fn burst(grant: &ModuleGrant) -> usize {
+    usize::try_from(grant.held().places.load(Ordering::Relaxed) / 4).unwrap_or(0)
+}
+
 /// A client, where its request needs room.
 #[derive(Clone)]
 pub(super) struct Asker {
@@ -369,13 +384,13 @@ pub(super) struct Asker {
 }
 
 impl Asker {
-    /// Closes one of a module's requests: that which has waited longest for its client, else one of a far larger client, else the
-    /// oldest endless answer, else a stalled stream, else an upload if most of them are. False if there is none.
+    /// Closes one of a module's requests: that which has waited longest for its client, else one of a client that has a large part of
+    /// the module, else the oldest endless answer, else one of any far larger client, else a stalled stream, else an upload if most of them are. False if there is none.
     pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>) -> bool {
         let (all, its) = (&self.all, |state: &State| state.is_of(grant));
-        let its_peers = |state: &State| !self.client.crowds(&state.client) && its(state);
-        let evict = || {
-            let evicted = all.evict(|state| state.client.crowds(&self.client) && its(state));
+        let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
+        let evict = |slack| {
+            let evicted = all.evict(|state| state.client.crowds(&self.client, slack) && its(state));
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
@@ -388,20 +403,35 @@ impl Asker {
                 > 0
         };
         all.close(its, State::idle_since)
-            || evict()
-            || all.close(its_peers, State::endless_since)
+            || evict(burst(grant))
+            || all.close(
+                |state| !self.client.crowds(&state.client, burst(grant)) && its(state),
+                State::endless_since,
+            )
+            || evict(0)
             || all.close(its_peers, State::stalled_since)
             || most_upload() && all.close(its_peers, State::uploads_for)
     }
 
-    /// Closes an endless answer of the module that has the largest part of the node, and lets it end. Only modules count that have so
-    /// much at least. False if they have none.
-    pub(super) async fn end_endless(&self, part: impl Fn(&ModuleGrant) -> u64, least: u64) -> bool {
+    /// Closes a request of the module that has the largest part of the node, and lets it end: one that waits for its client, else an
+    /// endless answer if modules with those have most of the node, and it has no less than the asking one. False if there is none.
+    pub(super) async fn relieve(&self, part: impl Fn(&ModuleGrant) -> u64, own: u64) -> bool {
         let part = |state: &State| state.grant().as_deref().map_or(0, &part);
-        let may = |state: &State| !self.client.crowds(&state.client) && part(state) >= least;
+        let may = |state: &State| {
+            let slack = state.grant().as_deref().map_or(0, burst);
+            !self.client.crowds(&state.client, slack) && part(state) >= own.max(LARGE_PART)
+        };
+        let (now, mut parts) = (self.all.now(), BTreeMap::new());
+        for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
+            let module = state.grant().as_deref().map(|grant| std::ptr::from_ref(grant.held()).addr());
+            parts.insert(module, part(state));
+        }
         // Parts are small, and times far from 2⁴⁸ ms.
-        let order = |state: &State, now| (WHOLE.saturating_sub(part(state)) << 48) | state.endless_since(now);
-        let closes = self.all.close(may, order);
+        let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
+        let waits = |state: &State, now| rank(state) | state.idle_since(now).min(state.stalled_since(now));
+        let closes = self.all.close(|state| part(state) >= LARGE_PART, waits)
+            || parts.into_values().sum::<u64>() > WHOLE / 2
+                && self.all.close(may, |state, now| rank(state) | state.endless_since(now));
         if closes {
             tokio::time::sleep(RETRY).await;
         }
@@ -435,7 +465,7 @@ pub(super) struct Connection {
     id: u64,
     state: Arc<State>,
     _room: Option<OwnedSemaphorePermit>,
-    _socket: Option<OwnedSemaphorePermit>,
+    socket: Option<OwnedSemaphorePermit>,
 }
 
 impl Connection {
@@ -474,7 +504,7 @@ impl Connection {
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
         self.all.close_stale(|_| true)
-            || self.all.evict(|state| state.client.outweighs(client)).is_some()
+            || self.all.evict(|state| state.gives_way_to(client)).is_some()
             || self.all.close_stream(|state| !client.outweighs(&state.client))
     }
 
@@ -530,6 +560,7 @@ impl Drop for Connection {
     fn drop(&mut self) {
         self.all.open().remove(&self.id);
         self.state.client.open.fetch_sub(1, Ordering::Relaxed);
+        self.state.client.sockets.fetch_sub(self.socket.is_some().into(), Ordering::Relaxed);
         // Only a guest that goes on after its answer still has one: a request has given it back.
         if self.state.grant().is_some() {
             self.state.client.requests.fetch_sub(1, Ordering::Relaxed);

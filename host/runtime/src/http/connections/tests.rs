@@ -138,3 +138,16 @@ async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
     assert!(small.asker().close_request(&grant));
     assert!(!Arc::new(next).begin().claim(&grant, Duration::MAX).await || before.elapsed() >= 3 * RETRY);
 }
+
+#[tokio::test]
+async fn a_browser_loses_no_connection_to_newcomers_for_having_streams() {
+    let all = Connections::new(100);
+    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let (browser, mut requests) = (all.admit(HERE).await.unwrap(), Vec::new());
+    for _ in 0..20 {
+        requests.push(Arc::new(browser.room_for_stream().unwrap()).begin());
+        assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
+    }
+    let newcomer = all.clients.at([127, 0, 0, 2].into());
+    assert!(!browser.state.gives_way_to(&newcomer) && requests[0].connection().state.gives_way_to(&newcomer));
+}
