@@ -21,6 +21,9 @@ const SLOT: u64 = 48;
 /// The same for an import, while it is looked up and afterwards.
 const IMPORT: u64 = 128;
 
+/// The same for each byte of a nested component: three make a type of resources.
+const NESTED: u64 = 16;
+
 /// The most [`overhead`] of all instances of a component. Nothing interrupts the engine while it writes them.
 const MAX_OVERHEAD: u64 = 8 << 20;
 
@@ -28,7 +31,7 @@ const MAX_OVERHEAD: u64 = 8 << 20;
 #[derive(Clone, Copy, Default)]
 struct Size {
     bytes: usize,
-    /// Of instances of the core modules that stand beside them.
+    /// Of its instances, but for the unknown ones.
     overhead: u64,
     /// Instances of core modules that come from elsewhere.
     unknown: u64,
@@ -48,6 +51,9 @@ fn bounded(overhead: u64) -> Result<u64, NotWasm> {
 
 /// Bytes that an instance of a core module holds beside its memories and tables.
 pub(crate) fn overhead(module: &[u8]) -> Result<u64, NotWasm> {
+    if !module.starts_with(&crate::legacy::HEADER) {
+        return Err(NotWasm::Corrupt("something else stands in the place of a core module".into()));
+    }
     let (mut slots, mut imports) = (0, 0);
     for payload in Parser::new(0).parse_all(module) {
         match payload? {
@@ -64,7 +70,8 @@ pub(crate) fn overhead(module: &[u8]) -> Result<u64, NotWasm> {
                     });
                 }
             }
-            Payload::CodeSectionStart { .. } => break,
+            // A third of a slot each. The snapshot of an interpreter has very many.
+            Payload::DataSection(section) => slots += u64::from(section.count()) / 3,
             _ => {}
         }
     }
@@ -140,7 +147,11 @@ fn written_out(whole: &[u8], depth: usize, heaviest: &mut u64) -> Result<Size, N
             Payload::ComponentInstanceSection(section) => {
                 for instance in section {
                     if let ComponentInstance::Instantiate { component_index, .. } = instance? {
-                        size.add(nested.get(component_index as usize).copied().unwrap_or_default());
+                        let made = nested.get(component_index as usize).copied().unwrap_or_default();
+                        size.add(Size {
+                            overhead: made.overhead.saturating_add(made.bytes as u64 * NESTED),
+                            ..made
+                        });
                     }
                 }
             }

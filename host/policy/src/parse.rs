@@ -5,6 +5,10 @@ use std::path::{Component, Path, PathBuf};
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
 
+/// Entries of a list of grants. Each change and each message is compared with them.
+const MAX_LIST: usize = 1000;
+
+/// Folders, which are open files, and routes, with which every request is compared.
 const MAX_SHORT: usize = 100;
 
 use crate::capability::{Access, FsGrant, Values};
@@ -108,7 +112,7 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
     policy.random = section.flag("random");
     policy.time = section.flag("time");
     policy.env = section.get("env").map(|v| patterns(&v)).unwrap_or_default();
-    if let Some(list) = section.get("fs").and_then(|v| short_list(&v)) {
+    if let Some(list) = section.get("fs").map(|v| list(&v, MAX_SHORT)) {
         policy.fs = list.iter().filter_map(folder).collect();
     }
 }
@@ -150,11 +154,11 @@ fn keys(value: &Value<'_>) -> KeyPatterns {
         }
         Some(pattern)
     };
-    KeyPatterns::new(value.list().unwrap_or_default().iter().filter_map(key).collect())
+    KeyPatterns::new(list(value, MAX_LIST).iter().filter_map(key).collect())
 }
 
 fn patterns(value: &Value<'_>) -> KeyPatterns {
-    let elements = value.list().unwrap_or_default();
+    let elements = list(value, MAX_LIST);
     KeyPatterns::new(elements.iter().filter_map(pattern).collect())
 }
 
@@ -163,7 +167,7 @@ fn pattern(value: &Value<'_>) -> Option<KeyPattern> {
 }
 
 fn topics(section: &Section<'_>, key: &str) -> Vec<TopicPattern> {
-    let list = section.get(key).and_then(|v| v.list()).unwrap_or_default();
+    let list = section.get(key).map(|v| list(&v, MAX_LIST)).unwrap_or_default();
     list.iter()
         .filter_map(|value| parse_string(value, "is not a topic pattern", TopicPattern::parse))
         .collect()
@@ -171,7 +175,7 @@ fn topics(section: &Section<'_>, key: &str) -> Vec<TopicPattern> {
 
 /// A list of strings, each through its own parser.
 fn parsed<T>(section: &Section<'_>, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
-    let list = section.get(key).and_then(|v| v.list()).unwrap_or_default();
+    let list = section.get(key).map(|v| list(&v, MAX_LIST)).unwrap_or_default();
     list.iter().filter_map(|value| parse_string(value, "cannot be granted", &parse)).collect()
 }
 
@@ -216,24 +220,27 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
     Some(FsGrant { base: PathBuf::new(), host, guest, write: section.flag("write") })
 }
 
-/// A list whose entries cost the whole node: each folder is an open file, and each request is compared with the routes.
-fn short_list<'a>(value: &Value<'a>) -> Option<Vec<Value<'a>>> {
-    let list = value.list()?;
-    if list.len() > MAX_SHORT {
-        value.report(format!("`{}` has more than {MAX_SHORT} entries", value.name()), None);
-        return None;
+/// A list of at most so many entries, else an empty one. The whole node pays for them.
+fn list<'a>(value: &Value<'a>, most: usize) -> Vec<Value<'a>> {
+    let list = value.list().unwrap_or_default();
+    if list.len() > most {
+        value.report(format!("`{}` has more than {most} entries", value.name()), None);
+        return Vec::new();
     }
-    Some(list)
+    list
 }
 
 fn http(section: &Section<'_>) -> Http {
     let mut http = Http::default();
-    if let Some(list) = section.get("routes").and_then(|v| short_list(&v)) {
+    if let Some(list) = section.get("routes").map(|v| list(&v, MAX_SHORT)) {
         http.routes.clear();
         for value in list {
             let Some(route) = pattern(&value) else { continue };
             if !route.to_string().starts_with('/') {
                 value.report(format!("`{}` must start with /", value.name()), None);
+            }
+            if route.to_string().contains(char::is_control) {
+                value.report(format!("`{}` has a control character", value.name()), None);
             }
             http.routes.push(route);
         }

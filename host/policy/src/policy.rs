@@ -174,6 +174,12 @@ impl Policy {
         &self.stores
     }
 
+    /// The topics that the module may subscribe to.
+    #[must_use]
+    pub fn subscribe(&self) -> &[TopicPattern] {
+        &self.subscribe
+    }
+
     /// Where the module may call out to over HTTP.
     #[must_use]
     pub fn outbound(&self) -> &[Outbound] {

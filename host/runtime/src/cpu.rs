@@ -28,7 +28,10 @@ use tokio_util::sync::PollSemaphore;
 /// its neighbours wait with every call.
 const HEAVY: Duration = Duration::from_millis(2);
 
-/// Processor time of one poll from which on its module stalls: three ticks.
+/// How many times as long as a stall its module is not trusted again, however many short calls it makes.
+const DISTRUST: u32 = 200;
+
+/// Processor time of one poll that has missed a tick, from which on its module stalls.
 const STALL: Duration = Duration::from_millis(15);
 
 /// Calls for which it stays either. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
@@ -55,6 +58,8 @@ pub(crate) struct Processors {
     /// The same until it does not count as stalling, and the polls that it may have at a time meanwhile.
     stalling: AtomicUsize,
     polls: Arc<Semaphore>,
+    /// Until when its calls do not count for either.
+    distrusted: Mutex<Instant>,
 }
 
 impl Default for Processors {
@@ -71,6 +76,7 @@ impl Default for Processors {
             longest: 0.into(),
             heavy: 0.into(),
             stalling: 0.into(),
+            distrusted: Instant::now().into(),
             polls: Arc::new(Semaphore::new(count.div_ceil(2))),
         }
     }
@@ -105,6 +111,16 @@ impl Processors {
         self.heavy.store(HEAVY_CALLS, Ordering::Relaxed);
     }
 
+    fn stalled(&self, time: Duration) {
+        let mut until = self.distrusted();
+        *until = (Instant::now() + time * DISTRUST).max(*until);
+        self.stalling.store(HEAVY_CALLS, Ordering::Relaxed);
+    }
+
+    fn distrusted(&self) -> MutexGuard<'_, Instant> {
+        self.distrusted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Waits until the module may have more work on another thread.
     pub(crate) async fn elsewhere(&self) -> Option<OwnedSemaphorePermit> {
         // An error would mean that the semaphore was closed, which nobody does.
@@ -114,9 +130,12 @@ impl Processors {
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self) -> Option<SemaphorePermit<'_>> {
-        for calls in [&self.heavy, &self.stalling] {
-            // An error means that it is neither.
-            let _ = calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
+        if self.stalling.load(Ordering::Relaxed) == 0 || *self.distrusted() < Instant::now() {
+            for calls in [&self.heavy, &self.stalling] {
+                // An error means that it is neither.
+                let _ =
+                    calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
+            }
         }
         if self.long.load(Ordering::Relaxed) < self.count {
             return None;
@@ -338,8 +357,9 @@ impl<F: Future + Unpin> Future for Metered<F> {
         let result = Pin::new(call).poll(cx);
         let time = watch.stop();
         processors.count(time, if meter.is_long() { meter.poll_ends(time) } else { time });
-        if time >= STALL {
-            processors.stalling.store(HEAVY_CALLS, Ordering::Relaxed);
+        // On a busy machine the ticks themselves are late, which is no fault of the module's.
+        if time >= STALL && meter.is_overdue() {
+            processors.stalled(time);
         }
         result
     }

@@ -2,8 +2,8 @@
 //! once is left to a thread of its own, and dropped when that is too much.
 
 use std::collections::VecDeque;
-use std::io::{self, Write};
-use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
+use std::io::{self, IsTerminal, Write};
+use std::sync::{Condvar, LazyLock, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
 use numax_os::process::stderr_has_room;
@@ -15,6 +15,9 @@ const PIECE: usize = 4096;
 
 /// Bytes that may wait. Warnings and errors have twice as many, so that what guests print does not push them out.
 const WAITING: usize = 1 << 20;
+
+/// How long a line for a terminal is waited for, so that it stands before what is printed next.
+const MOMENT: Duration = Duration::from_millis(5);
 
 /// How long the end of the process waits for the reader.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -54,12 +57,15 @@ impl MakeWriter<'_> for Stderr {
 impl Write for Stderr {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         static THREAD: Once = Once::new();
+        // It says that it has room when it has some, and then waits for the rest.
+        static TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stderr().is_terminal());
         let (mut backlog, mut rest) = (backlog(), line);
+        let is_behind = !backlog.bytes.is_empty();
         if backlog.bytes.len() > self.0 {
             backlog.dropped += 1;
             return Ok(line.len());
         }
-        while backlog.bytes.is_empty() && !rest.is_empty() && stderr_has_room() {
+        while !is_behind && !*TERMINAL && !rest.is_empty() && stderr_has_room() {
             let piece;
             (piece, rest) = rest.split_at(rest.len().min(PIECE));
             // There is nobody to tell.
@@ -70,6 +76,9 @@ impl Write for Stderr {
             CHANGED.notify_all();
             THREAD
                 .call_once(|| drop(std::thread::Builder::new().name("numax-log".to_owned()).spawn(catch_up)));
+        }
+        if *TERMINAL && !is_behind {
+            drop(CHANGED.wait_timeout_while(backlog, MOMENT, |backlog| !backlog.bytes.is_empty()));
         }
         Ok(line.len())
     }

@@ -119,3 +119,14 @@ fn the_routes_that_a_broken_policy_means_are_found() {
         assert_eq!(routes, ["/b/*"], "{text}");
     }
 }
+
+#[test]
+fn lists_are_short_and_a_route_is_one_line() {
+    for (text, words) in [
+        (format!("http.routes = [{}]", "'/a',".repeat(101)), "more than 100 entries"),
+        (format!("capabilities.maps = [{}]", "'a',".repeat(1001)), "more than 1000 entries"),
+        (r#"http.routes = ["/a\n/b"]"#.to_owned(), "control character"),
+    ] {
+        assert!(Policy::parse(&text, "").unwrap_err().to_string().contains(words), "{words}");
+    }
+}

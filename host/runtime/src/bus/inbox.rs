@@ -21,8 +21,6 @@ pub(crate) struct Inbox {
 #[derive(Debug, Default)]
 struct Inner {
     topics: Vec<TopicPattern>,
-    /// Everything is kept until it is known what is wanted.
-    open: bool,
     waiting: VecDeque<Message>,
     bytes: usize,
     dropped: u64,
@@ -47,20 +45,21 @@ impl Inbox {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An instance is about to subscribe. An answer to what its `init` publishes may come before that has returned.
-    pub(crate) fn open(&self) {
-        self.inner().open = true;
+    /// An instance is about to subscribe to some of these. An answer to what its `init` publishes may come before that has returned.
+    pub(crate) fn open(&self, granted: &[TopicPattern]) {
+        let mut inner = self.inner();
+        inner.topics.retain(|topics| !granted.contains(topics));
+        inner.topics.extend_from_slice(granted);
     }
 
     /// Only these topics are wanted, also of what waits.
     pub(crate) fn subscribe(&self, topics: &[TopicPattern]) {
-        let mut inner = self.inner();
-        (inner.topics, inner.open) = (topics.to_vec(), false);
+        self.inner().topics = topics.to_vec();
     }
 
     pub(super) fn offer(&self, message: &Message) {
         let mut inner = self.inner();
-        if inner.open || inner.wants(message) {
+        if inner.wants(message) {
             inner.bytes += cost(message);
             inner.waiting.push_back(message.clone());
             while inner.bytes > CAPACITY && inner.pop().is_some() {
@@ -111,7 +110,7 @@ mod tests {
     #[test]
     fn of_what_came_before_the_subscription_only_its_topics_are_given() {
         let inbox = Inbox::default();
-        inbox.open();
+        inbox.open(&[TopicPattern::parse(">").unwrap()]);
         ["secret", "mine"].into_iter().for_each(|topic| inbox.offer(&message(topic, 0)));
         inbox.subscribe(&[TopicPattern::parse("mine").unwrap()]);
         assert_eq!([inbox.take_now(), inbox.take_now()], [Some((message("mine", 0), 0)), None]);

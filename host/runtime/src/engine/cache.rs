@@ -25,6 +25,9 @@ const MAX_BYTES: u64 = 2 << 30;
 const CODE: usize = 32 << 20;
 const GROWTH: usize = 16;
 
+/// Counts the changes of what is done to a module before wasmtime compiles it.
+const REVISION: u8 = 1;
+
 /// What a file with a checksum is called behind its entry's name.
 const SUM: &str = "sum";
 
@@ -69,7 +72,7 @@ macro_rules! code {
     ($($kind:ty)*) => {$(
         impl Code for $kind {
             fn compile(engine: &Engine, wasm: &[u8]) -> Result<Self> {
-                let code = Self::new(engine, wasm)?;
+                let code = Self::from_binary(engine, &super::unwinding::interruptible(wasm)?)?;
                 let image = code.image_range();
                 let (bytes, most) = (image.end.addr() - image.start.addr(), CODE + GROWTH * wasm.len());
                 if bytes > most {
@@ -119,7 +122,7 @@ impl CodeCache {
         owner::create_private_dir(&dir).map_err(|source| CacheError::Io { dir: dir.clone(), source })?;
         check_private(&dir)?;
         let mut hasher = Blake(blake3::Hasher::new());
-        engine.precompile_compatibility_hash().hash(&mut hasher);
+        (REVISION, engine.precompile_compatibility_hash()).hash(&mut hasher);
         Ok(CodeCache { dir, environment: hasher.0.finalize().into(), temporary: AtomicU64::new(0) })
     }
 

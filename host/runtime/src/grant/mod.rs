@@ -68,6 +68,8 @@ pub struct ModuleGrant {
     bytes: Option<Bucket>,
     denied: Mutex<BTreeSet<String>>,
     audit: Option<Arc<AuditLog>>,
+    /// See [`ModuleGrant::beside`].
+    written: Arc<AtomicU64>,
     module: Arc<Lasting>,
     /// Whose clock rates are measured on; none is the machine's.
     deterministic: Option<Arc<Deterministic>>,
@@ -142,6 +144,7 @@ impl ModuleGrant {
             bytes,
             denied: Mutex::default(),
             audit: None,
+            written: Arc::default(),
             module: Arc::new(module),
             deterministic,
         }
@@ -151,6 +154,13 @@ impl ModuleGrant {
     #[must_use]
     pub(crate) fn audited(self, audit: Option<Arc<AuditLog>>) -> ModuleGrant {
         ModuleGrant { audit, ..self }
+    }
+
+    /// The same beside other modules that use the datastore. Each of them holds this count of the bytes that they have written to a
+    /// disk that runs out, and so does their engine.
+    #[must_use]
+    pub(crate) fn beside(self, written: &Arc<AtomicU64>) -> ModuleGrant {
+        if self.policy.reaches_data() { ModuleGrant { written: written.clone(), ..self } } else { self }
     }
 
     /// The same for the next version of a module: what this one has counted and used of its quotas goes on.
@@ -206,9 +216,13 @@ impl ModuleGrant {
 
     /// Whether it may commit so many bytes to a disk that has only so many left. With none left the datastore refuses all alike.
     pub(crate) fn may_fill(&self, bytes: usize, left: u64) -> bool {
+        let is_alone = Arc::strong_count(&self.written) <= 2;
         let mut room = self.module.last_room.lock().unwrap_or_else(PoisonError::into_inner);
-        let may = left == 0 || room.take(bytes as u64, left, Instant::now());
-        if !may {
+        let disk = last_room::Disk { left, written: self.written.load(Ordering::Relaxed) };
+        let may = left == 0 || is_alone || room.take(bytes as u64, disk, Instant::now());
+        if may {
+            self.written.fetch_add(bytes as u64, Ordering::Relaxed);
+        } else {
             self.exceeded(Quota::Disk);
         }
         may

@@ -117,6 +117,8 @@ async fn connect(addresses: &[SocketAddr], end: Instant) -> Result<TcpStream, Er
         let time = if Some(address) == addresses.last() { left } else { left / 2 };
         error = match timeout(time, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => {
+                // The system would hold megabytes for a server that does not read.
+                let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(128 << 10);
                 // Without it a body waits for the acknowledgement of its head; if it fails, it does.
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);

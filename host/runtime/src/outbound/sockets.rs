@@ -4,7 +4,7 @@
 use super::Network;
 use crate::grant::Cost;
 use crate::instance::{Data, Direct};
-use crate::shares::Open;
+use crate::shares::{BUFFERS, Open};
 use crate::wrap::{closes, wrap};
 use numax_os::ports::Protocol;
 use numax_policy::Capability;
@@ -198,6 +198,26 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         }
         answer(d, streams)
     });
+    // The system doubles these, and may allow megabytes.
+    wrap!(
+        l,
+        "wasi:sockets/tcp",
+        "[method]tcp-socket.set-send-buffer-size",
+        |d, socket: Resource<TcpSocket>, bytes: u64| {
+            let set = HostTcpSocket::set_send_buffer_size(&mut d.sockets(), socket, bytes.min(BUFFERS / 2));
+            answer(d, set)
+        }
+    );
+    wrap!(
+        l,
+        "wasi:sockets/tcp",
+        "[method]tcp-socket.set-receive-buffer-size",
+        |d, socket: Resource<TcpSocket>, bytes: u64| {
+            let set =
+                HostTcpSocket::set_receive_buffer_size(&mut d.sockets(), socket, bytes.min(BUFFERS / 2));
+            answer(d, set)
+        }
+    );
     closes::<TcpSocket>(l, "wasi:sockets/tcp", "tcp-socket", |d, handle| {
         d.sockets.connecting.remove(&handle);
     })?;

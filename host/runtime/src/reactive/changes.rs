@@ -5,8 +5,10 @@ use crate::compat::keyvalue;
 use crate::session::{ModuleGrant, Registrations, Watch};
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Kind, Range};
+use numax_os::process::thread_time;
 use numax_replica::{Applied, Change, Draft, Page, Replica, WriterId};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 
@@ -135,11 +137,23 @@ impl Watches {
     }
 }
 
+/// A module with very many patterns can take so long for one notice. If so many wait meanwhile, each of which keeps its batch in memory,
+/// it is told of all values instead.
+const SLOW: Duration = Duration::from_millis(20);
+const BEHIND: usize = 32;
+
 /// Passes notices on until the replica is closed.
 pub(super) async fn feed(mut applied: Receiver<Arc<Applied>>, watches: Arc<Watches>, mailbox: Arc<Mailbox>) {
     loop {
         match applied.recv().await {
-            Ok(applied) => watches.pass(&applied, &mailbox),
+            Ok(notice) => {
+                let began = (applied.len() > BEHIND).then(thread_time);
+                watches.pass(&notice, &mailbox);
+                if began.is_some_and(|began| thread_time() > began + SLOW) {
+                    applied = applied.resubscribe();
+                    mailbox.miss();
+                }
+            }
             Err(RecvError::Lagged(_)) => mailbox.miss(),
             Err(RecvError::Closed) => return,
         }

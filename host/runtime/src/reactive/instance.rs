@@ -61,6 +61,8 @@ impl Instance {
         let store = &mut slot.store;
         let make = Box::pin(async {
             let instance = exports.component()?.instantiate_async(&mut *store).await?;
+            // Its start functions may have ended without a look at the time.
+            store.data_mut().session.preempt().await?;
             let lifecycle = exports.lifecycle.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let watcher = exports.watcher.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;
             let tick = exports.tick.as_ref().map(|i| i.load(&mut *store, &instance)).transpose()?;

@@ -142,7 +142,7 @@ impl Reactive {
         self.watches.registering(module.grant(), instance.writer());
         let (kind, backend) = (module.kind(), self.runtime.backend());
         if kind.message {
-            self.inbox.open();
+            self.inbox.open(module.grant().policy().subscribe());
         }
         let sees_peers = kind.peer && module.grant().authorise(Capability::Cluster, "", Cost::Free).is_ok();
         let peers = sees_peers.then(|| PeerChanges::new(backend.bus().members()));

@@ -25,7 +25,8 @@ fn is_of_panic(name: &str) -> bool {
     name == "abort" || within.iter().any(|path| name.starts_with(path))
 }
 
-/// Its function's name, or in a module without names the offset, by which tools find it in a copy that has them.
+/// Its function's name, or in a module without names the offset, by which tools find it in a copy that has them. That is
+/// near and not exact: code is changed a little before it is compiled.
 fn frame(frame: &FrameInfo) -> String {
     let name = match frame.func_name() {
         Some(name) if name.len() <= MAX_SYMBOL => &format!("{:#}", rustc_demangle::demangle(name)),

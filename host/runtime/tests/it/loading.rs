@@ -327,14 +327,15 @@ fn a_small_component_that_unfolds_into_gigabytes_is_refused_before_it_is_compile
         format!("(core module (func) (elem func {})) (core instance (instantiate 0))", "0 ".repeat(99));
     let twice =
         format!("(component (component {passive}) (instance (instantiate 0)) (instance (instantiate 0)))");
-    assert_eq!(look(&twice).unwrap().surface().overhead, 2 * 100 * 48);
+    assert!((2 * 100 * 48..3 * 100 * 48).contains(&look(&twice).unwrap().surface().overhead));
     let imports = format!("(core module $m {})", "(import \"\" \"\" (func))".repeat(2000));
     let often = "(core instance (instantiate $m))".repeat(50);
     let linked = format!("(component {imports} {often})");
     let lent = format!(
         "(component {imports} (component (core module) (alias outer 1 0 (core module $m)) {often}) (instance (instantiate 0)))"
     );
-    for text in [doubled(26), passed, long, linked, lent] {
+    let data = format!("(component (core module $m {}) {often})", "(data)".repeat(20_000));
+    for text in [doubled(26), passed, long, linked, lent, data] {
         assert!(matches!(look(&text), Err(LoadError::TooLarge { .. })), "{text:.100}");
     }
     // A section of 300,003 bytes: an instance's type that holds another, and so on.

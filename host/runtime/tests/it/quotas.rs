@@ -208,3 +208,19 @@ async fn what_a_guest_computes_before_it_is_first_interrupted_counts() {
     let ended = Runtime::new(engine, node.backend()).run_command(&module.unwrap()).await;
     assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{ended:?}");
 }
+
+#[tokio::test]
+async fn a_guest_is_stopped_on_its_way_back_from_a_recursion() {
+    let text = format!(
+        r#"(module (memory (export "memory") 1) (global $g (mut f64) (f64.const 2))
+            (func $down (param i32) (if (local.get 0) (then (call $down (i32.sub (local.get 0) (i32.const 1)))))
+                (global.set $g (f64.add (f64.const 2) (global.get $g) {})))
+            (func (export "run") (call $down (i32.const 3000))))"#,
+        "(f64.sqrt)".repeat(40_000)
+    );
+    let (node, engine, policy) = (Node::new(), new_engine(10), policy("quotas.cpu_ms_per_run = 20"));
+    let module =
+        Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default()).unwrap().load(&engine);
+    let ended = Runtime::new(engine, node.backend()).run_command(&module.unwrap()).await;
+    assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{ended:?}");
+}
