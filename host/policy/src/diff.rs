@@ -26,15 +26,18 @@ impl Diff {
         Self { won: beyond(new, old), lost: beyond(old, new), changed }
     }
 
-    /// Whether a module may do less under the new policy: it has lost a grant, or a quota is tighter.
+    /// Whether a module may be allowed less under the new policy: it has lost a grant, or a quota is tighter.
     #[must_use]
     pub fn restricts(old: &Policy, new: &Policy) -> bool {
-        let limits = |policy: &Policy| {
-            let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec } = policy.quotas;
-            [cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec]
-                .map(|limit| limit.unwrap_or(u64::MAX))
-        };
-        limits(new).iter().zip(limits(old)).any(|(new, old)| *new < old) || !beyond(old, new).is_empty()
+        let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec } = new.quotas;
+        let tighter = |new: Option<u64>, old: Option<u64>| new.unwrap_or(u64::MAX) < old.unwrap_or(u64::MAX);
+        // Without one of these the node's own limit counts, which may be lower.
+        let may_be = |new: Option<u64>, old: Option<u64>| tighter(new, old) || new.is_none() && old.is_some();
+        may_be(cpu_ms_per_run, old.quotas.cpu_ms_per_run)
+            || may_be(memory_max_mb, old.quotas.memory_max_mb)
+            || tighter(ops_per_sec, old.quotas.ops_per_sec)
+            || tighter(bytes_written_per_sec, old.quotas.bytes_written_per_sec)
+            || !beyond(old, new).is_empty()
     }
 }
 

@@ -32,7 +32,7 @@ const HEAVY: Duration = Duration::from_millis(2);
 const DISTRUST: u32 = 200;
 
 /// Processor time of one poll that has missed a tick, from which on its module stalls.
-const STALL: Duration = Duration::from_millis(15);
+const STALL: Duration = Duration::from_millis(50);
 
 /// Calls for which it stays either. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;

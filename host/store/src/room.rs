@@ -101,13 +101,6 @@ impl Room {
         if space.free < kept { Err(Low { free: space.free, kept }) } else { Ok(()) }
     }
 
-    /// Bytes until batches are refused, if that is less than a quarter of the disk and than 4 GiB.
-    pub fn running_out(&self) -> Option<u64> {
-        let space = self.space()?;
-        let left = space.free.saturating_sub(self.kept(space));
-        (left < (space.total / 4).min(4 << 30)).then_some(left)
-    }
-
     /// Whether so many bytes may be set aside for later: then nobody else can have them.
     pub(crate) fn has_spare(&self, bytes: u64) -> bool {
         self.space().is_none_or(|space| space.free / 2 > self.kept(space).saturating_add(bytes))

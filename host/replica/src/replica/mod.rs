@@ -201,11 +201,6 @@ impl Replica {
         full.or(*self.inner.trouble.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Bytes of its disk that are left for batches, once they are few.
-    pub fn running_out(&self) -> Option<u64> {
-        self.inner.disk.running_out()
-    }
-
     /// Which clocks are known to be wrong, and by how much. Blocks for a moment.
     pub fn clocks(&self) -> Clocks {
         self.inner.machine().core.clocks().clone()

@@ -19,8 +19,13 @@ const TIME: Duration = Duration::from_secs(600);
 /// How long a module waits for another before it is compiled beside it: that one may be made to take all of its time.
 const WAIT: Duration = Duration::from_secs(60);
 
-/// How long a module that could not be compiled is refused without another try. The machine may have been busy.
-const REFUSAL: Duration = Duration::from_secs(3600);
+/// How long a module that could not be compiled is refused without another try, at least: the machine may have been busy. And how
+/// many times as long as the attempt took.
+const REFUSAL: Duration = Duration::from_secs(120);
+const REST: u32 = 6;
+
+/// Characters that are kept of its error, in which the module chooses names.
+const MAX_ERROR: usize = 2000;
 
 /// Between two looks at what it has taken.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -39,7 +44,7 @@ pub(super) struct Compiler {
     memory: u64,
     /// Held while a module is compiled, which takes all processors. The second is for those that have waited long.
     turns: [Mutex<()>; 2],
-    /// Modules that could not be compiled: when, and why.
+    /// Modules that could not be compiled: until when they are refused, and why.
     refused: Mutex<HashMap<blake3::Hash, (Instant, String)>>,
 }
 
@@ -58,11 +63,12 @@ impl Compiler {
     /// Has a module compiled. Blocking.
     pub(super) fn compile(&self, hash: &blake3::Hash, wasm: &[u8]) -> wasmtime::Result<()> {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        refused().retain(|_, (since, _)| since.elapsed() < REFUSAL);
+        refused().retain(|_, (until, _)| Instant::now() < *until);
         let _turn = self.turn();
         if let Some((_, why)) = refused().get(hash) {
             wasmtime::bail!("{why}");
         }
+        let began = Instant::now();
         let why = match self.run(wasm) {
             Ok((Some(0), _)) => return Ok(()),
             Ok((Some(TOO_MUCH), _)) => {
@@ -72,13 +78,15 @@ impl Compiler {
                 format!("{EXCEEDS}: the system has ended the compiler, most likely for want of memory")
             }
             Ok((Some(code), why)) if why.is_empty() => format!("the compiler has failed with status {code}"),
-            Ok((Some(_), why)) => why.trim_end().to_owned(),
+            Ok((Some(_), why)) => {
+                why.trim_end().replace(char::is_control, " ").chars().take(MAX_ERROR).collect()
+            }
             Err(error) => {
                 tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
                 return Ok(());
             }
         };
-        refused().insert(*hash, (Instant::now(), why.clone()));
+        refused().insert(*hash, (Instant::now() + REFUSAL.max(REST * began.elapsed()), why.clone()));
         wasmtime::bail!("{why}")
     }
 

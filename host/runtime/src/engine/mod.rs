@@ -41,7 +41,6 @@ struct Inner {
     engine: wasmtime::Engine,
     report: String,
     audit: Option<Arc<AuditLog>>,
-    written: Arc<AtomicU64>,
     max_instances: u32,
     max_memory: u64,
     call_cpu: Duration,
@@ -109,7 +108,6 @@ impl Engine {
                 engine,
                 report,
                 audit: config.audit,
-                written: Arc::default(),
                 max_instances: config.max_instances,
                 max_memory,
                 call_cpu: config.call_cpu,
@@ -190,11 +188,6 @@ impl Engine {
     /// What guests take instead of the machine, in a run that repeats.
     pub(crate) fn deterministic(&self) -> Option<&Arc<Deterministic>> {
         self.inner.deterministic.as_ref()
-    }
-
-    /// See [`ModuleGrant::beside`](crate::grant::ModuleGrant::beside).
-    pub(crate) fn written(&self) -> &Arc<AtomicU64> {
-        &self.inner.written
     }
 
     /// The wasmtime engine inside.

@@ -2,7 +2,6 @@
 
 mod bucket;
 mod error;
-mod last_room;
 mod locks;
 mod quota;
 
@@ -68,8 +67,6 @@ pub struct ModuleGrant {
     bytes: Option<Bucket>,
     denied: Mutex<BTreeSet<String>>,
     audit: Option<Arc<AuditLog>>,
-    /// See [`ModuleGrant::beside`].
-    written: Arc<AtomicU64>,
     module: Arc<Lasting>,
     /// Whose clock rates are measured on; none is the machine's.
     deterministic: Option<Arc<Deterministic>>,
@@ -81,7 +78,6 @@ struct Lasting {
     log: Bucket,
     messages: Bucket,
     committing: Semaphore,
-    last_room: Mutex<last_room::LastRoom>,
     locks: Arc<Locks>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -128,7 +124,6 @@ impl ModuleGrant {
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
-            last_room: Mutex::new(last_room::LastRoom::new(Instant::now())),
             committing: Semaphore::new(COMMITTING as usize),
             locks: Arc::default(),
             counters: Counters::default(),
@@ -144,7 +139,6 @@ impl ModuleGrant {
             bytes,
             denied: Mutex::default(),
             audit: None,
-            written: Arc::default(),
             module: Arc::new(module),
             deterministic,
         }
@@ -154,13 +148,6 @@ impl ModuleGrant {
     #[must_use]
     pub(crate) fn audited(self, audit: Option<Arc<AuditLog>>) -> ModuleGrant {
         ModuleGrant { audit, ..self }
-    }
-
-    /// The same beside other modules that use the datastore. Each of them holds this count of the bytes that they have written to a
-    /// disk that runs out, and so does their engine.
-    #[must_use]
-    pub(crate) fn beside(self, written: &Arc<AtomicU64>) -> ModuleGrant {
-        if self.policy.reaches_data() { ModuleGrant { written: written.clone(), ..self } } else { self }
     }
 
     /// The same for the next version of a module: what this one has counted and used of its quotas goes on.
@@ -212,20 +199,6 @@ impl ModuleGrant {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(COMMITTING);
         // An error would mean that the semaphore was closed, which nobody does.
         self.module.committing.acquire_many(bytes).await.ok()
-    }
-
-    /// Whether it may commit so many bytes to a disk that has only so many left. With none left the datastore refuses all alike.
-    pub(crate) fn may_fill(&self, bytes: usize, left: u64) -> bool {
-        let is_alone = Arc::strong_count(&self.written) <= 2;
-        let mut room = self.module.last_room.lock().unwrap_or_else(PoisonError::into_inner);
-        let disk = last_room::Disk { left, written: self.written.load(Ordering::Relaxed) };
-        let may = left == 0 || is_alone || room.take(bytes as u64, disk, Instant::now());
-        if may {
-            self.written.fetch_add(bytes as u64, Ordering::Relaxed);
-        } else {
-            self.exceeded(Quota::Disk);
-        }
-        may
     }
 
     /// Waits until a message of so many bytes may go to other nodes.

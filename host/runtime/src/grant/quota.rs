@@ -25,7 +25,7 @@ pub enum Quota {
     Open,
     /// Its share of the connections of clients.
     Connections,
-    /// The disks of its folders, down to their reserve, and its part of the datastore's last room.
+    /// The disks of its folders, down to their reserve.
     Disk,
 }
 
@@ -59,7 +59,7 @@ impl Quota {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
-            Quota::Disk => Some("a disk is nearly full; make room, or for folders see guests.disk_reserve"),
+            Quota::Disk => Some("the disk of a folder is nearly full; make room, or see guests.disk_reserve"),
             _ => None,
         }
     }

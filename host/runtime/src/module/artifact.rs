@@ -225,9 +225,8 @@ impl Artifact {
         let mut kind = exports.kind();
         kind.http |= files.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
-        let grant = ModuleGrant::new(name, policy, engine.deterministic().cloned())
-            .audited(engine.audit().cloned())
-            .beside(engine.written());
+        let grant =
+            ModuleGrant::new(name, policy, engine.deterministic().cloned()).audited(engine.audit().cloned());
         let grant = match before {
             Some(before) => grant.after(before.grant()),
             None => grant,

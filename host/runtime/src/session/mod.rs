@@ -164,10 +164,8 @@ impl Session {
 
     async fn append(&mut self) -> Result<(), RunError> {
         let grant = self.grant.clone();
-        let bytes = self.open.as_ref().map_or(0, |open| open.draft.bytes());
-        let _room = grant.room_to_commit(bytes).await;
-        self.check_disk(bytes)?;
         let Some(open) = &mut self.open else { return Ok(()) };
+        let _room = grant.room_to_commit(open.draft.bytes()).await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -217,9 +215,8 @@ impl Session {
         expected: Option<Bytes>,
         value: Bytes,
     ) -> Result<bool, RunError> {
-        let (grant, bytes) = (self.grant.clone(), field.len() + value.len());
-        let _room = grant.room_to_commit(bytes).await;
-        self.check_disk(bytes)?;
+        let grant = self.grant.clone();
+        let _room = grant.room_to_commit(field.len() + value.len()).await;
         let Some(open) = &mut self.open else { return Ok(false) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
@@ -232,15 +229,6 @@ impl Session {
             self.grant.committed();
         }
         Ok(written)
-    }
-
-    fn check_disk(&self, bytes: usize) -> Result<(), RunError> {
-        match self.open.as_ref().and_then(|open| open.replica.running_out()) {
-            Some(left) if !self.grant.may_fill(bytes, left) => Err(self.stopped(
-                "the disk is nearly full, and the module has used half of what was left of it today; free some space",
-            )),
-            _ => Ok(()),
-        }
     }
 
     /// A commit that did not succeed.

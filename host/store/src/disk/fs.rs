@@ -164,10 +164,6 @@ impl Disk for FsDisk {
     fn check_room(&self) -> Result<(), Low> {
         self.room.as_ref().map_or(Ok(()), |room| room.check(Use::Batches, 0))
     }
-
-    fn running_out(&self) -> Option<u64> {
-        self.room.as_ref()?.running_out()
-    }
 }
 
 impl DiskFile for FsFile {

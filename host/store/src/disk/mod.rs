@@ -69,11 +69,6 @@ pub trait Disk: Send + Sync {
     fn check_room(&self) -> Result<(), Low> {
         Ok(())
     }
-
-    /// See [`Room::running_out`](crate::Room::running_out).
-    fn running_out(&self) -> Option<u64> {
-        None
-    }
 }
 
 /// An open file.
