@@ -14,18 +14,9 @@ pub use world::run;
 
 use crate::suite::each_seed;
 
-/// Runs each sort of weather with each seed and prints the worst of each, and says whether the bars hold.
+/// Runs each sort of weather with each seed and prints the worst of each as soon as it is known, and says whether the bars hold.
 #[must_use]
 pub fn run_all(nodes: usize, first_seed: u64, seeds: u64, minutes: u64, threads: usize) -> bool {
-    let totals = Weather::ALL.map(|(_, weather)| {
-        let mut total = Figures::default();
-        let add = |figures| {
-            total.add(&figures);
-            true
-        };
-        each_seed(first_seed, seeds, threads, |seed| run(nodes, weather, seed, minutes), add);
-        total
-    });
     println!("{nodes} nodes, {seeds} seeds, {minutes} minutes each; times are the worst, in seconds");
     println!(
         "{:12}{:>8}{:>8}{:>12}{:>8}{:>8}{:>8}{:>8}{:>8}{:>8}",
@@ -33,7 +24,13 @@ pub fn run_all(nodes: usize, first_seed: u64, seeds: u64, minutes: u64, threads:
     );
     let seconds = |ms: Option<u64>| ms.map_or("never".into(), |ms| format!("{:.1}", ms as f64 / 1e3));
     let mut good = true;
-    for ((name, weather), figures) in Weather::ALL.iter().zip(&totals) {
+    for (name, weather) in Weather::ALL {
+        let mut figures = Figures::default();
+        let add = |more| {
+            figures.add(&more);
+            true
+        };
+        each_seed(first_seed, seeds, threads, |seed| run(nodes, weather, seed, minutes), add);
         println!(
             "{name:12}{:>8.1}{:>8}{:>12.0}{:>8}{:>8}{:>8}{:>8}{:>8.1}{:>8}",
             figures.hours(),
@@ -46,7 +43,7 @@ pub fn run_all(nodes: usize, first_seed: u64, seeds: u64, minutes: u64, threads:
             figures.links_each(),
             figures.bytes_each(),
         );
-        good &= figures.good(*weather);
+        good &= figures.good(weather);
     }
     println!("{}", if good { "all within their limits" } else { "NOT within the limits" });
     good
