@@ -275,7 +275,7 @@ mod tests {
             client.write_all(&[0, 0, 6, 1, 5, 0, 0, 0, stream, 0x82, 0x86, 0x84, 1, 1, b'x']).await.unwrap();
         }
         let mut h2 = h2::server::handshake(server).await.unwrap();
-        let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await.unwrap();
+        let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
         let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, cx)).await.unwrap().unwrap();
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");

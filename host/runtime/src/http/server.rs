@@ -1,7 +1,7 @@
 //! The listener and its workers.
 
 use super::config::{HttpConfig, READERS};
-use super::connections::{Connection, Connections};
+use super::connections::{Connection, Connections, Lobby};
 use super::protocol;
 use super::request::Worker;
 use super::router::Router;
@@ -26,6 +26,9 @@ use tokio_util::task::TaskTracker;
 
 /// Connections that wait in the kernel for a worker.
 const BACKLOG: i32 = 1024;
+
+/// Connections that wait for room behind that, if there are files enough.
+const LOBBY: usize = 4096;
 
 /// Bytes that hyper reads at once, whatever it is told.
 const LEAST_HEAD: usize = 8 << 10;
@@ -132,13 +135,21 @@ impl HttpServer {
             server.workers.push(ended);
         }
         let connections = Connections::new(config.max_connections);
+        let lobby = Lobby::new(connections.clone(), LOBBY.min(files / 8));
         thread("numax-http", async move {
             if let Some(certificate) = certificate {
                 tokio::spawn(certificate.renew());
             }
-            let accepting = accept(listener, port, &connections, &inboxes);
-            if let Some(Err(e)) = stop.run_until_cancelled(accepting).await {
-                tracing::error!(error = %e, "HTTP takes no more connections");
+            let accepting = accept(listener, port, &connections, &lobby, &inboxes);
+            let admitting = async {
+                loop {
+                    hand_over(lobby.next().await, &inboxes);
+                }
+            };
+            tokio::select! {
+                () = stop.cancelled() => {}
+                Err(error) = accepting => tracing::error!(%error, "HTTP takes no more connections"),
+                () = admitting => {}
             }
         })
         .await?;
@@ -225,11 +236,12 @@ async fn thread(name: &str, task: impl Future<Output = ()> + Send + 'static) -> 
     start.await.unwrap_or_else(|e| Err(e.to_string())).map_err(failed)
 }
 
-/// Gives each new connection to the worker that has the fewest.
+/// Takes new connections from the kernel.
 async fn accept(
     listener: std::net::TcpListener,
     port: OwnPort,
     connections: &Arc<Connections>,
+    lobby: &Lobby<std::net::TcpStream>,
     workers: &[Inbox],
 ) -> std::io::Result<Infallible> {
     let (listener, failures) = (TcpListener::from_std(listener)?, Seldom::default());
@@ -249,12 +261,18 @@ async fn accept(
                 continue;
             }
         };
-        let Some(connection) = connections.admit(from.ip()).await else { continue };
-        let there = workers.iter().filter(|worker| !worker.sender.is_closed());
-        if let Some(worker) = there.min_by_key(|worker| Arc::strong_count(&worker.load)) {
-            // An error would mean that it has ended meanwhile, and the client connects again.
-            let _ = worker.sender.send((stream, connection, worker.load.clone()));
+        if let Some(admitted) = lobby.enter(stream, from.ip()).await {
+            hand_over(admitted, workers);
         }
+    }
+}
+
+/// Gives a connection to the worker that has the fewest.
+fn hand_over((stream, connection): (std::net::TcpStream, Connection), workers: &[Inbox]) {
+    let there = workers.iter().filter(|worker| !worker.sender.is_closed());
+    if let Some(worker) = there.min_by_key(|worker| Arc::strong_count(&worker.load)) {
+        // An error would mean that it has ended meanwhile, and the client connects again.
+        let _ = worker.sender.send((stream, connection, worker.load.clone()));
     }
 }
 

@@ -21,6 +21,8 @@ pub(super) struct Client {
     pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
+    /// Its connections in the lobby.
+    pub(super) waiting: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
     /// The module that turns it away, and until when.
@@ -43,11 +45,6 @@ impl Client {
         self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW + slack
     }
 
-    /// Whether it has more open than so many, and than a browser does.
-    pub(super) fn has_more_than(&self, open: usize) -> bool {
-        self.open.load(Ordering::Relaxed) > open.max(FEW)
-    }
-
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
         *self.held_back.lock().unwrap_or_else(PoisonError::into_inner) = Some((from.clone(), until));
     }
@@ -60,8 +57,18 @@ impl Client {
 
     /// Larger for one that has much more open.
     pub(super) fn size(&self) -> u32 {
-        (self.open.load(Ordering::Relaxed) / FEW + 1).ilog2()
+        size(self.open.load(Ordering::Relaxed))
     }
+
+    /// The same if those in the lobby were open too.
+    pub(super) fn size_with_waiting(&self) -> u32 {
+        size(self.open.load(Ordering::Relaxed) + self.waiting.load(Ordering::Relaxed))
+    }
+}
+
+/// Zero for a browser, and one more for about twice as many.
+fn size(connections: usize) -> u32 {
+    (connections / FEW + 1).ilog2()
 }
 
 /// The clients that are there.
@@ -96,6 +103,7 @@ impl Clients {
             open: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
+            waiting: 0.into(),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         });

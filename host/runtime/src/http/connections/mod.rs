@@ -2,6 +2,7 @@
 //! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
 mod client;
+mod lobby;
 
 use super::pinned::Spare;
 use crate::grant::ModuleGrant;
@@ -9,6 +10,7 @@ use crate::shares::{Supply, WHOLE};
 use bytes::Bytes;
 use client::{Client, Clients};
 use http_body::{Body, Frame, SizeHint};
+pub(super) use lobby::Lobby;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -245,16 +247,20 @@ impl Connections {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(BUSY - 1)
     }
 
-    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it. If none is, a client
-    /// with many is turned away: all others would wait behind it.
-    pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Option<Connection> {
+    /// Whether a connection would be let in at once.
+    fn has_room(&self) -> bool {
+        self.sockets.available_permits() > 0 && self.room.available_permits() > 0
+    }
+
+    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
+    pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
         let client = self.clients.at(from);
-        let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await?;
-        let room = self.take(&self.room, &client, |_| true).await?;
+        let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await;
+        let room = self.take(&self.room, &client, |_| true).await;
         client.sockets.fetch_add(1, Ordering::Relaxed);
         let mut connection = self.enter(client, Some(room), None);
         connection.socket = Some(socket);
-        Some(connection)
+        connection
     }
 
     /// Takes a permit for a client. While there is none, others are closed of those that may have one.
@@ -263,10 +269,10 @@ impl Connections {
         of: &Arc<Semaphore>,
         client: &Client,
         has: impl Fn(&State) -> bool,
-    ) -> Option<OwnedSemaphorePermit> {
+    ) -> OwnedSemaphorePermit {
         loop {
             if let Ok(permit) = of.clone().try_acquire_owned() {
-                return Some(permit);
+                return permit;
             }
             let now = self.now();
             let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
@@ -281,14 +287,8 @@ impl Connections {
             {
                 closing += 1;
             }
-            // One that is merely new gives way in a moment.
-            let is_new =
-                |state: &Arc<State>| has(state) && state.idle_since(now) != BUSY && state.opened + NEW > now;
-            if closing == 0 && client.has_more_than(4 * self.ahead) && !self.open().values().any(is_new) {
-                return None;
-            }
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
-                return Some(permit);
+                return permit;
             }
         }
     }

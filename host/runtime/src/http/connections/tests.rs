@@ -5,7 +5,7 @@ const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 #[tokio::test]
 async fn what_has_not_been_sent_keeps_a_connection_open() {
     let all = Connections::new(1);
-    let connection = Arc::new(all.admit(HERE).await.unwrap());
+    let connection = Arc::new(all.admit(HERE).await);
     let request = connection.begin();
     let policy = numax_policy::Policy::default_denied();
     assert!(request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
@@ -22,7 +22,7 @@ async fn what_has_not_been_sent_keeps_a_connection_open() {
 #[tokio::test]
 async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
     let all = Connections::new(3);
-    let (carrier, young) = (all.admit(HERE).await.unwrap(), all.admit(HERE).await.unwrap());
+    let (carrier, young) = (all.admit(HERE).await, all.admit(HERE).await);
     // However slowly this test runs.
     young.state.idle.store(BUSY / 2, Ordering::Relaxed);
     carrier.state.idle.store(BUSY / 4, Ordering::Relaxed);
@@ -40,20 +40,20 @@ async fn streams_that_no_module_has_taken_give_way_first_and_protect_nothing() {
 #[tokio::test]
 async fn the_one_that_has_been_idle_longest_makes_room() {
     let all = Connections::new(2);
-    let first = Arc::new(all.admit(HERE).await.unwrap());
+    let first = Arc::new(all.admit(HERE).await);
     let busy = first.begin();
     let policy = numax_policy::Policy::default_denied();
     assert!(busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
-    let second = Arc::new(all.admit(HERE).await.unwrap());
+    let second = Arc::new(all.admit(HERE).await);
     let third = tokio::spawn({
         let all = all.clone();
-        async move { all.admit(HERE).await.unwrap() }
+        async move { all.admit(HERE).await }
     });
     second.closed().await;
     drop(second);
     let third = third.await.unwrap();
     // Both are taken: the new one is idle, the first has its request.
-    let fourth = tokio::spawn(async move { all.admit(HERE).await.unwrap() });
+    let fourth = tokio::spawn(async move { all.admit(HERE).await });
     third.closed().await;
     drop((third, busy, first));
     fourth.await.unwrap();
@@ -63,7 +63,7 @@ async fn the_one_that_has_been_idle_longest_makes_room() {
 async fn connections_that_are_about_to_ask_leave_room_for_streams() {
     let (all, mut open) = (Connections::new(64), Vec::new());
     let mut cx = Context::from_waker(std::task::Waker::noop());
-    while let Poll::Ready(Some(young)) = std::pin::pin!(all.admit(HERE)).poll(&mut cx) {
+    while let Poll::Ready(young) = std::pin::pin!(all.admit(HERE)).poll(&mut cx) {
         young.state.idle.store(BUSY / 2, Ordering::Relaxed);
         open.push(young);
     }
@@ -73,7 +73,7 @@ async fn connections_that_are_about_to_ask_leave_room_for_streams() {
 #[tokio::test]
 async fn an_upload_that_moves_outlasts_streams_that_came_later() {
     let all = Connections::new(3);
-    let carrier = all.admit(HERE).await.unwrap();
+    let carrier = all.admit(HERE).await;
     let [upload, silent] = [(); 2].map(|()| carrier.room_for_stream().unwrap());
     tokio::time::sleep(Duration::from_millis(2)).await;
     upload.silence(Side::Request).moved();
@@ -85,10 +85,10 @@ async fn an_upload_that_moves_outlasts_streams_that_came_later() {
 #[tokio::test]
 async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests() {
     let all = Connections::new(10);
-    let carrier = all.admit(HERE).await.unwrap();
+    let carrier = all.admit(HERE).await;
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
     let [upload, stream] =
-        [all.admit(HERE).await.unwrap(), carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
+        [all.admit(HERE).await, carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
     for request in [&upload, &stream] {
         assert!(request.claim(&grant, Duration::MAX).await);
     }
@@ -109,14 +109,15 @@ async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests()
 }
 
 #[tokio::test]
-async fn a_large_client_neither_holds_the_door_nor_ends_the_streams_of_a_small_one() {
+async fn a_large_client_does_not_end_the_streams_of_a_small_one() {
     let (all, mut large) = (Connections::new(256), Vec::new());
-    let small = all.admit([127, 0, 0, 2].into()).await.unwrap();
+    let small = all.admit([127, 0, 0, 2].into()).await;
     let upload = small.room_for_stream().unwrap();
     for state in [&small.state, &upload.state] {
         state.idle.store(BUSY / 2, Ordering::Relaxed);
     }
-    while let Some(busy) = all.admit(HERE).await {
+    while all.has_room() {
+        let busy = all.admit(HERE).await;
         busy.state.idle.store(BUSY, Ordering::Relaxed);
         large.push(busy);
     }
@@ -130,10 +131,10 @@ async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
     let mut large = Vec::new();
     for _ in 0..10 {
-        large.push(Arc::new(all.admit(HERE).await.unwrap()).begin());
+        large.push(Arc::new(all.admit(HERE).await).begin());
         assert!(large.last().unwrap().claim(&grant, Duration::MAX).await);
     }
-    let (small, next) = (all.admit([127, 0, 0, 2].into()).await.unwrap(), all.admit(HERE).await.unwrap());
+    let (small, next) = (all.admit([127, 0, 0, 2].into()).await, all.admit(HERE).await);
     let before = Instant::now();
     assert!(small.asker().close_request(&grant));
     assert!(!Arc::new(next).begin().claim(&grant, Duration::MAX).await || before.elapsed() >= 3 * RETRY);
@@ -143,11 +144,48 @@ async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
 async fn a_browser_loses_no_connection_to_newcomers_for_having_streams() {
     let all = Connections::new(100);
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
-    let (browser, mut requests) = (all.admit(HERE).await.unwrap(), Vec::new());
+    let (browser, mut requests) = (all.admit(HERE).await, Vec::new());
     for _ in 0..20 {
         requests.push(Arc::new(browser.room_for_stream().unwrap()).begin());
         assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
     }
     let newcomer = all.clients.at([127, 0, 0, 2].into());
     assert!(!browser.state.gives_way_to(&newcomer) && requests[0].connection().state.gives_way_to(&newcomer));
+}
+
+#[tokio::test]
+async fn a_large_client_that_fills_the_lobby_neither_holds_the_door_nor_goes_first() {
+    let (all, mut large) = (Connections::new(64), Vec::new());
+    let lobby = Lobby::new(all.clone(), 3);
+    for number in 0..100 {
+        if let Some((_, busy)) = lobby.enter(number, HERE).await {
+            busy.state.idle.store(BUSY, Ordering::Relaxed);
+            large.push(busy);
+        }
+    }
+    let small = async {
+        // The first of the large client is being let in by now, and nothing gives way to it.
+        tokio::task::yield_now().await;
+        assert!(lobby.enter(100, [127, 0, 0, 2].into()).await.is_none());
+        while !large.iter().any(|busy| busy.state.evicted.load(Ordering::Relaxed)) {
+            tokio::time::sleep(RETRY).await;
+        }
+        std::mem::take(&mut large).len()
+    };
+    let ((first, _), admitted) = tokio::join!(lobby.next(), small);
+    assert_eq!([first, lobby.next().await.0, lobby.next().await.0], [100, admitted, admitted + 1]);
+    assert!(lobby.enter(101, HERE).await.is_some(), "all others were closed");
+}
+
+#[tokio::test]
+async fn a_crowd_of_small_clients_waits_beyond_the_lobby() {
+    let all = Connections::new(1);
+    let (lobby, busy) = (Lobby::new(all.clone(), 1), all.admit(HERE).await);
+    assert!(lobby.enter(2, [127, 0, 0, 2].into()).await.is_none());
+    let mut third = std::pin::pin!(lobby.enter(3, [127, 0, 0, 3].into()));
+    assert!(third.as_mut().poll(&mut Context::from_waker(std::task::Waker::noop())).is_pending());
+    drop(busy);
+    assert_eq!(lobby.next().await.0, 2);
+    third.await;
+    assert_eq!(lobby.next().await.0, 3);
 }
