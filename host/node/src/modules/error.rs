@@ -64,6 +64,14 @@ pub enum ModuleError {
         /// The module's name.
         name: String,
     },
+    /// It did not start under a policy that takes something away, and has ended for that.
+    #[error(
+        "{why}; the new policy takes something away from the same code, so the old version has ended, and this one is tried again"
+    )]
+    Revoked {
+        /// What became of its `init`.
+        why: String,
+    },
     /// It was stopped before it ran.
     #[error("{name} was stopped before it ran")]
     Stopped {

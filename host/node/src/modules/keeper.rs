@@ -307,13 +307,18 @@ impl Keeper {
     async fn replace(&mut self, next: Next, versions: &mut mpsc::Receiver<Next>) -> Option<Next> {
         let Next { config, module, stop, tell } = next;
         let (name, mut later) = (module.name().to_owned(), None);
+        let old = self.running.as_ref();
+        let restricts = old.is_some_and(|old| Diff::restricts(old.grant().policy(), module.grant().policy()));
+        // A module can fail on purpose, to keep what it has. Other code may have failed for any reason.
+        let revokes = restricts && old.is_some_and(|old| old.has_code_of(&module));
+        let limit = if revokes { self.loader.config.shutdown_timeout.value } else { Duration::MAX };
         let gives_way = async {
             tokio::time::sleep(PATIENCE).await;
             tracing::warn!(
                 module = name,
                 "the new version takes long to start; timers, changes and messages wait for it"
             );
-            later = wanted(versions).await;
+            later = tokio::time::timeout(limit, wanted(versions)).await.ok().flatten();
             stop.cancel();
             std::future::pending().await
         };
@@ -326,19 +331,24 @@ impl Keeper {
             } => entered,
             never = gives_way => never,
         };
-        let entered = entered.map_err(|error| match error {
-            ModuleError::Stopped { name } if later.is_some() => ModuleError::Overtaken { name },
-            error @ ModuleError::Run { .. } if self.restricts(&module) => {
-                // A module can fail on purpose, to keep what it has.
+        let entered = match entered {
+            Err(ModuleError::Stopped { name }) if later.is_some() => Err(ModuleError::Overtaken { name }),
+            Err(ModuleError::Stopped { .. }) if revokes && !self.stop.is_cancelled() => {
+                Err(self.revoke(&config, &module, format!("{name}: its `init` has not ended")).await)
+            }
+            Err(error @ ModuleError::Run { .. }) if revokes => {
+                Err(self.revoke(&config, &module, error.to_string()).await)
+            }
+            Err(error @ ModuleError::Run { .. }) if restricts => {
                 let trouble = format!(
-                    "{error}; the old version still has what the new policy takes away, until a reload succeeds or the node is restarted"
+                    "{error}; the old version still has what the new policy takes away, until a reload succeeds or its own code gets that policy"
                 );
                 tracing::error!(module = name, "{trouble}");
                 self.status.send_modify(|status| status.trouble = Some(trouble));
-                error
+                Err(error)
             }
             other => other,
-        });
+        };
         if entered.is_ok() {
             self.config = config;
             self.status.send_modify(|status| {
@@ -354,8 +364,23 @@ impl Keeper {
         later
     }
 
-    fn restricts(&self, new: &Module) -> bool {
-        self.running.as_ref().is_some_and(|old| Diff::restricts(old.grant().policy(), new.grant().policy()))
+    /// Ends what runs for a version that has not started. That is tried again like one that has failed.
+    async fn revoke(&mut self, config: &ModuleConfig, module: &Module, why: String) -> ModuleError {
+        let error = ModuleError::Revoked { why };
+        self.http.announce(config.name(), None).await;
+        if let Some(old) = self.running.take() {
+            self.http.remove(&old).await;
+        }
+        if let Some(reactive) = &mut self.reactive {
+            reactive.turn_to(None).await;
+        }
+        self.config = config.clone();
+        self.status.send_modify(|status| {
+            status.turn(State::Restarting);
+            (status.module, status.config) = (Some(module.clone()), Some(config.clone()));
+            status.trouble = Some(error.to_string());
+        });
+        error
     }
 
     /// Puts a version in the place of what runs. Until its `init` has succeeded, that goes on.

@@ -82,7 +82,8 @@ impl Modules {
     }
 
     /// Reads a module's files anew and puts what is there in the place of what runs. The old version answers requests until
-    /// the new one is compiled and its `init` has run, and goes on if either fails.
+    /// the new one is compiled and its `init` has run, and goes on if either fails; but not where the same code gets a policy that takes
+    /// something away.
     /// Requests under way end on the old version; values, counters and what is used of quotas stay.
     ///
     /// # Errors

@@ -340,3 +340,28 @@ async fn a_reload_whose_init_never_ends_gives_way_to_the_next() {
     mended.unwrap();
     site.end().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_module_does_not_keep_a_grant_by_failing_without_it() {
+    let site = Site::new().await;
+    let reactor = site.own("reactor", "reactor", "/own/*");
+    let policy = std::fs::read_to_string(reactor.policy_path()).unwrap() + "files = \"public\"\n";
+    std::fs::write(reactor.policy_path(), &policy).unwrap();
+    std::fs::create_dir(reactor.path.with_extension("public")).unwrap();
+    site.modules.start(reactor.clone()).await.unwrap();
+    site.modules.start(site.module("web", "web", "/*")).await.unwrap();
+    let address = site.modules.listening().await.unwrap();
+    let failing = ModuleConfig { env: env("TRAP_INIT", "1"), ..reactor.clone() };
+    site.modules.replace(failing.clone()).await.unwrap_err();
+    assert_eq!(site.state("reactor"), Some(State::Running), "nothing was taken away");
+
+    std::fs::write(reactor.policy_path(), policy.replace("time = true", "")).unwrap();
+    let error = site.modules.replace(failing).await.unwrap_err();
+    assert!(matches!(error, ModuleError::Revoked { .. }), "{error}");
+    assert_eq!(site.state("reactor"), Some(State::Restarting));
+    assert!(site.notes().await.contains(&"1 shutdown".to_owned()));
+    assert!(get(address, "/own/x").await.starts_with("HTTP/1.1 503"), "its paths are no neighbour's");
+    site.modules.replace(reactor).await.unwrap();
+    assert_eq!(site.state("reactor"), Some(State::Running));
+    site.end().await;
+}

@@ -232,6 +232,7 @@ impl Artifact {
             None => grant,
         };
         let inner = Inner {
+            code: blake3::hash(&self.component),
             grant: Arc::new(grant),
             env,
             args,

@@ -73,6 +73,7 @@ struct Inner {
     /// See [`Surface::overhead`](numax_policy::Surface::overhead).
     overhead: u64,
     cached: bool,
+    code: blake3::Hash,
     engine: Engine,
     exports: Exports,
 }
@@ -108,6 +109,11 @@ impl Module {
     /// Its policy and what its instances share.
     pub fn grant(&self) -> &Arc<ModuleGrant> {
         &self.inner.grant
+    }
+
+    /// Whether the two were loaded from the same bytes.
+    pub fn has_code_of(&self, other: &Module) -> bool {
+        self.inner.code == other.inner.code
     }
 
     /// Whether its compiled code came from the cache.
