@@ -29,7 +29,8 @@ impl Diff {
     /// Whether a module may be allowed less under the new policy: it has lost a grant, or a quota is tighter.
     #[must_use]
     pub fn restricts(old: &Policy, new: &Policy) -> bool {
-        let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec } = new.quotas;
+        let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
+            new.quotas;
         let tighter = |new: Option<u64>, old: Option<u64>| new.unwrap_or(u64::MAX) < old.unwrap_or(u64::MAX);
         // Without one of these the node's own limit counts, which may be lower.
         let may_be = |new: Option<u64>, old: Option<u64>| tighter(new, old) || new.is_none() && old.is_some();
@@ -37,6 +38,7 @@ impl Diff {
             || may_be(memory_max_mb, old.quotas.memory_max_mb)
             || tighter(ops_per_sec, old.quotas.ops_per_sec)
             || tighter(bytes_written_per_sec, old.quotas.bytes_written_per_sec)
+            || tighter(storage_max_mb, old.quotas.storage_max_mb)
             || !beyond(old, new).is_empty()
     }
 }
@@ -105,7 +107,8 @@ fn uncovered<T: ToString>(own: &[T], others: &[T], covers: impl Fn(&T, &T) -> bo
 }
 
 fn settings(policy: &Policy) -> Vec<(&'static str, String)> {
-    let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec } = policy.quotas;
+    let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
+        policy.quotas;
     let Http { reuse, files, routes: _ } = &policy.http;
     let unset = || "unset".to_owned();
     let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
@@ -121,6 +124,7 @@ fn settings(policy: &Policy) -> Vec<(&'static str, String)> {
         ("quotas.memory_max_mb", quota(memory_max_mb)),
         ("quotas.ops_per_sec", quota(ops_per_sec)),
         ("quotas.bytes_written_per_sec", quota(bytes_written_per_sec)),
+        ("quotas.storage_max_mb", quota(storage_max_mb)),
     ]
 }
 

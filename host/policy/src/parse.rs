@@ -267,7 +267,8 @@ fn http(section: &Section<'_>) -> Http {
 }
 
 fn quotas(value: &Value<'_>) -> Quotas {
-    let known = &["cpu_ms_per_run", "memory_max_mb", "ops_per_sec", "bytes_written_per_sec"];
+    let known =
+        &["cpu_ms_per_run", "memory_max_mb", "ops_per_sec", "bytes_written_per_sec", "storage_max_mb"];
     let Some(section) = value.section(known) else { return Quotas::default() };
     let number = |key: &str, most: u64| section.get(key).and_then(|v| v.integer(1..=most));
     Quotas {
@@ -276,5 +277,6 @@ fn quotas(value: &Value<'_>) -> Quotas {
         memory_max_mb: number("memory_max_mb", 4096),
         ops_per_sec: number("ops_per_sec", u64::MAX),
         bytes_written_per_sec: number("bytes_written_per_sec", u64::MAX),
+        storage_max_mb: number("storage_max_mb", u64::MAX),
     }
 }

@@ -67,6 +67,12 @@ impl KeyPattern {
         &self.text
     }
 
+    /// True if it ends with a star.
+    #[must_use]
+    pub fn is_prefix(&self) -> bool {
+        self.prefix
+    }
+
     /// True if some key is covered by both.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {

@@ -95,6 +95,8 @@ pub struct Quotas {
     pub ops_per_sec: Option<u64>,
     /// Bytes of written keys and values a second, over all instances of the module on this node.
     pub bytes_written_per_sec: Option<u64>,
+    /// MiB under the keys that the module may write, whoever has written them.
+    pub storage_max_mb: Option<u64>,
 }
 
 impl Policy {

@@ -46,5 +46,6 @@ pub use planted::Planted;
 pub use random::Random;
 pub use reader::{Mark, Reader};
 pub use replica::{DirLock, Durable, Replica, engine_of, lock};
+pub use rows::stored::Keys;
 pub use seldom::Seldom;
 pub use texts::{Busy, Permit};

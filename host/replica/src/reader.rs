@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use numax_crdt::{NodeId, Origin, VersionVector};
 
-use crate::rows::shared::Shared;
+use crate::rows::{
+    shared::Shared,
+    stored::{Keys, stored},
+};
 
 /// Committed rows, for a [`Draft`](crate::Draft) to read. Cheap to clone; every thread may have one.
 #[derive(Clone)]
@@ -43,6 +46,14 @@ impl Reader {
     /// What this node shows others of what it has.
     pub fn vector(&self) -> VersionVector {
         self.shared.advertised().clone()
+    }
+
+    /// Bytes of the rows under these keys, with their names; they are counted until there are `enough`. Blocks.
+    ///
+    /// # Errors
+    /// When storage cannot be read.
+    pub fn stored(&self, keys: &[Keys], enough: u64) -> Result<u64, numax_store::KvError> {
+        stored(&self.shared, keys, enough)
     }
 
     /// Whether [`Reader::vector`] covers a batch.

@@ -71,6 +71,7 @@ impl Draft {
         (up, down): (u64, u64),
     ) -> Result<(), DraftError> {
         self.may_name(key)?;
+        self.may_add(true)?;
         // A process that has not written yet has no row.
         let origin = self.reader.origin().unwrap_or_default();
         // The head is only touched: the commit reads it.

@@ -84,6 +84,7 @@ impl Draft {
     }
 
     fn kv_write(&mut self, key: &[u8], value: Option<Bytes>) -> Result<(), DraftError> {
+        self.may_add(value.is_some())?;
         let old = self.local.get(key).map_or(Cost::default(), |own| Cost::local(key, own.as_deref()));
         self.usage.replace(old, Cost::local(key, value.as_deref()))?;
         self.local.insert(Bytes::copy_from_slice(key), value);

@@ -49,6 +49,8 @@ pub struct Draft {
     inline: bool,
     /// Whether reserved keys may be named.
     system: bool,
+    /// Whether it takes nothing but removals.
+    full: bool,
     /// What counters go up and down by.
     counters: BTreeMap<(Kind, Key), (u64, u64)>,
     /// What was written to all other values but texts.
@@ -74,6 +76,7 @@ impl Draft {
             writer,
             inline: false,
             system: false,
+            full: false,
             counters: BTreeMap::new(),
             values: BTreeMap::new(),
             moved: BTreeMap::new(),
@@ -95,6 +98,15 @@ impl Draft {
         let result = step(self);
         self.system = before;
         result
+    }
+
+    /// Whether every write but a removal ends with [`DraftError::Full`].
+    pub fn set_full(&mut self, full: bool) {
+        self.full = full;
+    }
+
+    fn may_add(&self, adds: bool) -> Result<(), DraftError> {
+        if self.full && adds { Err(DraftError::Full) } else { Ok(()) }
     }
 
     fn may_name(&self, key: &Key) -> Result<(), DraftError> {
@@ -213,6 +225,9 @@ pub enum DraftError {
     /// Somebody else edits the text. Wait for the turn, admit the permit, and call again: the draft is as before.
     #[error("the text {:?} is being edited by somebody else", .0.key())]
     Busy(Busy),
+    /// See [`Draft::set_full`]. The draft is as before the call.
+    #[error("nothing but removals is taken")]
+    Full,
     /// An argument or the batch is beyond a limit. The draft is as before the call.
     #[error("{0}")]
     Invalid(String),

@@ -131,6 +131,7 @@ impl Draft {
         name: &[u8],
         write: RowWrite,
     ) -> Result<(), DraftError> {
+        self.may_add(write.put.is_some())?;
         let cost = |write: &RowWrite| Cost::row(key.as_bytes(), name, write);
         let old = self.writes(kind, key).get(name).map_or(Cost::default(), cost);
         self.usage.replace(old, cost(&write))?;

@@ -184,6 +184,7 @@ impl Draft {
         grows: bool,
         edit: impl FnOnce(&mut Document) -> Result<(), EditError>,
     ) -> Result<(), DraftError> {
+        self.may_add(grows)?;
         let (open, cost) = self.text_held(key)?;
         let mut new = Cost::text(key.as_bytes(), bytes).plus(cost.without_op());
         let stored = open.stored.saturating_add(new.bytes() as u64);

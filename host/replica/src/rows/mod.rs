@@ -16,5 +16,6 @@ pub(crate) mod shared;
 pub(crate) mod staging;
 pub(crate) mod state;
 pub(crate) mod state_view;
+pub(crate) mod stored;
 pub(crate) mod sum;
 pub(crate) mod view;

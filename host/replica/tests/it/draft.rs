@@ -260,3 +260,45 @@ fn a_turn_holds_a_thousand_texts_and_says_what_they_take() {
     assert!(draft.texts_memory() > 1 << 20);
     assert!(draft.text_clear(&key("one more")).unwrap_err().to_string().contains("commit in between"));
 }
+
+#[test]
+fn a_full_draft_takes_removals_only() {
+    let mut node = Node::new(1);
+    let writes: [fn(&mut Draft) -> Result<(), DraftError>; 5] = [
+        |draft| draft.counter_increment(&key("k"), 1),
+        |draft| draft.map_set(&key("k"), b"f", bytes("v")),
+        |draft| draft.list_insert(&key("k"), &Place::First, bytes("v")).map(drop),
+        |draft| draft.text_insert(&key("k"), 0, "text"),
+        |draft| draft.kv_set(b"k", bytes("v")),
+    ];
+    node.commit(|draft| writes.iter().for_each(|write| write(draft).unwrap()));
+    let mut draft = node.draft();
+    draft.set_full(true);
+    assert!(writes.iter().all(|write| matches!(write(&mut draft), Err(DraftError::Full))));
+    assert!(draft.is_empty());
+    draft.map_remove(&key("k"), b"f").and(draft.text_clear(&key("k"))).and(draft.kv_delete(b"k")).unwrap();
+    assert!(!draft.is_empty());
+}
+
+#[test]
+fn what_is_stored_is_counted_by_keys_and_without_the_reserved_ones() {
+    let mut node = Node::new(1);
+    let value = |thousands: usize| bytes::Bytes::from(vec![0; thousands * 1000]);
+    node.commit(|draft| {
+        for (name, thousands) in [("A", 1), ("a", 2), ("ab", 4), ("__nx/kv/s/", 8)] {
+            draft.as_system(|draft| draft.map_set(&key(name), b"", value(thousands))).unwrap();
+        }
+        draft.kv_set(b"a", value(16)).and(draft.kv_set(b"ab", value(32))).unwrap();
+        (0..600_u32).for_each(|n| draft.set_add(&key("s"), n.to_string().repeat(100).into()).unwrap());
+    });
+    let reader = node.core.reader();
+    let stored = |kind, start: &str, below, enough| {
+        let keys = numax_replica::Keys { kind, start: start.to_owned(), below };
+        reader.stored(&[keys], enough).unwrap() / 1000
+    };
+    let maps = [("", true), ("a", true), ("a", false), ("_", true), ("__nx/kv/s/", true)];
+    assert_eq!(maps.map(|(start, below)| stored(Some(Kind::Map), start, below, u64::MAX)), [7, 6, 2, 0, 8]);
+    assert_eq!([true, false].map(|below| stored(None, "a", below, u64::MAX)), [48, 16]);
+    let [all, enough] = [u64::MAX, 1].map(|enough| stored(Some(Kind::Set), "s", false, enough));
+    assert!((169..200).contains(&all) && enough < all / 2, "{all} {enough}");
+}

@@ -33,6 +33,7 @@ impl From<DraftError> for SessionError {
         match e {
             DraftError::Miss(_) => SessionError::Unavailable("a row could not be read".to_owned()),
             DraftError::Busy(_) => SessionError::Unavailable("the document is being edited".to_owned()),
+            DraftError::Full => SessionError::Quota(e.to_string()),
             DraftError::Invalid(text) | DraftError::NotFound(text) => SessionError::Invalid(text),
             DraftError::Unavailable(text) => SessionError::Unavailable(text),
         }

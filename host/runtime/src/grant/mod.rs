@@ -4,11 +4,13 @@ mod bucket;
 mod error;
 mod locks;
 mod quota;
+mod storage;
 
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use locks::Lock;
 pub use quota::{Quota, QuotaUse};
+pub(crate) use storage::STORES;
 
 use crate::audit::AuditLog;
 use crate::cpu::Processors;
@@ -24,6 +26,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use storage::Storage;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
@@ -65,6 +68,7 @@ pub struct ModuleGrant {
     policy: Policy,
     ops: Option<Bucket>,
     bytes: Option<Bucket>,
+    storage: Option<Arc<Storage>>,
     denied: Mutex<BTreeSet<String>>,
     audit: Option<Arc<AuditLog>>,
     module: Arc<Lasting>,
@@ -133,6 +137,7 @@ impl ModuleGrant {
             lookups: Arc::new(Semaphore::new(LOOKUPS)),
         };
         ModuleGrant {
+            storage: Storage::new(&policy, deterministic.is_some()),
             name,
             policy,
             ops,
@@ -187,6 +192,11 @@ impl ModuleGrant {
     /// What its instances have taken of the node.
     pub(crate) fn held(&self) -> &Held {
         &self.module.held
+    }
+
+    /// Its quota of storage, if it has one.
+    pub(crate) fn storage(&self) -> Option<&Arc<Storage>> {
+        self.storage.as_ref()
     }
 
     /// The processors, as its calls share them.
@@ -368,7 +378,8 @@ impl ModuleGrant {
         }
     }
 
-    pub(crate) fn committed(&self) {
+    pub(crate) fn committed(&self, bytes: usize) {
+        self.storage.iter().for_each(|storage| storage.wrote(bytes));
         self.module.counters.commits.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -391,7 +402,7 @@ mod tests {
         assert_eq!(new.counters(), old.counters());
         let without = grant("").after(&new);
         without.charge(1).unwrap();
-        without.committed();
+        without.committed(0);
         assert_eq!(old.counters().commits, 1);
     }
 

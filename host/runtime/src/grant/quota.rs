@@ -13,6 +13,8 @@ pub enum Quota {
     Ops,
     /// Bytes written a second.
     Bytes,
+    /// What stands under the keys that it may write. Used: when that was last counted.
+    Storage,
     /// Lines of output a second.
     Log,
     /// Streams, timers and other objects that the host has for one instance.
@@ -31,9 +33,9 @@ pub enum Quota {
 
 impl Quota {
     /// All of them.
-    pub const ALL: [Quota; 11] = {
+    pub const ALL: [Quota; 12] = {
         use Quota::*;
-        [Cpu, Memory, Ops, Bytes, Log, Handles, Instances, NodeMemory, Open, Connections, Disk]
+        [Cpu, Memory, Ops, Bytes, Storage, Log, Handles, Instances, NodeMemory, Open, Connections, Disk]
     };
 
     /// Its name, with its unit: the key under `[quotas]`, if it has one.
@@ -43,6 +45,7 @@ impl Quota {
             Quota::Memory => "memory_max_mb",
             Quota::Ops => "ops_per_sec",
             Quota::Bytes => "bytes_written_per_sec",
+            Quota::Storage => "storage_max_mb",
             Quota::Log => "log_lines_per_sec",
             Quota::Handles => "handles",
             Quota::Instances => "instances",
@@ -56,7 +59,9 @@ impl Quota {
     /// What the log says when it is exceeded. Nothing where that ends a run, whose error says it.
     pub(super) fn warning(self) -> Option<&'static str> {
         match self {
-            Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
+            Quota::Ops | Quota::Bytes | Quota::Storage => {
+                Some("writes were refused; see [quotas] in the module's policy")
+            }
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
             Quota::Disk => Some("the disk of a folder is nearly full; make room, or see guests.disk_reserve"),

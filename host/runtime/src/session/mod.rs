@@ -165,7 +165,8 @@ impl Session {
     async fn append(&mut self) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
-        let _room = grant.room_to_commit(open.draft.bytes()).await;
+        let bytes = open.draft.bytes();
+        let _room = grant.room_to_commit(bytes).await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -185,7 +186,7 @@ impl Session {
                 if let Some(batch) = ticket.dot {
                     self.gate.wrote(batch);
                 }
-                self.grant.committed();
+                self.grant.committed(bytes);
                 Ok(())
             }
             Err(e) => Err(self.stopped(&e.to_string())),
@@ -216,7 +217,8 @@ impl Session {
         value: Bytes,
     ) -> Result<bool, RunError> {
         let grant = self.grant.clone();
-        let _room = grant.room_to_commit(field.len() + value.len()).await;
+        let bytes = map.as_bytes().len() + field.len() + value.len();
+        let _room = grant.room_to_commit(bytes).await;
         let Some(open) = &mut self.open else { return Ok(false) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
@@ -226,7 +228,7 @@ impl Session {
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
             self.gate.wrote(batch);
-            self.grant.committed();
+            self.grant.committed(bytes);
         }
         Ok(written)
     }
@@ -369,11 +371,10 @@ impl Session {
     ) -> Result<R, SessionError> {
         let mark = self.begin_step().await?;
         let result = async {
-            let draft = &mut self.open().await?.draft;
             loop {
-                match step(draft) {
+                match step(&mut self.open().await?.draft) {
                     Ok(done) => return Ok(done),
-                    Err(error) => Self::prepare_retry(draft, error).await?,
+                    Err(error) => self.prepare_retry(error).await?,
                 }
             }
         };
@@ -394,7 +395,7 @@ impl Session {
                 (done, step) = self.apart(move |draft| (step(draft), step)).await?;
                 match done {
                     Ok(done) => return Ok(done),
-                    Err(error) => Self::prepare_retry(&mut self.open().await?.draft, error).await?,
+                    Err(error) => self.prepare_retry(error).await?,
                 }
             }
         };
@@ -424,7 +425,10 @@ impl Session {
         self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         // Before the step, which cannot be taken back alone: so the count lags by one write.
         self.count_memory()?;
-        Ok(self.open().await?.reader.mark())
+        let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance());
+        let open = self.open().await?;
+        open.draft.set_full(full);
+        Ok(open.reader.mark())
     }
 
     fn end_step<R>(&mut self, mark: Mark, result: Result<R, SessionError>) -> Result<R, SessionError> {
@@ -463,9 +467,27 @@ impl Session {
         Ok(())
     }
 
+    /// Finds out whether the module may store more.
+    ///
+    /// # Errors
+    /// If it may not.
+    pub(crate) async fn may_store(&mut self) -> Result<(), SessionError> {
+        let Some(storage) = self.grant.storage().cloned() else { return Ok(()) };
+        let open = self.open().await?;
+        open.draft.set_full(false);
+        let room = storage.renew(open.reader.clone()).await;
+        if let Err(SessionError::Quota(_)) = room {
+            self.grant.exceeded(Quota::Storage);
+        }
+        room
+    }
+
     /// Gets what a step has lacked, or gives its error.
-    async fn prepare_retry(draft: &mut Draft, error: DraftError) -> Result<(), SessionError> {
+    async fn prepare_retry(&mut self, error: DraftError) -> Result<(), SessionError> {
+        let draft = &mut self.open().await?.draft;
         match error {
+            // Boxed, since every call holds this future and few modules have the quota.
+            DraftError::Full => Box::pin(self.may_store()).await?,
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());

@@ -3,7 +3,7 @@
 use crate::client::{Client, get};
 use crate::guests::Guest;
 use crate::logs;
-use crate::node::{Node, OPEN, engine_with, load, load_with, new_engine, policy, soon};
+use crate::node::{Node, OPEN, engine_with, key, load, load_with, new_engine, policy, soon};
 use crate::server::{Server, serve_on, serve_with};
 use numax_runtime::session::{Quota, QuotaUse};
 use numax_runtime::{Artifact, Module, ModuleOptions, RunError, Runtime};
@@ -101,6 +101,32 @@ async fn an_open_batch_counts_as_memory() {
     get(server.addr(), "/write?100000").await;
     server.idle().await;
     assert!(matches!(standing(&module, Quota::NodeMemory), QuotaUse { used: Some(0), exceeded: 1.., .. }));
+}
+
+#[tokio::test]
+async fn a_module_stores_no_more_than_its_quota_and_may_remove_to_go_on() {
+    let node = Node::new();
+    let policy = "[capabilities]\nnetwork.serve = true\nmaps = ['m']\n[quotas]\nstorage_max_mb = 1";
+    let module = load(Guest::Web, "quotas-storage", policy);
+    let server = serve_with(&node, vec![module.clone()], |_| {}).await;
+    let status = async |path: String| get(server.addr(), &path).await.status();
+    // Only what stands under its keys counts, whoever has written it.
+    for (map, bytes) in [("m", 500_000), ("more", 1_000_000)] {
+        node.write(|draft| draft.map_set(&key(map), b"", vec![0; bytes].into()).unwrap()).await;
+    }
+    for _ in 0..30 {
+        assert_eq!(status("/store?0".to_owned()).await, 200, "writing over a value takes no more room");
+    }
+    let mut stored = 1;
+    while stored < 20 && status(format!("/store?{stored}")).await == 200 {
+        stored += 1;
+    }
+    assert_eq!(stored, 6);
+    assert!(get(server.addr(), "/store?x").await.text().contains("storage_max_mb = 1"));
+    let full = standing(&module, Quota::Storage);
+    assert!(matches!(full, QuotaUse { used: Some(1..), limit: Some(1), exceeded: 2, .. }), "{full:?}");
+    assert_eq!(get(server.addr(), "/unstore?0").await.text(), "Ok(())");
+    soon("room", async { while status("/store?x".to_owned()).await != 200 {} }).await;
 }
 
 /// Runs a command with so many instances of a core module, on a node with ten places.

@@ -18,11 +18,8 @@ pub(super) use linker::add_to_linker;
 pub(crate) use watcher::{Watcher, WatcherIndices, by_key, is_granted, page, watches};
 
 use crate::error::RunError;
-use crate::grant::SessionError;
+use crate::grant::{STORES as PREFIX, SessionError};
 use wasmtime::component::ResourceTableError;
-
-/// What the keys of all stores begin with.
-const PREFIX: &str = "__nx/kv/";
 
 /// Why a call has no result.
 enum Failure {

@@ -70,6 +70,11 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                     stdout.write(&text).expect("write");
                 }
             }
+            "/store" => match numax::Map("m").set(query, vec![0; 100_000].as_slice()) {
+                Ok(()) => answer(out, 200, ""),
+                Err(error) => answer(out, 507, &error.to_string()),
+            },
+            "/unstore" => answer(out, 200, &format!("{:?}", numax::Map("m").remove(query))),
             "/write" => {
                 let value = vec![0; query.parse().expect("a number")];
                 let error = (0..).find_map(|n| numax::Map("m").set(n.to_string(), value.as_slice()).err());

@@ -1,0 +1,133 @@
+//! `storage_max_mb`: how much may stand under the keys that a module may write.
+//!
+//! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
+//! module's first write, and again whenever it has written a part of what was left.
+
+use super::SessionError;
+use numax_crdt::Kind;
+use numax_policy::{KeyPattern, Policy, Values};
+use numax_replica::{Keys, Reader};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+/// What the keys of all key-value stores begin with.
+pub(crate) const STORES: &str = "__nx/kv/";
+
+/// The rows are counted again after this part of what was left has been written, but after no less than [`LEAST`] of the limit.
+const PART: u64 = 4;
+const LEAST: u64 = 16;
+
+/// A module that has too much is taken at that word for so many times as long as counting took.
+const REST: u32 = 10;
+
+#[derive(Debug)]
+pub(crate) struct Storage {
+    keys: Vec<Keys>,
+    max_mb: u64,
+    /// See [`REST`]. Zero where nothing may hang on how long something takes.
+    rest: u32,
+    /// Bytes that may be written before the next count.
+    allowance: AtomicU64,
+    /// Until when it counts as full. Held while rows are counted.
+    full: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    counted: Mutex<Option<u64>>,
+}
+
+impl Storage {
+    /// None if the policy has no such quota.
+    pub(super) fn new(policy: &Policy, deterministic: bool) -> Option<Arc<Storage>> {
+        Some(Arc::new(Storage {
+            max_mb: policy.quotas().storage_max_mb?,
+            keys: writable(policy),
+            rest: if deterministic { 0 } else { REST },
+            allowance: AtomicU64::new(0),
+            full: Arc::default(),
+            counted: Mutex::default(),
+        }))
+    }
+
+    /// Whether the module may add something without [`Storage::renew`].
+    pub(crate) fn has_allowance(&self) -> bool {
+        self.allowance.load(Ordering::Relaxed) > 0
+    }
+
+    pub(crate) fn wrote(&self, bytes: usize) {
+        let less = |left: u64| Some(left.saturating_sub(bytes as u64));
+        // It fails only where `less` gives none.
+        let _ = self.allowance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+    }
+
+    /// Counts the rows, unless that has just been done.
+    ///
+    /// # Errors
+    /// If there are too many, or storage cannot be read.
+    pub(crate) async fn renew(self: &Arc<Self>, reader: Reader) -> Result<(), SessionError> {
+        let (mut full, storage) = (self.full.clone().lock_owned().await, self.clone());
+        let over = || {
+            let max = self.max_mb;
+            SessionError::Quota(format!(
+                "storage_max_mb = {max}; only removals are taken until less is stored"
+            ))
+        };
+        if self.has_allowance() {
+            return Ok(());
+        }
+        if full.is_some_and(|until| Instant::now() < until) {
+            return Err(over());
+        }
+        // It goes on when the call is dropped, so it has the lock and leaves its result.
+        let counting = tokio::task::spawn_blocking(move || {
+            let (began, limit) = (Instant::now(), storage.max_mb.saturating_mul(1 << 20));
+            let stored = reader.stored(&storage.keys, limit).map_err(|error| error.to_string())?;
+            *storage.counted.lock().unwrap_or_else(PoisonError::into_inner) = Some(stored);
+            let allowance = if stored < limit { ((limit - stored) / PART).max(limit / LEAST) } else { 0 };
+            storage.allowance.store(allowance, Ordering::Relaxed);
+            *full = (allowance == 0).then(|| Instant::now() + storage.rest * began.elapsed());
+            Ok(allowance > 0)
+        });
+        let has_room = counting.await.unwrap_or_else(|error| Err(error.to_string()));
+        if has_room.map_err(SessionError::Unavailable)? { Ok(()) } else { Err(over()) }
+    }
+
+    /// MiB at the last count, which ends at the limit.
+    pub(crate) fn used_mb(&self) -> Option<u64> {
+        self.counted.lock().unwrap_or_else(PoisonError::into_inner).map(|bytes| bytes.div_ceil(1 << 20))
+    }
+}
+
+/// All that a policy lets write, each key once.
+fn writable(policy: &Policy) -> Vec<Keys> {
+    let mut all = Vec::new();
+    for values in Values::ALL {
+        let kind = if let Values::Of(kind) = values { Some(kind) } else { None };
+        let mut patterns: Vec<&KeyPattern> = policy.access(values).write.iter().collect();
+        // Each behind those that cover it.
+        patterns.sort_by_key(|pattern| (pattern.start(), !pattern.is_prefix()));
+        patterns.dedup_by(|later, earlier| earlier.covers(later));
+        let keys = |pattern: &KeyPattern| Keys {
+            kind,
+            start: pattern.start().to_owned(),
+            below: pattern.is_prefix(),
+        };
+        all.extend(patterns.into_iter().map(keys));
+    }
+    for store in policy.stores() {
+        let keys = |kind| Keys { kind: Some(kind), start: format!("{STORES}{store}/"), below: true };
+        all.extend([Kind::Map, Kind::PnCounter].map(keys));
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_that_overlap_are_counted_once() {
+        let policy = "version = 1\n[capabilities]\nlocal = ['ab', 'a', 'a*', 'b', 'a:*', 'bc*', 'b']";
+        let keys = writable(&Policy::parse(policy, "test").unwrap());
+        let keys: Vec<_> = keys.iter().map(|keys| (keys.start.as_str(), keys.below)).collect();
+        assert_eq!(keys, [("a", true), ("b", false), ("bc", true)]);
+    }
+}
