@@ -4,8 +4,6 @@ import (
 	"iter"
 
 	"numax.dev/sdk/internal/bind/numax_runtime_local"
-	"numax.dev/sdk/internal/call"
-	"numax.dev/sdk/internal/wit/types"
 )
 
 // Local is the values of this node alone: durable, ordered, never replicated.
@@ -14,33 +12,31 @@ var Local local
 type local struct{}
 
 // Get is the value of a key; nil when there is none.
-func (local) Get(key string) (Value, error) { return maybe(call.One(numax_runtime_local.Get, key)) }
+func (local) Get(key string) (Value, error) { return maybe(numax_runtime_local.Get(key)) }
 
 // GetMany is the values of several keys.
 func (local) GetMany(keys ...string) ([]Value, error) {
-	return many(func(names []string) ([]Value, error) { return values(call.One(numax_runtime_local.GetMany, names)) }, keys)
+	return many(func(names []string) ([]Value, error) { return values(numax_runtime_local.GetMany(names)) }, keys)
 }
 
 // Contains says whether a key has a value.
-func (local) Contains(key string) (bool, error) { return call.One(numax_runtime_local.Contains, key) }
+func (local) Contains(key string) (bool, error) { return numax_runtime_local.Contains(key) }
 
 // Set writes a value: a string, []byte or JSON(x).
 func (local) Set(key string, x any) error {
-	return keep(x, func(b []byte) (types.Unit, error) { return call.Two(numax_runtime_local.Set, key, b) })
+	return keep(x, func(b []byte) error { return numax_runtime_local.Set(key, b) })
 }
 
 // Remove removes a key; nothing happens when there is none.
-func (local) Remove(key string) error { return call.Done(call.One(numax_runtime_local.Remove, key)) }
+func (local) Remove(key string) error { return numax_runtime_local.Remove(key) }
 
 // Entries walks over keys with their values.
 func (local) Entries(within ...Range) iter.Seq2[Entry, error] {
-	return pages(raw("", within), func(r bounds) (numax_runtime_local.Page, error) { return call.One(numax_runtime_local.Entries, r) }, entry)
+	return pages(raw("", within), numax_runtime_local.Entries, entry)
 }
 
 // Clear removes the keys within a range, or as many as this turn still takes; false when some are left for another turn.
-func (local) Clear(within ...Range) (bool, error) {
-	return call.One(numax_runtime_local.Clear, raw("", within))
-}
+func (local) Clear(within ...Range) (bool, error) { return numax_runtime_local.Clear(raw("", within)) }
 
 // Sweep removes all of a range, in as many turns as it takes.
 func (l local) Sweep(within ...Range) error { return sweep(l.Clear, within) }

@@ -10,7 +10,6 @@ import (
 	pnCounters "numax.dev/sdk/internal/bind/numax_runtime_pn_counters"
 	registers "numax.dev/sdk/internal/bind/numax_runtime_registers"
 	sets "numax.dev/sdk/internal/bind/numax_runtime_sets"
-	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -64,30 +63,26 @@ func count[N uint64 | int64](e types.Tuple2[string, N]) Count[N] { return Count[
 
 // Entries walks over keys with values.
 func (c Counters) Entries(within ...Range) iter.Seq2[Count[uint64], error] {
-	return pages(raw(string(c), within), func(r bounds) (counters.Page, error) { return call.One(counters.Entries, r) }, count)
+	return pages(raw(string(c), within), counters.Entries, count)
 }
 
 // Entries walks over keys with values.
 func (c PnCounters) Entries(within ...Range) iter.Seq2[Count[int64], error] {
-	return pages(raw(string(c), within), func(r bounds) (pnCounters.Page, error) { return call.One(pnCounters.Entries, r) }, count)
+	return pages(raw(string(c), within), pnCounters.Entries, count)
 }
 
 // Entries walks over keys with values.
 func (v Registers) Entries(within ...Range) iter.Seq2[Entry, error] {
-	return pages(raw(string(v), within), func(r bounds) (registers.Page, error) { return call.One(registers.Entries, r) }, entry)
+	return pages(raw(string(v), within), registers.Entries, entry)
 }
 
 // GetMany is the values of these keys.
-func (c Counters) GetMany(keys ...string) ([]uint64, error) {
-	return many(func(names []string) ([]uint64, error) { return call.One(counters.GetMany, names) }, keys)
-}
+func (c Counters) GetMany(keys ...string) ([]uint64, error) { return many(counters.GetMany, keys) }
 
 // GetMany is the values of these keys.
-func (c PnCounters) GetMany(keys ...string) ([]int64, error) {
-	return many(func(names []string) ([]int64, error) { return call.One(pnCounters.GetMany, names) }, keys)
-}
+func (c PnCounters) GetMany(keys ...string) ([]int64, error) { return many(pnCounters.GetMany, keys) }
 
 // GetMany is the values of these keys.
 func (v Registers) GetMany(keys ...string) ([]Value, error) {
-	return many(func(names []string) ([]Value, error) { return values(call.One(registers.GetMany, names)) }, keys)
+	return many(func(names []string) ([]Value, error) { return values(registers.GetMany(names)) }, keys)
 }

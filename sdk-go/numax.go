@@ -62,7 +62,6 @@ import (
 	"numax.dev/sdk/internal/bind/numax_runtime_messaging"
 	"numax.dev/sdk/internal/bind/numax_runtime_turn"
 	"numax.dev/sdk/internal/call"
-	"numax.dev/sdk/internal/wit/types"
 )
 
 // Why a call was refused; for errors.Is.
@@ -119,12 +118,12 @@ func stored(x any) ([]byte, error) {
 }
 
 // keep writes what is stored of x.
-func keep(x any, write func([]byte) (types.Unit, error)) error {
+func keep(x any, write func([]byte) error) error {
 	bytes, err := stored(x)
 	if err != nil {
 		return err
 	}
-	return call.Done(write(bytes))
+	return write(bytes)
 }
 
 // Named is a value or many, to watch and to follow: a Counter, Maps …
@@ -167,7 +166,7 @@ type Peer struct {
 
 // Peers are the other members that this node knows.
 func Peers() ([]Peer, error) {
-	raw, err := call.Value(numax_runtime_cluster.Peers())
+	raw, err := numax_runtime_cluster.Peers()
 	peers := make([]Peer, len(raw))
 	for i, p := range raw {
 		peers[i] = PeerOf(p)
@@ -183,14 +182,14 @@ func PeerOf(p numax_runtime_cluster.Peer) Peer {
 
 // Publish sends a message when the turn is committed, to the members reachable now.
 func Publish(topic string, payload any) error {
-	return keep(payload, func(b []byte) (types.Unit, error) { return call.Two(numax_runtime_messaging.Publish, topic, b) })
+	return keep(payload, func(b []byte) error { return numax_runtime_messaging.Publish(topic, b) })
 }
 
 // Follow streams these values to who asked, when the answer is a success: all first, then what changes. Not in this version of
 // the host.
 func Follow(values Named) error {
 	family, keys := values.Pattern()
-	return call.Done(call.Three(numax_runtime_live.Follow, family, keys, false))
+	return numax_runtime_live.Follow(family, keys, false)
 }
 
 // inTurn leaves room for ten writes for each item.

@@ -6,7 +6,6 @@ import (
 
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
 	"numax.dev/sdk/internal/bind/numax_runtime_turn"
-	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -88,12 +87,10 @@ func entry(e types.Tuple2[string, []uint8]) Entry { return Entry{e.F0, e.F1} }
 
 func same(text string) string { return text }
 
-type keyPage = types.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error]
-
 // keys lists the keys of a family that begin so.
-func keys(list func(numax_runtime_common.Range) keyPage, prefix string, within []Range) iter.Seq2[string, error] {
+func keys(list func(bounds) (numax_runtime_common.KeyPage, error), prefix string, within []Range) iter.Seq2[string, error] {
 	return pages(raw(prefix, within), func(r bounds) (page[string], error) {
-		got, err := call.One(list, r)
+		got, err := list(r)
 		return page[string]{got.Keys, got.Next}, err
 	}, same)
 }

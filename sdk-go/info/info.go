@@ -1,10 +1,7 @@
 // Package info is about this module and its node.
 package info
 
-import (
-	"numax.dev/sdk/internal/bind/numax_runtime_info"
-	"numax.dev/sdk/internal/call"
-)
+import "numax.dev/sdk/internal/bind/numax_runtime_info"
 
 // Name is the module's name, the same on every node that runs it under this name.
 func Name() string { return numax_runtime_info.Name() }
@@ -13,4 +10,4 @@ func Name() string { return numax_runtime_info.Name() }
 func Grants() []string { return numax_runtime_info.Grants() }
 
 // Node is the id of the node that it runs on.
-func Node() (string, error) { return call.Value(numax_runtime_info.Node()) }
+func Node() (string, error) { return numax_runtime_info.Node() }

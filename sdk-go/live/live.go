@@ -5,25 +5,22 @@ package live
 import (
 	"numax.dev/sdk"
 	"numax.dev/sdk/internal/bind/numax_runtime_live"
-	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
 
 // News streams what changes in these values from now on.
 func News(values numax.Named) error {
 	family, keys := values.Pattern()
-	return call.Done(call.Three(numax_runtime_live.Follow, family, keys, true))
+	return numax_runtime_live.Follow(family, keys, true)
 }
 
 // Edit makes the WebSocket an editor of this document, under this name. Without write it may read.
 func Edit(doc numax.Doc, write bool, name string) error {
-	return call.Done(call.Three(numax_runtime_live.Edit, string(doc), write, name))
+	return numax_runtime_live.Edit(string(doc), write, name)
 }
 
 // Listen passes on what modules publish on these topics. With send, what the browser sends becomes a POST to the same address.
-func Listen(topics string, send bool) error {
-	return call.Done(call.Two(numax_runtime_live.Listen, topics, send))
-}
+func Listen(topics string, send bool) error { return numax_runtime_live.Listen(topics, send) }
 
 // Recheck has the request asked again when this value changes, or this entry of it.
 func Recheck(value numax.Named, entry ...string) error {
@@ -32,5 +29,5 @@ func Recheck(value numax.Named, entry ...string) error {
 	if len(entry) > 0 {
 		one = types.Some(entry[0])
 	}
-	return call.Done(call.Three(numax_runtime_live.Recheck, family, key, one))
+	return numax_runtime_live.Recheck(family, key, one)
 }

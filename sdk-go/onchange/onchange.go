@@ -8,7 +8,6 @@ import (
 	_ "numax.dev/sdk/internal/bind/exports/change"
 	_ "numax.dev/sdk/internal/bind/exports/lifecycle"
 	"numax.dev/sdk/internal/bind/numax_runtime_changes"
-	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/guest"
 )
 
@@ -16,9 +15,7 @@ import (
 func Watch(values numax.Named, f func([]numax.Change) error) {
 	family, keys := values.Pattern()
 	prefix, many := strings.CutSuffix(keys, "*")
-	guest.Here.Asks = append(guest.Here.Asks, func() error {
-		return call.Done(call.Two(numax_runtime_changes.Watch, family, keys))
-	})
+	guest.Here.Asks = append(guest.Here.Asks, func() error { return numax_runtime_changes.Watch(family, keys) })
 	guest.Here.Changes = append(guest.Here.Changes, func(all []numax_runtime_changes.Change) error {
 		var its []numax.Change
 		for _, c := range all {

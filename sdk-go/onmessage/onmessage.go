@@ -8,15 +8,12 @@ import (
 	_ "numax.dev/sdk/internal/bind/exports/lifecycle"
 	_ "numax.dev/sdk/internal/bind/exports/message"
 	"numax.dev/sdk/internal/bind/numax_runtime_messaging"
-	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/guest"
 )
 
 // Subscribe has f called for messages on these topics: * stands for one segment, a last > for the rest.
 func Subscribe(topics string, f func(numax.Message) error) {
-	guest.Here.Asks = append(guest.Here.Asks, func() error {
-		return call.Done(call.One(numax_runtime_messaging.Subscribe, topics))
-	})
+	guest.Here.Asks = append(guest.Here.Asks, func() error { return numax_runtime_messaging.Subscribe(topics) })
 	guest.Here.Messages = append(guest.Here.Messages, func(m numax_runtime_messaging.Message) error {
 		if !fits(strings.Split(topics, "."), strings.Split(m.Topic, ".")) {
 			return nil

@@ -10,16 +10,15 @@ import (
 	"numax.dev/sdk/internal/bind/numax_runtime_timers"
 	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/guest"
-	"numax.dev/sdk/internal/wit/types"
 )
 
 // Every has f called on every node that runs the module, so long after its last call has ended; at most every millisecond.
 func Every(period time.Duration, f func() error) {
-	add(fmt.Sprintf("every %v", period), f, func(name string) (types.Unit, error) {
+	add(fmt.Sprintf("every %v", period), f, func(name string) error {
 		if period.Milliseconds() >= 1<<32 {
-			return types.Unit{}, call.Invalid("a period has at most 49 days; take Cron")
+			return call.Invalid("a period has at most 49 days; take Cron")
 		}
-		return call.Two(numax_runtime_timers.Every, name, uint32(max(period.Milliseconds(), 1)))
+		return numax_runtime_timers.Every(name, uint32(max(period.Milliseconds(), 1)))
 	})
 }
 
@@ -32,13 +31,11 @@ func CronEverywhere(expression string, f func() error) {
 }
 
 func cron(expression string, f func() error, scope numax_runtime_timers.Scope) {
-	add(expression, f, func(name string) (types.Unit, error) {
-		return call.Three(numax_runtime_timers.Cron, name, expression, scope)
-	})
+	add(expression, f, func(name string) error { return numax_runtime_timers.Cron(name, expression, scope) })
 }
 
-func add(when string, f func() error, ask func(name string) (types.Unit, error)) {
+func add(when string, f func() error, ask func(name string) error) {
 	name := fmt.Sprintf("%s (%d)", when, len(guest.Here.Timers)+1)
 	guest.Here.Timers = append(guest.Here.Timers, guest.Timer{Name: name, Call: f})
-	guest.Here.Asks = append(guest.Here.Asks, func() error { return call.Done(ask(name)) })
+	guest.Here.Asks = append(guest.Here.Asks, func() error { return ask(name) })
 }

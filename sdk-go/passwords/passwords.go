@@ -16,7 +16,7 @@ func Hash(password string) (string, error) {
 	if !utf8.ValidString(password) {
 		return "", errNoText
 	}
-	return call.One(numax_runtime_passwords.Hash, password)
+	return numax_runtime_passwords.Hash(password)
 }
 
 // Verify says whether this is the password of a hash. What is no hash is numax.ErrInvalid.
@@ -24,5 +24,5 @@ func Verify(password, hash string) (bool, error) {
 	if !utf8.ValidString(password) {
 		return false, errNoText
 	}
-	return call.Two(numax_runtime_passwords.Verify, password, hash)
+	return numax_runtime_passwords.Verify(password, hash)
 }

@@ -1,14 +1,11 @@
 // Package turn locks, commits and takes back turns by hand.
 package turn
 
-import (
-	"numax.dev/sdk/internal/bind/numax_runtime_turn"
-	"numax.dev/sdk/internal/call"
-)
+import "numax.dev/sdk/internal/bind/numax_runtime_turn"
 
 // LockHere holds the lock of this name until the turn ends: who reads, decides and writes takes it first. Other nodes are not
 // asked. ErrUnavailable after 10 s, and when two wait for each other.
-func LockHere(name string) error { return call.Done(call.One(numax_runtime_turn.LockHere, name)) }
+func LockHere(name string) error { return numax_runtime_turn.LockHere(name) }
 
 // Commit ends the turn and begins another.
 func Commit() { numax_runtime_turn.Commit() }

@@ -1,4 +1,4 @@
-// Package call makes calls of the host with Go's values and errors.
+// Package call has the errors of calls of the host, and what the generated bindings make them with.
 package call
 
 import (
@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	"numax.dev/sdk/internal/bind/numax_runtime_lists"
 	"numax.dev/sdk/internal/wit/types"
 )
 
@@ -33,43 +32,8 @@ func Invalid(format string, values ...any) error {
 	return &Error{ErrInvalid, fmt.Sprintf(format, values...)}
 }
 
-type result[T any] = types.Result[T, numax_runtime_common.Error]
-
-// One calls f with an argument that the host can take.
-func One[A, T any](f func(A) result[T], a A) (T, error) {
-	return checked(func() result[T] { return f(a) }, a)
-}
-
-// Two is One for two arguments.
-func Two[A, B, T any](f func(A, B) result[T], a A, b B) (T, error) {
-	return checked(func() result[T] { return f(a, b) }, a, b)
-}
-
-// Three is One for three arguments.
-func Three[A, B, C, T any](f func(A, B, C) result[T], a A, b B, c C) (T, error) {
-	return checked(func() result[T] { return f(a, b, c) }, a, b, c)
-}
-
-// Four is One for four arguments.
-func Four[A, B, C, D, T any](f func(A, B, C, D) result[T], a A, b B, c C, d D) (T, error) {
-	return checked(func() result[T] { return f(a, b, c, d) }, a, b, c, d)
-}
-
-// Done is the error of a call that has no other answer.
-func Done(_ types.Unit, err error) error { return err }
-
-func checked[T any](f func() result[T], arguments ...any) (T, error) {
-	for _, argument := range arguments {
-		if err := text(argument); err != nil {
-			var none T
-			return none, err
-		}
-	}
-	return Value(f())
-}
-
 // Value is a result's value or error.
-func Value[T any](r result[T]) (T, error) {
+func Value[T any](r types.Result[T, numax_runtime_common.Error]) (T, error) {
 	if r.IsOk() {
 		return r.Ok(), nil
 	}
@@ -86,29 +50,41 @@ func Value[T any](r result[T]) (T, error) {
 	}
 }
 
-// text is an error if an argument has a string that is not UTF-8: such a one would end the instance at the border.
-func text(argument any) error {
-	switch x := argument.(type) {
-	case string:
+// Catch is deferred by calls of a node in memory, which refuses by a panic.
+func Catch(err *error) {
+	switch e := recover().(type) {
+	case nil:
+	case *Error:
+		*err = e
+	default:
+		panic(e)
+	}
+}
+
+// Check is an error if an argument has a string that is not UTF-8: such a one would end the instance at the border.
+func Check(arguments ...any) (err error) {
+	for _, argument := range arguments {
+		switch x := argument.(type) {
+		case string:
+			err = text(x)
+		case []string:
+			err = text(x...)
+		case types.Option[string]:
+			err = text(x.SomeOr(""))
+		case numax_runtime_common.Range:
+			err = text(x.Prefix, x.After.SomeOr(""), x.Before.SomeOr(""))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func text(strings ...string) error {
+	for _, x := range strings {
 		if !utf8.ValidString(x) {
 			return Invalid("%q must be Unicode text; it is not UTF-8", x)
-		}
-	case []string:
-		for _, one := range x {
-			if err := text(one); err != nil {
-				return err
-			}
-		}
-	case types.Option[string]:
-		return text(x.SomeOr(""))
-	case numax_runtime_common.Range:
-		return errors.Join(text(x.Prefix), text(x.After), text(x.Before))
-	case numax_runtime_lists.Place:
-		switch x.Tag() {
-		case numax_runtime_lists.PlaceBefore:
-			return text(x.Before())
-		case numax_runtime_lists.PlaceBehind:
-			return text(x.Behind())
 		}
 	}
 	return nil

@@ -23,44 +23,11 @@ import (
 	registers "numax.dev/sdk/internal/bind/numax_runtime_registers"
 	sets "numax.dev/sdk/internal/bind/numax_runtime_sets"
 	turn "numax.dev/sdk/internal/bind/numax_runtime_turn"
+	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
 
-type (
-	result[T any] = types.Result[T, common.Error]
-	bounds        = common.Range
-	unit          = types.Unit
-)
-
-// answer is what f returns, or the error that it ended with.
-func answer[T any](f func() T) (r result[T]) {
-	defer func() {
-		switch e := recover().(type) {
-		case nil:
-		case common.Error:
-			r = types.Err[T, common.Error](e)
-		default:
-			panic(e)
-		}
-	}()
-	return types.Ok[T, common.Error](f())
-}
-
-func one[A, T any](f func(A) T) func(A) result[T] {
-	return func(a A) result[T] { return answer(func() T { return f(a) }) }
-}
-
-func two[A, B, T any](f func(A, B) T) func(A, B) result[T] {
-	return func(a A, b B) result[T] { return answer(func() T { return f(a, b) }) }
-}
-
-func three[A, B, C, T any](f func(A, B, C) T) func(A, B, C) result[T] {
-	return func(a A, b B, c C) result[T] { return answer(func() T { return f(a, b, c) }) }
-}
-
-func four[A, B, C, D, T any](f func(A, B, C, D) T) func(A, B, C, D) result[T] {
-	return func(a A, b B, c C, d D) result[T] { return answer(func() T { return f(a, b, c, d) }) }
-}
+type bounds = common.Range
 
 func each[T any](get func(string) T) func([]string) []T {
 	return func(keys []string) []T {
@@ -82,13 +49,11 @@ func single[T any](f func(key, entry string) T) func(string) T {
 	return func(key string) T { return f(key, "") }
 }
 
-func noYjs[T any]() T {
-	panic(common.MakeErrorUnavailable("a node in memory has no Yjs updates; test with numax run"))
-}
+var noYjs = &call.Error{Kind: call.ErrUnavailable, Detail: "a node in memory has no Yjs updates; test with numax run"}
 
-func follow(name, keys string) unit {
+func follow(name, keys string) {
 	family(name).row(keys, "")
-	return require(Here.Serving, "no request is being served")
+	require(Here.Serving, "no request is being served")
 }
 
 // salted differs each time like the host's hashes, and protects nothing.
@@ -101,78 +66,80 @@ func init() {
 	const counter, pn, register, own, fields, set family = "counters", "pn-counters", "registers", "local", "maps", "sets"
 
 	count := func(key string) uint64 { return counter.sum(key, 0, math.MaxUint64).Uint64() }
-	counters.Get, counters.GetMany = one(count), one(each(count))
-	counters.Increment = two(counter.add("+"))
-	counters.Entries = one(func(r bounds) counters.Page { return pairs(counter.keysIn(r), count) })
+	counters.Memory.Get, counters.Memory.GetMany = count, each(count)
+	counters.Memory.Increment = counter.add("+")
+	counters.Memory.Entries = func(r bounds) counters.Page { return pairs(counter.keysIn(r), count) }
 
 	balance := func(key string) int64 { return pn.sum(key, math.MinInt64, math.MaxInt64).Int64() }
-	pnCounters.Get, pnCounters.GetMany = one(balance), one(each(balance))
-	pnCounters.Increment, pnCounters.Decrement = two(pn.add("+")), two(pn.add("-"))
-	pnCounters.Entries = one(func(r bounds) pnCounters.Page { return pairs(pn.keysIn(r), balance) })
+	pnCounters.Memory.Get, pnCounters.Memory.GetMany = balance, each(balance)
+	pnCounters.Memory.Increment, pnCounters.Memory.Decrement = pn.add("+"), pn.add("-")
+	pnCounters.Memory.Entries = func(r bounds) pnCounters.Page { return pairs(pn.keysIn(r), balance) }
 
-	registers.Get, registers.GetMany = one(single(register.get)), one(each(single(register.get)))
-	registers.Contains, registers.Remove = one(single(register.contains)), one(single(register.remove))
-	registers.Set = two(func(key string, value []byte) unit { return register.set(key, "", value) })
-	registers.SetDefault = two(func(key string, value []byte) unit { return register.setDefault(key, "", value) })
-	registers.Entries = one(func(r bounds) registers.Page { return pairs(register.keysIn(r), single(register.read)) })
+	registers.Memory.Get, registers.Memory.GetMany = single(register.get), each(single(register.get))
+	registers.Memory.Contains, registers.Memory.Remove = single(register.contains), register.removeKey
+	registers.Memory.Set = func(key string, value []byte) { register.set(key, "", value) }
+	registers.Memory.SetDefault = func(key string, value []byte) { register.setDefault(key, "", value) }
+	registers.Memory.Entries = func(r bounds) registers.Page { return pairs(register.keysIn(r), single(register.read)) }
 
-	local.Get, local.GetMany = one(single(own.get)), one(each(single(own.get)))
-	local.Contains, local.Remove = one(single(own.contains)), one(single(own.remove))
-	local.Set = two(func(key string, value []byte) unit { return own.set(key, "", value) })
-	local.Entries = one(func(r bounds) local.Page { return pairs(own.keysIn(r), single(own.read)) })
-	local.Clear = one(func(r bounds) bool { return removeAll(own.keysIn(r), single(own.remove)) })
+	local.Memory.Get, local.Memory.GetMany = single(own.get), each(single(own.get))
+	local.Memory.Contains, local.Memory.Remove = single(own.contains), own.removeKey
+	local.Memory.Set = func(key string, value []byte) { own.set(key, "", value) }
+	local.Memory.Entries = func(r bounds) local.Page { return pairs(own.keysIn(r), single(own.read)) }
+	local.Memory.Clear = func(r bounds) bool { return removeAll(own.keysIn(r), own.removeKey) }
 
-	maps.Get, maps.Contains = two(fields.get), two(fields.contains)
-	maps.GetMany = two(func(key string, names []string) []types.Option[[]byte] { return each(of(key, fields.get))(names) })
-	maps.Set, maps.SetDefault, maps.Remove = three(fields.set), three(fields.setDefault), two(fields.remove)
-	maps.Size, maps.Clear, maps.Keys = one(fields.size), two(fields.clear), one(fields.keys)
-	maps.Entries = two(func(key string, r bounds) maps.Page { return pairs(fields.namesIn(key, r), of(key, fields.read)) })
+	maps.Memory.Get, maps.Memory.Contains = fields.get, fields.contains
+	maps.Memory.GetMany = func(key string, names []string) []types.Option[[]byte] { return each(of(key, fields.get))(names) }
+	maps.Memory.Set, maps.Memory.SetDefault, maps.Memory.Remove = fields.set, fields.setDefault, fields.remove
+	maps.Memory.Size, maps.Memory.Clear, maps.Memory.Keys = fields.size, fields.clear, fields.keys
+	maps.Memory.Entries = func(key string, r bounds) maps.Page { return pairs(fields.namesIn(key, r), of(key, fields.read)) }
 
-	sets.Add = two(func(key, element string) unit { return set.set(key, element, nil) })
-	sets.Contains, sets.Remove = two(set.contains), two(set.remove)
-	sets.Size, sets.Clear, sets.Keys = one(set.size), two(set.clear), one(set.keys)
-	sets.Entries = two(func(key string, r bounds) sets.Page { return first(set.namesIn(key, r)) })
+	sets.Memory.Add = func(key, element string) { set.set(key, element, nil) }
+	sets.Memory.Contains, sets.Memory.Remove = set.contains, set.remove
+	sets.Memory.Size, sets.Memory.Clear, sets.Memory.Keys = set.size, set.clear, set.keys
+	sets.Memory.Entries = func(key string, r bounds) sets.Page { return first(set.namesIn(key, r)) }
 
-	lists.Insert, lists.Get, lists.Remove = three(insert), two(byID(list.get)), two(byID(list.remove))
-	lists.Move = three(func(key, id string, where lists.Place) unit {
-		return moves.set(key, present(key, id), []byte(position(key, where)))
-	})
-	lists.Set = three(func(key, id string, value []byte) unit { return list.set(key, present(key, id), value) })
-	lists.Size, lists.Clear, lists.Keys = one(list.size), two(list.clear), one(list.keys)
-	lists.Entries = two(func(key string, r bounds) lists.Page { return pairs(list.namesIn(key, r), of(key, list.read)) })
+	lists.Memory.Insert = insert
+	lists.Memory.Get = func(key, id string) types.Option[[]byte] { return list.get(key, wellFormed(id)) }
+	lists.Memory.Remove = func(key, id string) { list.remove(key, wellFormed(id)) }
+	lists.Memory.Move = func(key, id string, where lists.Place) {
+		moves.set(key, present(key, id), []byte(position(key, where)))
+	}
+	lists.Memory.Set = func(key, id string, value []byte) { list.set(key, present(key, id), value) }
+	lists.Memory.Size, lists.Memory.Clear, lists.Memory.Keys = list.size, list.clear, list.keys
+	lists.Memory.Entries = func(key string, r bounds) lists.Page { return pairs(list.namesIn(key, r), of(key, list.read)) }
 
-	docs.Get, docs.Json, docs.Set, docs.Keys = two(text), one(docJSON), three(setText), one(doc.keys)
-	docs.Insert = four(func(key, part string, index uint32, chunk string) unit { return edit(key, part, index, 0, chunk) })
-	docs.Remove = four(func(key, part string, index, length uint32) unit { return edit(key, part, index, length, "") })
-	docs.Clear = one(func(key string) unit { return setText(key, "text", "") })
-	docs.StateVector = one(func(string) []byte { return noYjs[[]byte]() })
-	docs.Diff = two(func(string, types.Option[[]byte]) []byte { return noYjs[[]byte]() })
-	docs.ApplyUpdate = two(func(string, []byte) unit { return noYjs[unit]() })
+	docs.Memory.Get, docs.Memory.Json, docs.Memory.Set, docs.Memory.Keys = text, docJSON, setText, doc.keys
+	docs.Memory.Insert = func(key, part string, index uint32, chunk string) { edit(key, part, index, 0, chunk) }
+	docs.Memory.Remove = func(key, part string, index, length uint32) { edit(key, part, index, length, "") }
+	docs.Memory.Clear = func(key string) { setText(key, "text", "") }
+	docs.Memory.StateVector = func(string) []byte { panic(noYjs) }
+	docs.Memory.Diff = func(string, types.Option[[]byte]) []byte { panic(noYjs) }
+	docs.Memory.ApplyUpdate = func(string, []byte) { panic(noYjs) }
 
 	// One call at a time runs on nodes in memory, so a lock is always free.
-	turn.LockHere = one(func(string) unit { return unit{} })
-	turn.Commit = func() { Here.Commit() }
-	turn.Rollback = func() { Here.Rollback() }
+	turn.Memory.LockHere = func(string) {}
+	turn.Memory.Commit = func() { Here.Commit() }
+	turn.Memory.Rollback = func() { Here.Rollback() }
 
-	messaging.Publish = two(func(topic string, payload []byte) unit {
+	messaging.Memory.Publish = func(topic string, payload []byte) {
 		require(len(payload) <= 64<<10, "a payload has at most 65536 bytes")
-		return family("messaging").set(topic, "", payload)
-	})
+		family("messaging").set(topic, "", payload)
+	}
 
-	live.Follow = three(func(family, keys string, _ bool) unit { return follow(family, keys) })
-	live.Edit = three(func(key string, _ bool, _ string) unit { return follow("docs", key) })
-	live.Listen = two(func(topics string, _ bool) unit { return follow("messaging", topics) })
-	live.Recheck = three(func(family, key string, _ types.Option[string]) unit { return follow(family, key) })
+	live.Memory.Follow = func(family, keys string, _ bool) { follow(family, keys) }
+	live.Memory.Edit = func(key string, _ bool, _ string) { follow("docs", key) }
+	live.Memory.Listen = func(topics string, _ bool) { follow("messaging", topics) }
+	live.Memory.Recheck = func(family, key string, _ types.Option[string]) { follow(family, key) }
 
-	info.Name = func() string { return "test" }
-	info.Grants = func() []string { return nil }
-	info.Node = func() result[string] { return types.Ok[string, common.Error](Here.ID) }
+	info.Memory.Name = func() string { return "test" }
+	info.Memory.Grants = func() []string { return nil }
+	info.Memory.Node = func() string { return Here.ID }
 	alive := func(id string) cluster.Peer { return cluster.Peer{Id: id, State: cluster.PeerStateAlive} }
-	cluster.Peers = func() result[[]cluster.Peer] { return one(each(alive))(Here.Peers) }
+	cluster.Memory.Peers = func() []cluster.Peer { return each(alive)(Here.Peers) }
 
-	passwords.Hash = one(func(password string) string { return salted(password, rand.Text()) })
-	passwords.Verify = two(func(password, hash string) bool {
+	passwords.Memory.Hash = func(password string) string { return salted(password, rand.Text()) }
+	passwords.Memory.Verify = func(password, hash string) bool {
 		require(strings.HasPrefix(hash, "$test$"), "this is no hash of a node in memory")
 		return salted(password, strings.Split(hash, "$")[2]) == hash
-	})
+	}
 }

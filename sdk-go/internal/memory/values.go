@@ -14,17 +14,17 @@ import (
 
 	common "numax.dev/sdk/internal/bind/numax_runtime_common"
 	lists "numax.dev/sdk/internal/bind/numax_runtime_lists"
+	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
 
 const maxName, maxValue, maxPage, maxOperations, maxBytes = 8 << 10, 1 << 20, 10_000, 10_000, 4 << 20
 
-// require ends the call as invalid unless something is so: by a panic, which answer catches.
-func require(so bool, format string, values ...any) unit {
+// require ends the call as invalid unless something is so: by a panic, which the bindings catch.
+func require(so bool, format string, values ...any) {
 	if !so {
-		panic(common.MakeErrorInvalid(fmt.Sprintf(format, values...)))
+		panic(call.Invalid(format, values...))
 	}
-	return unit{}
 }
 
 // family has values with entries. A register is a map of one field.
@@ -33,7 +33,7 @@ type family string
 // row is the entries of a value, if a call with these names may be made.
 func (f family) row(key, entry string) map[string][]*write {
 	if slices.Contains(Here.Denied, string(f)) {
-		panic(common.MakeErrorDenied(fmt.Sprintf("%s = [%q]", f, key)))
+		panic(&call.Error{Kind: call.ErrDenied, Detail: fmt.Sprintf("%s = [%q]", f, key)})
 	}
 	require(!strings.HasPrefix(key, "__nx/"), "keys that begin with __nx/ are reserved")
 	require(max(len(key), len(entry)) <= maxName, "a name has at most %d bytes", maxName)
@@ -41,7 +41,7 @@ func (f family) row(key, entry string) map[string][]*write {
 }
 
 // write writes within the turn's limits, to which only the last write of an entry counts.
-func (f family) write(key, entry string, value []byte, time int64) unit {
+func (f family) write(key, entry string, value []byte, time int64) {
 	f.row(key, entry)
 	require(len(value) <= maxValue, "a value has at most %d bytes", maxValue)
 	slot, own := [3]string{string(f), key, entry}, len(key)+len(entry)+len(value)
@@ -50,7 +50,6 @@ func (f family) write(key, entry string, value []byte, time int64) unit {
 	require(total <= maxBytes && (again || len(Here.sizes) < maxOperations), "batch too large: write the rest in another turn")
 	Here.sizes[slot], Here.bytes = own, total
 	Here.write(row{f, key}, entry, value, time)
-	return unit{}
 }
 
 func (f family) get(key, entry string) types.Option[[]byte] {
@@ -65,23 +64,23 @@ func (f family) contains(key, entry string) bool { return f.get(key, entry).IsSo
 func (f family) names(key string) []string       { return slices.Sorted(maps.Keys(f.row(key, ""))) }
 func (f family) size(key string) uint64          { return uint64(len(f.row(key, ""))) }
 
-func (f family) set(key, entry string, value []byte) unit {
-	return f.write(key, entry, append([]byte{}, value...), Here.time())
+func (f family) set(key, entry string, value []byte) {
+	f.write(key, entry, append([]byte{}, value...), Here.time())
 }
 
-func (f family) setDefault(key, entry string, value []byte) unit {
-	if f.contains(key, entry) {
-		return unit{}
-	}
-	return f.write(key, entry, append([]byte{}, value...), -1)
-}
-
-func (f family) remove(key, entry string) unit {
+func (f family) setDefault(key, entry string, value []byte) {
 	if !f.contains(key, entry) {
-		return unit{}
+		f.write(key, entry, append([]byte{}, value...), -1)
 	}
-	return f.write(key, entry, nil, Here.time())
 }
+
+func (f family) remove(key, entry string) {
+	if f.contains(key, entry) {
+		f.write(key, entry, nil, Here.time())
+	}
+}
+
+func (f family) removeKey(key string) { f.remove(key, "") }
 
 // within is what lies within a range; stands says where a name is in the order.
 func within(names []string, r bounds, stands func(string) string) []string {
@@ -146,21 +145,26 @@ func (f family) keys(r bounds) common.KeyPage {
 }
 
 // removeAll removes these, as far as the turn goes.
-func removeAll(names []string, remove func(string) unit) bool { return one(each(remove))(names).IsOk() }
+func removeAll(names []string, remove func(string)) (done bool) {
+	defer call.Catch(new(error))
+	for _, name := range names {
+		remove(name)
+	}
+	return true
+}
 
 func (f family) clear(key string, r bounds) bool {
-	return removeAll(f.namesIn(key, r), of(key, f.remove))
+	return removeAll(f.namesIn(key, r), func(name string) { f.remove(key, name) })
 }
 
 // add counts: a counter has an entry for what each node added, and one for what it took away.
-func (f family) add(sign string) func(string, uint64) unit {
-	return func(key string, by uint64) unit {
+func (f family) add(sign string) func(string, uint64) {
+	return func(key string, by uint64) {
 		total := new(big.Int).SetBytes(f.read(key, sign+Here.ID))
 		require(total.Add(total, new(big.Int).SetUint64(by)).IsUint64(), "a node counts up to 2^64-1")
-		if by == 0 {
-			return unit{}
+		if by > 0 {
+			f.set(key, sign+Here.ID, total.Bytes())
 		}
-		return f.set(key, sign+Here.ID, total.Bytes())
 	}
 }
 
@@ -181,18 +185,13 @@ func (f family) sum(key string, least int64, most uint64) *big.Int {
 // An element of a list stands at its id, unless it has an entry in moves. A text is a list of characters.
 const list, moves, doc family = "lists", "moves", "docs"
 
-func stands(key, id string) string {
+// wellFormed refuses what has not the form of an id.
+func wellFormed(id string) string {
 	require(id != "" && len(id)%20 == 0 && strings.Trim(id, "0123456789abcdef") == "", "%q is no id of an element", id)
-	return cmp.Or(string(moves.read(key, id)), id)
+	return id
 }
 
-// byID refuses what has not the form of an id.
-func byID[T any](f func(key, id string) T) func(key, id string) T {
-	return func(key, id string) T {
-		stands(key, id)
-		return f(key, id)
-	}
-}
+func stands(key, id string) string { return cmp.Or(string(moves.read(key, wellFormed(id))), id) }
 
 func position(key string, where lists.Place) string {
 	var low, high string
@@ -237,7 +236,7 @@ func docJSON(key string) string {
 	return fmt.Sprintf(`{"text":[{"insert":%s}]}`, quoted)
 }
 
-func splice(key string, start, end int, chunk string) unit {
+func splice(key string, start, end int, chunk string) {
 	require(len(chunk) <= maxValue, "an edit has at most %d bytes", maxValue)
 	taken := slices.Concat([]string{""}, doc.names(key), []string{""})
 	for _, at := range taken[start+1 : end+1] {
@@ -248,21 +247,20 @@ func splice(key string, start, end int, chunk string) unit {
 		at = Here.position(at, taken[end+1])
 		Here.write(row{doc, key}, at, []byte(string(character)), Here.time())
 	}
-	return unit{}
 }
 
 // edit splices by UTF-16 units.
-func edit(key, part string, index, length uint32, chunk string) unit {
+func edit(key, part string, index, length uint32, chunk string) {
 	ends := []int{0}
 	for i, character := range []rune(text(key, part)) {
 		ends = append(ends, ends[i]+utf16.RuneLen(character))
 	}
 	start, end := slices.Index(ends, int(index)), slices.Index(ends, int(index)+int(length))
 	require(start >= 0 && end >= 0, "an index is not between two characters of the text")
-	return splice(key, start, end, chunk)
+	splice(key, start, end, chunk)
 }
 
-func setText(key, part, value string) unit {
+func setText(key, part, value string) {
 	old, wanted, head, tail := []rune(text(key, part)), []rune(value), 0, 0
 	for head < min(len(old), len(wanted)) && old[head] == wanted[head] {
 		head++
@@ -270,5 +268,5 @@ func setText(key, part, value string) unit {
 	for tail < min(len(old), len(wanted))-head && old[len(old)-1-tail] == wanted[len(wanted)-1-tail] {
 		tail++
 	}
-	return splice(key, head, len(old)-tail, string(wanted[head:len(wanted)-tail]))
+	splice(key, head, len(old)-tail, string(wanted[head:len(wanted)-tail]))
 }

@@ -16,8 +16,18 @@
 package numax_runtime_changes
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Watch func(family string, keys string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Watch(family string, keys string) (err error) {
+	if err = call.Check(family, keys); err == nil {
+		defer call.Catch(&err)
+		Memory.Watch(family, keys)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Watch func(family string, keys string)
+}

@@ -15,6 +15,7 @@ package numax_runtime_changes
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/changes@0.2.0 watch
 func wasm_import_watch(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Watch(family string, keys string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Watch(family string, keys string) (err error) {
+	if err = call.Check(family, keys); err == nil {
+		_, err = call.Value(rawWatch(family, keys))
+	}
+	return
+}
+
+func rawWatch(family string, keys string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

@@ -16,8 +16,18 @@
 package numax_runtime_cluster
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Peers func() witTypes.Result[[]Peer, numax_runtime_common.Error]
+func Peers() (answer []Peer, err error) {
+	if err = call.Check(); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Peers()
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Peers func() []Peer
+}

@@ -15,6 +15,7 @@ package numax_runtime_cluster
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/cluster@0.2.0 peers
 func wasm_import_peers(arg0 uintptr)
 
-func Peers() witTypes.Result[[]Peer, numax_runtime_common.Error] {
+func Peers() (answer []Peer, err error) {
+	if err = call.Check(); err == nil {
+		answer, err = call.Value(rawPeers())
+	}
+	return
+}
+
+func rawPeers() witTypes.Result[[]Peer, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

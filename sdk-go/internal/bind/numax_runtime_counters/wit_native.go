@@ -17,13 +17,45 @@ package numax_runtime_counters
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Increment func(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Increment(key string, by uint64) (err error) {
+	if err = call.Check(key, by); err == nil {
+		defer call.Catch(&err)
+		Memory.Increment(key, by)
+	}
+	return
+}
 
-var Get func(key string) witTypes.Result[uint64, numax_runtime_common.Error]
+func Get(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Get(key)
+	}
+	return
+}
 
-var GetMany func(keys []string) witTypes.Result[[]uint64, numax_runtime_common.Error]
+func GetMany(keys []string) (answer []uint64, err error) {
+	if err = call.Check(keys); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.GetMany(keys)
+	}
+	return
+}
 
-var Entries func(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error]
+func Entries(within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Entries(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Increment func(key string, by uint64)
+	Get       func(key string) uint64
+	GetMany   func(keys []string) []uint64
+	Entries   func(within numax_runtime_common.Range) Page
+}

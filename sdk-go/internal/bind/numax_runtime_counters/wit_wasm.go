@@ -15,6 +15,7 @@ package numax_runtime_counters
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/counters@0.2.0 increment
 func wasm_import_increment(arg0 uintptr, arg1 uint32, arg2 int64, arg3 uintptr)
 
-func Increment(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Increment(key string, by uint64) (err error) {
+	if err = call.Check(key, by); err == nil {
+		_, err = call.Value(rawIncrement(key, by))
+	}
+	return
+}
+
+func rawIncrement(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -79,7 +87,14 @@ func Increment(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runti
 //go:wasmimport numax:runtime/counters@0.2.0 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Get(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
+func Get(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawGet(key))
+	}
+	return
+}
+
+func rawGet(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -134,7 +149,14 @@ func Get(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/counters@0.2.0 get-many
 func wasm_import_get_many(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func GetMany(keys []string) witTypes.Result[[]uint64, numax_runtime_common.Error] {
+func GetMany(keys []string) (answer []uint64, err error) {
+	if err = call.Check(keys); err == nil {
+		answer, err = call.Value(rawGetMany(keys))
+	}
+	return
+}
+
+func rawGetMany(keys []string) witTypes.Result[[]uint64, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -200,7 +222,14 @@ func GetMany(keys []string) witTypes.Result[[]uint64, numax_runtime_common.Error
 //go:wasmimport numax:runtime/counters@0.2.0 entries
 func wasm_import_entries(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 int32, arg9 int32, arg10 uintptr)
 
-func Entries(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
+func Entries(within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(within); err == nil {
+		answer, err = call.Value(rawEntries(within))
+	}
+	return
+}
+
+func rawEntries(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

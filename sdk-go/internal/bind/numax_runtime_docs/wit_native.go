@@ -17,25 +17,100 @@ package numax_runtime_docs
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witTypes "numax.dev/sdk/internal/wit/types"
 )
 
-var Get func(key string, part string) witTypes.Result[string, numax_runtime_common.Error]
+func Get(key string, part string) (answer string, err error) {
+	if err = call.Check(key, part); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Get(key, part)
+	}
+	return
+}
 
-var Json func(key string) witTypes.Result[string, numax_runtime_common.Error]
+func Json(key string) (answer string, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Json(key)
+	}
+	return
+}
 
-var Set func(key string, part string, value string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Set(key string, part string, value string) (err error) {
+	if err = call.Check(key, part, value); err == nil {
+		defer call.Catch(&err)
+		Memory.Set(key, part, value)
+	}
+	return
+}
 
-var Insert func(key string, part string, index uint32, chunk string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Insert(key string, part string, index uint32, chunk string) (err error) {
+	if err = call.Check(key, part, index, chunk); err == nil {
+		defer call.Catch(&err)
+		Memory.Insert(key, part, index, chunk)
+	}
+	return
+}
 
-var Remove func(key string, part string, index uint32, length uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Remove(key string, part string, index uint32, length uint32) (err error) {
+	if err = call.Check(key, part, index, length); err == nil {
+		defer call.Catch(&err)
+		Memory.Remove(key, part, index, length)
+	}
+	return
+}
 
-var Clear func(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Clear(key string) (err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		Memory.Clear(key)
+	}
+	return
+}
 
-var StateVector func(key string) witTypes.Result[[]uint8, numax_runtime_common.Error]
+func StateVector(key string) (answer []uint8, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.StateVector(key)
+	}
+	return
+}
 
-var Diff func(key string, since witTypes.Option[[]uint8]) witTypes.Result[[]uint8, numax_runtime_common.Error]
+func Diff(key string, since witTypes.Option[[]uint8]) (answer []uint8, err error) {
+	if err = call.Check(key, since); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Diff(key, since)
+	}
+	return
+}
 
-var ApplyUpdate func(key string, update []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func ApplyUpdate(key string, update []uint8) (err error) {
+	if err = call.Check(key, update); err == nil {
+		defer call.Catch(&err)
+		Memory.ApplyUpdate(key, update)
+	}
+	return
+}
 
-var Keys func(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error]
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Keys(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Get         func(key string, part string) string
+	Json        func(key string) string
+	Set         func(key string, part string, value string)
+	Insert      func(key string, part string, index uint32, chunk string)
+	Remove      func(key string, part string, index uint32, length uint32)
+	Clear       func(key string)
+	StateVector func(key string) []uint8
+	Diff        func(key string, since witTypes.Option[[]uint8]) []uint8
+	ApplyUpdate func(key string, update []uint8)
+	Keys        func(within numax_runtime_common.Range) numax_runtime_common.KeyPage
+}

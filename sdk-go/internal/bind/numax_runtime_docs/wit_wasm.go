@@ -15,6 +15,7 @@ package numax_runtime_docs
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/docs@0.2.0 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Get(key string, part string) witTypes.Result[string, numax_runtime_common.Error] {
+func Get(key string, part string) (answer string, err error) {
+	if err = call.Check(key, part); err == nil {
+		answer, err = call.Value(rawGet(key, part))
+	}
+	return
+}
+
+func rawGet(key string, part string) witTypes.Result[string, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -82,7 +90,14 @@ func Get(key string, part string) witTypes.Result[string, numax_runtime_common.E
 //go:wasmimport numax:runtime/docs@0.2.0 json
 func wasm_import_json(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Json(key string) witTypes.Result[string, numax_runtime_common.Error] {
+func Json(key string) (answer string, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawJson(key))
+	}
+	return
+}
+
+func rawJson(key string) witTypes.Result[string, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -138,7 +153,14 @@ func Json(key string) witTypes.Result[string, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/docs@0.2.0 set
 func wasm_import_set(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr)
 
-func Set(key string, part string, value string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Set(key string, part string, value string) (err error) {
+	if err = call.Check(key, part, value); err == nil {
+		_, err = call.Value(rawSet(key, part, value))
+	}
+	return
+}
+
+func rawSet(key string, part string, value string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -197,7 +219,14 @@ func Set(key string, part string, value string) witTypes.Result[witTypes.Unit, n
 //go:wasmimport numax:runtime/docs@0.2.0 insert
 func wasm_import_insert(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 uintptr)
 
-func Insert(key string, part string, index uint32, chunk string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Insert(key string, part string, index uint32, chunk string) (err error) {
+	if err = call.Check(key, part, index, chunk); err == nil {
+		_, err = call.Value(rawInsert(key, part, index, chunk))
+	}
+	return
+}
+
+func rawInsert(key string, part string, index uint32, chunk string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -256,7 +285,14 @@ func Insert(key string, part string, index uint32, chunk string) witTypes.Result
 //go:wasmimport numax:runtime/docs@0.2.0 remove
 func wasm_import_remove(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
-func Remove(key string, part string, index uint32, length uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Remove(key string, part string, index uint32, length uint32) (err error) {
+	if err = call.Check(key, part, index, length); err == nil {
+		_, err = call.Value(rawRemove(key, part, index, length))
+	}
+	return
+}
+
+func rawRemove(key string, part string, index uint32, length uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -313,7 +349,14 @@ func Remove(key string, part string, index uint32, length uint32) witTypes.Resul
 //go:wasmimport numax:runtime/docs@0.2.0 clear
 func wasm_import_clear(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Clear(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Clear(key string) (err error) {
+	if err = call.Check(key); err == nil {
+		_, err = call.Value(rawClear(key))
+	}
+	return
+}
+
+func rawClear(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -368,7 +411,14 @@ func Clear(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error
 //go:wasmimport numax:runtime/docs@0.2.0 state-vector
 func wasm_import_state_vector(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func StateVector(key string) witTypes.Result[[]uint8, numax_runtime_common.Error] {
+func StateVector(key string) (answer []uint8, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawStateVector(key))
+	}
+	return
+}
+
+func rawStateVector(key string) witTypes.Result[[]uint8, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -424,7 +474,14 @@ func StateVector(key string) witTypes.Result[[]uint8, numax_runtime_common.Error
 //go:wasmimport numax:runtime/docs@0.2.0 diff
 func wasm_import_diff(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
-func Diff(key string, since witTypes.Option[[]uint8]) witTypes.Result[[]uint8, numax_runtime_common.Error] {
+func Diff(key string, since witTypes.Option[[]uint8]) (answer []uint8, err error) {
+	if err = call.Check(key, since); err == nil {
+		answer, err = call.Value(rawDiff(key, since))
+	}
+	return
+}
+
+func rawDiff(key string, since witTypes.Option[[]uint8]) witTypes.Result[[]uint8, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -500,7 +557,14 @@ func Diff(key string, since witTypes.Option[[]uint8]) witTypes.Result[[]uint8, n
 //go:wasmimport numax:runtime/docs@0.2.0 apply-update
 func wasm_import_apply_update(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func ApplyUpdate(key string, update []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func ApplyUpdate(key string, update []uint8) (err error) {
+	if err = call.Check(key, update); err == nil {
+		_, err = call.Value(rawApplyUpdate(key, update))
+	}
+	return
+}
+
+func rawApplyUpdate(key string, update []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -557,7 +621,14 @@ func ApplyUpdate(key string, update []uint8) witTypes.Result[witTypes.Unit, numa
 //go:wasmimport numax:runtime/docs@0.2.0 keys
 func wasm_import_keys(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 int32, arg9 int32, arg10 uintptr)
 
-func Keys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		answer, err = call.Value(rawKeys(within))
+	}
+	return
+}
+
+func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

@@ -16,12 +16,28 @@
 package numax_runtime_info
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Name func() string
+func Name() string {
+	return Memory.Name()
+}
 
-var Grants func() []string
+func Grants() []string {
+	return Memory.Grants()
+}
 
-var Node func() witTypes.Result[string, numax_runtime_common.Error]
+func Node() (answer string, err error) {
+	if err = call.Check(); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Node()
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Name   func() string
+	Grants func() []string
+	Node   func() string
+}

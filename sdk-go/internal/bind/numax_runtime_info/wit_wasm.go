@@ -15,6 +15,7 @@ package numax_runtime_info
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -67,7 +68,14 @@ func Grants() []string {
 //go:wasmimport numax:runtime/info@0.2.0 node
 func wasm_import_node(arg0 uintptr)
 
-func Node() witTypes.Result[string, numax_runtime_common.Error] {
+func Node() (answer string, err error) {
+	if err = call.Check(); err == nil {
+		answer, err = call.Value(rawNode())
+	}
+	return
+}
+
+func rawNode() witTypes.Result[string, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

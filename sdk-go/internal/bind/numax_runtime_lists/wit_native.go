@@ -17,23 +17,91 @@ package numax_runtime_lists
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witTypes "numax.dev/sdk/internal/wit/types"
 )
 
-var Insert func(key string, where Place, value []uint8) witTypes.Result[string, numax_runtime_common.Error]
+func Insert(key string, where Place, value []uint8) (answer string, err error) {
+	if err = call.Check(key, where, value); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Insert(key, where, value)
+	}
+	return
+}
 
-var Move func(key string, id string, where Place) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Move(key string, id string, where Place) (err error) {
+	if err = call.Check(key, id, where); err == nil {
+		defer call.Catch(&err)
+		Memory.Move(key, id, where)
+	}
+	return
+}
 
-var Get func(key string, id string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error]
+func Get(key string, id string) (answer witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key, id); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Get(key, id)
+	}
+	return
+}
 
-var Set func(key string, id string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Set(key string, id string, value []uint8) (err error) {
+	if err = call.Check(key, id, value); err == nil {
+		defer call.Catch(&err)
+		Memory.Set(key, id, value)
+	}
+	return
+}
 
-var Remove func(key string, id string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Remove(key string, id string) (err error) {
+	if err = call.Check(key, id); err == nil {
+		defer call.Catch(&err)
+		Memory.Remove(key, id)
+	}
+	return
+}
 
-var Entries func(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error]
+func Entries(key string, within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Entries(key, within)
+	}
+	return
+}
 
-var Size func(key string) witTypes.Result[uint64, numax_runtime_common.Error]
+func Size(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Size(key)
+	}
+	return
+}
 
-var Clear func(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error]
+func Clear(key string, within numax_runtime_common.Range) (answer bool, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Clear(key, within)
+	}
+	return
+}
 
-var Keys func(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error]
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Keys(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Insert  func(key string, where Place, value []uint8) string
+	Move    func(key string, id string, where Place)
+	Get     func(key string, id string) witTypes.Option[[]uint8]
+	Set     func(key string, id string, value []uint8)
+	Remove  func(key string, id string)
+	Entries func(key string, within numax_runtime_common.Range) Page
+	Size    func(key string) uint64
+	Clear   func(key string, within numax_runtime_common.Range) bool
+	Keys    func(within numax_runtime_common.Range) numax_runtime_common.KeyPage
+}

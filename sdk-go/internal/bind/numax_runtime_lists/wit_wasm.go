@@ -15,6 +15,7 @@ package numax_runtime_lists
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/lists@0.2.0 insert
 func wasm_import_insert(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr)
 
-func Insert(key string, where Place, value []uint8) witTypes.Result[string, numax_runtime_common.Error] {
+func Insert(key string, where Place, value []uint8) (answer string, err error) {
+	if err = call.Check(key, where, value); err == nil {
+		answer, err = call.Value(rawInsert(key, where, value))
+	}
+	return
+}
+
+func rawInsert(key string, where Place, value []uint8) witTypes.Result[string, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -119,7 +127,14 @@ func Insert(key string, where Place, value []uint8) witTypes.Result[string, numa
 //go:wasmimport numax:runtime/lists@0.2.0 move
 func wasm_import_move(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 uintptr)
 
-func Move(key string, id string, where Place) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Move(key string, id string, where Place) (err error) {
+	if err = call.Check(key, id, where); err == nil {
+		_, err = call.Value(rawMove(key, id, where))
+	}
+	return
+}
+
+func rawMove(key string, id string, where Place) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -213,7 +228,14 @@ func Move(key string, id string, where Place) witTypes.Result[witTypes.Unit, num
 //go:wasmimport numax:runtime/lists@0.2.0 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Get(key string, id string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
+func Get(key string, id string) (answer witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key, id); err == nil {
+		answer, err = call.Value(rawGet(key, id))
+	}
+	return
+}
+
+func rawGet(key string, id string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -282,7 +304,14 @@ func Get(key string, id string) witTypes.Result[witTypes.Option[[]uint8], numax_
 //go:wasmimport numax:runtime/lists@0.2.0 set
 func wasm_import_set(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr)
 
-func Set(key string, id string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Set(key string, id string, value []uint8) (err error) {
+	if err = call.Check(key, id, value); err == nil {
+		_, err = call.Value(rawSet(key, id, value))
+	}
+	return
+}
+
+func rawSet(key string, id string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -341,7 +370,14 @@ func Set(key string, id string, value []uint8) witTypes.Result[witTypes.Unit, nu
 //go:wasmimport numax:runtime/lists@0.2.0 remove
 func wasm_import_remove(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Remove(key string, id string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Remove(key string, id string) (err error) {
+	if err = call.Check(key, id); err == nil {
+		_, err = call.Value(rawRemove(key, id))
+	}
+	return
+}
+
+func rawRemove(key string, id string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -398,7 +434,14 @@ func Remove(key string, id string) witTypes.Result[witTypes.Unit, numax_runtime_
 //go:wasmimport numax:runtime/lists@0.2.0 entries
 func wasm_import_entries(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
 
-func Entries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
+func Entries(key string, within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawEntries(key, within))
+	}
+	return
+}
+
+func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -522,7 +565,14 @@ func Entries(key string, within numax_runtime_common.Range) witTypes.Result[Page
 //go:wasmimport numax:runtime/lists@0.2.0 size
 func wasm_import_size(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Size(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
+func Size(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawSize(key))
+	}
+	return
+}
+
+func rawSize(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -577,7 +627,14 @@ func Size(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/lists@0.2.0 clear
 func wasm_import_clear(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
 
-func Clear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
+func Clear(key string, within numax_runtime_common.Range) (answer bool, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawClear(key, within))
+	}
+	return
+}
+
+func rawClear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -680,7 +737,14 @@ func Clear(key string, within numax_runtime_common.Range) witTypes.Result[bool, 
 //go:wasmimport numax:runtime/lists@0.2.0 keys
 func wasm_import_keys(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 int32, arg9 int32, arg10 uintptr)
 
-func Keys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		answer, err = call.Value(rawKeys(within))
+	}
+	return
+}
+
+func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

@@ -16,14 +16,46 @@
 package numax_runtime_live
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witTypes "numax.dev/sdk/internal/wit/types"
 )
 
-var Follow func(family string, keys string, news bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Follow(family string, keys string, news bool) (err error) {
+	if err = call.Check(family, keys, news); err == nil {
+		defer call.Catch(&err)
+		Memory.Follow(family, keys, news)
+	}
+	return
+}
 
-var Edit func(key string, write bool, name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Edit(key string, write bool, name string) (err error) {
+	if err = call.Check(key, write, name); err == nil {
+		defer call.Catch(&err)
+		Memory.Edit(key, write, name)
+	}
+	return
+}
 
-var Listen func(topics string, send bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Listen(topics string, send bool) (err error) {
+	if err = call.Check(topics, send); err == nil {
+		defer call.Catch(&err)
+		Memory.Listen(topics, send)
+	}
+	return
+}
 
-var Recheck func(family string, key string, entry witTypes.Option[string]) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Recheck(family string, key string, entry witTypes.Option[string]) (err error) {
+	if err = call.Check(family, key, entry); err == nil {
+		defer call.Catch(&err)
+		Memory.Recheck(family, key, entry)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Follow  func(family string, keys string, news bool)
+	Edit    func(key string, write bool, name string)
+	Listen  func(topics string, send bool)
+	Recheck func(family string, key string, entry witTypes.Option[string])
+}

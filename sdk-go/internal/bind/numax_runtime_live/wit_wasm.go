@@ -15,6 +15,7 @@ package numax_runtime_live
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/live@0.2.0 follow
 func wasm_import_follow(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr)
 
-func Follow(family string, keys string, news bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Follow(family string, keys string, news bool) (err error) {
+	if err = call.Check(family, keys, news); err == nil {
+		_, err = call.Value(rawFollow(family, keys, news))
+	}
+	return
+}
+
+func rawFollow(family string, keys string, news bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -87,7 +95,14 @@ func Follow(family string, keys string, news bool) witTypes.Result[witTypes.Unit
 //go:wasmimport numax:runtime/live@0.2.0 edit
 func wasm_import_edit(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
-func Edit(key string, write bool, name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Edit(key string, write bool, name string) (err error) {
+	if err = call.Check(key, write, name); err == nil {
+		_, err = call.Value(rawEdit(key, write, name))
+	}
+	return
+}
+
+func rawEdit(key string, write bool, name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -150,7 +165,14 @@ func Edit(key string, write bool, name string) witTypes.Result[witTypes.Unit, nu
 //go:wasmimport numax:runtime/live@0.2.0 listen
 func wasm_import_listen(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
-func Listen(topics string, send bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Listen(topics string, send bool) (err error) {
+	if err = call.Check(topics, send); err == nil {
+		_, err = call.Value(rawListen(topics, send))
+	}
+	return
+}
+
+func rawListen(topics string, send bool) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -211,7 +233,14 @@ func Listen(topics string, send bool) witTypes.Result[witTypes.Unit, numax_runti
 //go:wasmimport numax:runtime/live@0.2.0 recheck
 func wasm_import_recheck(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 uintptr)
 
-func Recheck(family string, key string, entry witTypes.Option[string]) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Recheck(family string, key string, entry witTypes.Option[string]) (err error) {
+	if err = call.Check(family, key, entry); err == nil {
+		_, err = call.Value(rawRecheck(family, key, entry))
+	}
+	return
+}
+
+func rawRecheck(family string, key string, entry witTypes.Option[string]) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

@@ -17,25 +17,100 @@ package numax_runtime_maps
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witTypes "numax.dev/sdk/internal/wit/types"
 )
 
-var Get func(key string, field string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error]
+func Get(key string, field string) (answer witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key, field); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Get(key, field)
+	}
+	return
+}
 
-var GetMany func(key string, fields []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error]
+func GetMany(key string, fields []string) (answer []witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key, fields); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.GetMany(key, fields)
+	}
+	return
+}
 
-var Contains func(key string, field string) witTypes.Result[bool, numax_runtime_common.Error]
+func Contains(key string, field string) (answer bool, err error) {
+	if err = call.Check(key, field); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Contains(key, field)
+	}
+	return
+}
 
-var Set func(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Set(key string, field string, value []uint8) (err error) {
+	if err = call.Check(key, field, value); err == nil {
+		defer call.Catch(&err)
+		Memory.Set(key, field, value)
+	}
+	return
+}
 
-var Remove func(key string, field string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Remove(key string, field string) (err error) {
+	if err = call.Check(key, field); err == nil {
+		defer call.Catch(&err)
+		Memory.Remove(key, field)
+	}
+	return
+}
 
-var SetDefault func(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func SetDefault(key string, field string, value []uint8) (err error) {
+	if err = call.Check(key, field, value); err == nil {
+		defer call.Catch(&err)
+		Memory.SetDefault(key, field, value)
+	}
+	return
+}
 
-var Entries func(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error]
+func Entries(key string, within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Entries(key, within)
+	}
+	return
+}
 
-var Size func(key string) witTypes.Result[uint64, numax_runtime_common.Error]
+func Size(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Size(key)
+	}
+	return
+}
 
-var Clear func(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error]
+func Clear(key string, within numax_runtime_common.Range) (answer bool, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Clear(key, within)
+	}
+	return
+}
 
-var Keys func(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error]
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Keys(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Get        func(key string, field string) witTypes.Option[[]uint8]
+	GetMany    func(key string, fields []string) []witTypes.Option[[]uint8]
+	Contains   func(key string, field string) bool
+	Set        func(key string, field string, value []uint8)
+	Remove     func(key string, field string)
+	SetDefault func(key string, field string, value []uint8)
+	Entries    func(key string, within numax_runtime_common.Range) Page
+	Size       func(key string) uint64
+	Clear      func(key string, within numax_runtime_common.Range) bool
+	Keys       func(within numax_runtime_common.Range) numax_runtime_common.KeyPage
+}

@@ -15,6 +15,7 @@ package numax_runtime_maps
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/maps@0.2.0 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Get(key string, field string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
+func Get(key string, field string) (answer witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key, field); err == nil {
+		answer, err = call.Value(rawGet(key, field))
+	}
+	return
+}
+
+func rawGet(key string, field string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -93,7 +101,14 @@ func Get(key string, field string) witTypes.Result[witTypes.Option[[]uint8], num
 //go:wasmimport numax:runtime/maps@0.2.0 get-many
 func wasm_import_get_many(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func GetMany(key string, fields []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error] {
+func GetMany(key string, fields []string) (answer []witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key, fields); err == nil {
+		answer, err = call.Value(rawGetMany(key, fields))
+	}
+	return
+}
+
+func rawGetMany(key string, fields []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -178,7 +193,14 @@ func GetMany(key string, fields []string) witTypes.Result[[]witTypes.Option[[]ui
 //go:wasmimport numax:runtime/maps@0.2.0 contains
 func wasm_import_contains(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Contains(key string, field string) witTypes.Result[bool, numax_runtime_common.Error] {
+func Contains(key string, field string) (answer bool, err error) {
+	if err = call.Check(key, field); err == nil {
+		answer, err = call.Value(rawContains(key, field))
+	}
+	return
+}
+
+func rawContains(key string, field string) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -235,7 +257,14 @@ func Contains(key string, field string) witTypes.Result[bool, numax_runtime_comm
 //go:wasmimport numax:runtime/maps@0.2.0 set
 func wasm_import_set(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr)
 
-func Set(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Set(key string, field string, value []uint8) (err error) {
+	if err = call.Check(key, field, value); err == nil {
+		_, err = call.Value(rawSet(key, field, value))
+	}
+	return
+}
+
+func rawSet(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -294,7 +323,14 @@ func Set(key string, field string, value []uint8) witTypes.Result[witTypes.Unit,
 //go:wasmimport numax:runtime/maps@0.2.0 remove
 func wasm_import_remove(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Remove(key string, field string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Remove(key string, field string) (err error) {
+	if err = call.Check(key, field); err == nil {
+		_, err = call.Value(rawRemove(key, field))
+	}
+	return
+}
+
+func rawRemove(key string, field string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -351,7 +387,14 @@ func Remove(key string, field string) witTypes.Result[witTypes.Unit, numax_runti
 //go:wasmimport numax:runtime/maps@0.2.0 set-default
 func wasm_import_set_default(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr)
 
-func SetDefault(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func SetDefault(key string, field string, value []uint8) (err error) {
+	if err = call.Check(key, field, value); err == nil {
+		_, err = call.Value(rawSetDefault(key, field, value))
+	}
+	return
+}
+
+func rawSetDefault(key string, field string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -410,7 +453,14 @@ func SetDefault(key string, field string, value []uint8) witTypes.Result[witType
 //go:wasmimport numax:runtime/maps@0.2.0 entries
 func wasm_import_entries(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
 
-func Entries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
+func Entries(key string, within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawEntries(key, within))
+	}
+	return
+}
+
+func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -534,7 +584,14 @@ func Entries(key string, within numax_runtime_common.Range) witTypes.Result[Page
 //go:wasmimport numax:runtime/maps@0.2.0 size
 func wasm_import_size(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Size(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
+func Size(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawSize(key))
+	}
+	return
+}
+
+func rawSize(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -589,7 +646,14 @@ func Size(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/maps@0.2.0 clear
 func wasm_import_clear(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
 
-func Clear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
+func Clear(key string, within numax_runtime_common.Range) (answer bool, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawClear(key, within))
+	}
+	return
+}
+
+func rawClear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -692,7 +756,14 @@ func Clear(key string, within numax_runtime_common.Range) witTypes.Result[bool, 
 //go:wasmimport numax:runtime/maps@0.2.0 keys
 func wasm_import_keys(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 int32, arg9 int32, arg10 uintptr)
 
-func Keys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		answer, err = call.Value(rawKeys(within))
+	}
+	return
+}
+
+func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

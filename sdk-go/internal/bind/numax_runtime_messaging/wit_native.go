@@ -16,10 +16,27 @@
 package numax_runtime_messaging
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Publish func(topic string, payload []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Publish(topic string, payload []uint8) (err error) {
+	if err = call.Check(topic, payload); err == nil {
+		defer call.Catch(&err)
+		Memory.Publish(topic, payload)
+	}
+	return
+}
 
-var Subscribe func(topics string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Subscribe(topics string) (err error) {
+	if err = call.Check(topics); err == nil {
+		defer call.Catch(&err)
+		Memory.Subscribe(topics)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Publish   func(topic string, payload []uint8)
+	Subscribe func(topics string)
+}

@@ -15,6 +15,7 @@ package numax_runtime_messaging
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/messaging@0.2.0 publish
 func wasm_import_publish(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Publish(topic string, payload []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Publish(topic string, payload []uint8) (err error) {
+	if err = call.Check(topic, payload); err == nil {
+		_, err = call.Value(rawPublish(topic, payload))
+	}
+	return
+}
+
+func rawPublish(topic string, payload []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -81,7 +89,14 @@ func Publish(topic string, payload []uint8) witTypes.Result[witTypes.Unit, numax
 //go:wasmimport numax:runtime/messaging@0.2.0 subscribe
 func wasm_import_subscribe(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Subscribe(topics string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Subscribe(topics string) (err error) {
+	if err = call.Check(topics); err == nil {
+		_, err = call.Value(rawSubscribe(topics))
+	}
+	return
+}
+
+func rawSubscribe(topics string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

@@ -16,10 +16,27 @@
 package numax_runtime_passwords
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Hash func(password string) witTypes.Result[string, numax_runtime_common.Error]
+func Hash(password string) (answer string, err error) {
+	if err = call.Check(password); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Hash(password)
+	}
+	return
+}
 
-var Verify func(password string, hash string) witTypes.Result[bool, numax_runtime_common.Error]
+func Verify(password string, hash string) (answer bool, err error) {
+	if err = call.Check(password, hash); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Verify(password, hash)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Hash   func(password string) string
+	Verify func(password string, hash string) bool
+}

@@ -15,6 +15,7 @@ package numax_runtime_passwords
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/passwords@0.2.0 hash
 func wasm_import_hash(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Hash(password string) witTypes.Result[string, numax_runtime_common.Error] {
+func Hash(password string) (answer string, err error) {
+	if err = call.Check(password); err == nil {
+		answer, err = call.Value(rawHash(password))
+	}
+	return
+}
+
+func rawHash(password string) witTypes.Result[string, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -80,7 +88,14 @@ func Hash(password string) witTypes.Result[string, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/passwords@0.2.0 verify
 func wasm_import_verify(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Verify(password string, hash string) witTypes.Result[bool, numax_runtime_common.Error] {
+func Verify(password string, hash string) (answer bool, err error) {
+	if err = call.Check(password, hash); err == nil {
+		answer, err = call.Value(rawVerify(password, hash))
+	}
+	return
+}
+
+func rawVerify(password string, hash string) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

@@ -17,15 +17,54 @@ package numax_runtime_pn_counters
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Increment func(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Increment(key string, by uint64) (err error) {
+	if err = call.Check(key, by); err == nil {
+		defer call.Catch(&err)
+		Memory.Increment(key, by)
+	}
+	return
+}
 
-var Decrement func(key string, by uint64) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Decrement(key string, by uint64) (err error) {
+	if err = call.Check(key, by); err == nil {
+		defer call.Catch(&err)
+		Memory.Decrement(key, by)
+	}
+	return
+}
 
-var Get func(key string) witTypes.Result[int64, numax_runtime_common.Error]
+func Get(key string) (answer int64, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Get(key)
+	}
+	return
+}
 
-var GetMany func(keys []string) witTypes.Result[[]int64, numax_runtime_common.Error]
+func GetMany(keys []string) (answer []int64, err error) {
+	if err = call.Check(keys); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.GetMany(keys)
+	}
+	return
+}
 
-var Entries func(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error]
+func Entries(within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Entries(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Increment func(key string, by uint64)
+	Decrement func(key string, by uint64)
+	Get       func(key string) int64
+	GetMany   func(keys []string) []int64
+	Entries   func(within numax_runtime_common.Range) Page
+}

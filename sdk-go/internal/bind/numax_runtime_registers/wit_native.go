@@ -17,19 +17,73 @@ package numax_runtime_registers
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witTypes "numax.dev/sdk/internal/wit/types"
 )
 
-var Get func(key string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error]
+func Get(key string) (answer witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Get(key)
+	}
+	return
+}
 
-var GetMany func(keys []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error]
+func GetMany(keys []string) (answer []witTypes.Option[[]uint8], err error) {
+	if err = call.Check(keys); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.GetMany(keys)
+	}
+	return
+}
 
-var Contains func(key string) witTypes.Result[bool, numax_runtime_common.Error]
+func Contains(key string) (answer bool, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Contains(key)
+	}
+	return
+}
 
-var Set func(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Set(key string, value []uint8) (err error) {
+	if err = call.Check(key, value); err == nil {
+		defer call.Catch(&err)
+		Memory.Set(key, value)
+	}
+	return
+}
 
-var Remove func(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Remove(key string) (err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		Memory.Remove(key)
+	}
+	return
+}
 
-var SetDefault func(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func SetDefault(key string, value []uint8) (err error) {
+	if err = call.Check(key, value); err == nil {
+		defer call.Catch(&err)
+		Memory.SetDefault(key, value)
+	}
+	return
+}
 
-var Entries func(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error]
+func Entries(within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Entries(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Get        func(key string) witTypes.Option[[]uint8]
+	GetMany    func(keys []string) []witTypes.Option[[]uint8]
+	Contains   func(key string) bool
+	Set        func(key string, value []uint8)
+	Remove     func(key string)
+	SetDefault func(key string, value []uint8)
+	Entries    func(within numax_runtime_common.Range) Page
+}

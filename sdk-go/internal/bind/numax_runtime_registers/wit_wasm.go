@@ -15,6 +15,7 @@ package numax_runtime_registers
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/registers@0.2.0 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Get(key string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
+func Get(key string) (answer witTypes.Option[[]uint8], err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawGet(key))
+	}
+	return
+}
+
+func rawGet(key string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -91,7 +99,14 @@ func Get(key string) witTypes.Result[witTypes.Option[[]uint8], numax_runtime_com
 //go:wasmimport numax:runtime/registers@0.2.0 get-many
 func wasm_import_get_many(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func GetMany(keys []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error] {
+func GetMany(keys []string) (answer []witTypes.Option[[]uint8], err error) {
+	if err = call.Check(keys); err == nil {
+		answer, err = call.Value(rawGetMany(keys))
+	}
+	return
+}
+
+func rawGetMany(keys []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -174,7 +189,14 @@ func GetMany(keys []string) witTypes.Result[[]witTypes.Option[[]uint8], numax_ru
 //go:wasmimport numax:runtime/registers@0.2.0 contains
 func wasm_import_contains(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Contains(key string) witTypes.Result[bool, numax_runtime_common.Error] {
+func Contains(key string) (answer bool, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawContains(key))
+	}
+	return
+}
+
+func rawContains(key string) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -229,7 +251,14 @@ func Contains(key string) witTypes.Result[bool, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/registers@0.2.0 set
 func wasm_import_set(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Set(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Set(key string, value []uint8) (err error) {
+	if err = call.Check(key, value); err == nil {
+		_, err = call.Value(rawSet(key, value))
+	}
+	return
+}
+
+func rawSet(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -286,7 +315,14 @@ func Set(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime
 //go:wasmimport numax:runtime/registers@0.2.0 remove
 func wasm_import_remove(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Remove(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Remove(key string) (err error) {
+	if err = call.Check(key); err == nil {
+		_, err = call.Value(rawRemove(key))
+	}
+	return
+}
+
+func rawRemove(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -341,7 +377,14 @@ func Remove(key string) witTypes.Result[witTypes.Unit, numax_runtime_common.Erro
 //go:wasmimport numax:runtime/registers@0.2.0 set-default
 func wasm_import_set_default(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func SetDefault(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func SetDefault(key string, value []uint8) (err error) {
+	if err = call.Check(key, value); err == nil {
+		_, err = call.Value(rawSetDefault(key, value))
+	}
+	return
+}
+
+func rawSetDefault(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -398,7 +441,14 @@ func SetDefault(key string, value []uint8) witTypes.Result[witTypes.Unit, numax_
 //go:wasmimport numax:runtime/registers@0.2.0 entries
 func wasm_import_entries(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 int32, arg9 int32, arg10 uintptr)
 
-func Entries(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
+func Entries(within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(within); err == nil {
+		answer, err = call.Value(rawEntries(within))
+	}
+	return
+}
+
+func rawEntries(within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

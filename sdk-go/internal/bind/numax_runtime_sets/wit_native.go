@@ -17,19 +17,72 @@ package numax_runtime_sets
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Add func(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Add(key string, element string) (err error) {
+	if err = call.Check(key, element); err == nil {
+		defer call.Catch(&err)
+		Memory.Add(key, element)
+	}
+	return
+}
 
-var Remove func(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Remove(key string, element string) (err error) {
+	if err = call.Check(key, element); err == nil {
+		defer call.Catch(&err)
+		Memory.Remove(key, element)
+	}
+	return
+}
 
-var Contains func(key string, element string) witTypes.Result[bool, numax_runtime_common.Error]
+func Contains(key string, element string) (answer bool, err error) {
+	if err = call.Check(key, element); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Contains(key, element)
+	}
+	return
+}
 
-var Entries func(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error]
+func Entries(key string, within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Entries(key, within)
+	}
+	return
+}
 
-var Size func(key string) witTypes.Result[uint64, numax_runtime_common.Error]
+func Size(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Size(key)
+	}
+	return
+}
 
-var Clear func(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error]
+func Clear(key string, within numax_runtime_common.Range) (answer bool, err error) {
+	if err = call.Check(key, within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Clear(key, within)
+	}
+	return
+}
 
-var Keys func(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error]
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		defer call.Catch(&err)
+		answer = Memory.Keys(within)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Add      func(key string, element string)
+	Remove   func(key string, element string)
+	Contains func(key string, element string) bool
+	Entries  func(key string, within numax_runtime_common.Range) Page
+	Size     func(key string) uint64
+	Clear    func(key string, within numax_runtime_common.Range) bool
+	Keys     func(within numax_runtime_common.Range) numax_runtime_common.KeyPage
+}

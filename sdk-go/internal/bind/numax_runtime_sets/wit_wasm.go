@@ -15,6 +15,7 @@ package numax_runtime_sets
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/sets@0.2.0 add
 func wasm_import_add(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Add(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Add(key string, element string) (err error) {
+	if err = call.Check(key, element); err == nil {
+		_, err = call.Value(rawAdd(key, element))
+	}
+	return
+}
+
+func rawAdd(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -81,7 +89,14 @@ func Add(key string, element string) witTypes.Result[witTypes.Unit, numax_runtim
 //go:wasmimport numax:runtime/sets@0.2.0 remove
 func wasm_import_remove(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Remove(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Remove(key string, element string) (err error) {
+	if err = call.Check(key, element); err == nil {
+		_, err = call.Value(rawRemove(key, element))
+	}
+	return
+}
+
+func rawRemove(key string, element string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -138,7 +153,14 @@ func Remove(key string, element string) witTypes.Result[witTypes.Unit, numax_run
 //go:wasmimport numax:runtime/sets@0.2.0 contains
 func wasm_import_contains(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
-func Contains(key string, element string) witTypes.Result[bool, numax_runtime_common.Error] {
+func Contains(key string, element string) (answer bool, err error) {
+	if err = call.Check(key, element); err == nil {
+		answer, err = call.Value(rawContains(key, element))
+	}
+	return
+}
+
+func rawContains(key string, element string) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -195,7 +217,14 @@ func Contains(key string, element string) witTypes.Result[bool, numax_runtime_co
 //go:wasmimport numax:runtime/sets@0.2.0 entries
 func wasm_import_entries(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
 
-func Entries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
+func Entries(key string, within numax_runtime_common.Range) (answer Page, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawEntries(key, within))
+	}
+	return
+}
+
+func rawEntries(key string, within numax_runtime_common.Range) witTypes.Result[Page, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -318,7 +347,14 @@ func Entries(key string, within numax_runtime_common.Range) witTypes.Result[Page
 //go:wasmimport numax:runtime/sets@0.2.0 size
 func wasm_import_size(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func Size(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
+func Size(key string) (answer uint64, err error) {
+	if err = call.Check(key); err == nil {
+		answer, err = call.Value(rawSize(key))
+	}
+	return
+}
+
+func rawSize(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -373,7 +409,14 @@ func Size(key string) witTypes.Result[uint64, numax_runtime_common.Error] {
 //go:wasmimport numax:runtime/sets@0.2.0 clear
 func wasm_import_clear(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int32, arg8 uintptr, arg9 uint32, arg10 int32, arg11 int32, arg12 uintptr)
 
-func Clear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
+func Clear(key string, within numax_runtime_common.Range) (answer bool, err error) {
+	if err = call.Check(key, within); err == nil {
+		answer, err = call.Value(rawClear(key, within))
+	}
+	return
+}
+
+func rawClear(key string, within numax_runtime_common.Range) witTypes.Result[bool, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -476,7 +519,14 @@ func Clear(key string, within numax_runtime_common.Range) witTypes.Result[bool, 
 //go:wasmimport numax:runtime/sets@0.2.0 keys
 func wasm_import_keys(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 int32, arg9 int32, arg10 uintptr)
 
-func Keys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
+func Keys(within numax_runtime_common.Range) (answer numax_runtime_common.KeyPage, err error) {
+	if err = call.Check(within); err == nil {
+		answer, err = call.Value(rawKeys(within))
+	}
+	return
+}
+
+func rawKeys(within numax_runtime_common.Range) witTypes.Result[numax_runtime_common.KeyPage, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

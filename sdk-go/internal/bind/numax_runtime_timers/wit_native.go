@@ -16,10 +16,27 @@
 package numax_runtime_timers
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var Every func(name string, periodMs uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Every(name string, periodMs uint32) (err error) {
+	if err = call.Check(name, periodMs); err == nil {
+		defer call.Catch(&err)
+		Memory.Every(name, periodMs)
+	}
+	return
+}
 
-var Cron func(name string, expression string, scope Scope) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func Cron(name string, expression string, scope Scope) (err error) {
+	if err = call.Check(name, expression, scope); err == nil {
+		defer call.Catch(&err)
+		Memory.Cron(name, expression, scope)
+	}
+	return
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	Every func(name string, periodMs uint32)
+	Cron  func(name string, expression string, scope Scope)
+}

@@ -15,6 +15,7 @@ package numax_runtime_timers
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/timers@0.2.0 every
 func wasm_import_every(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
-func Every(name string, periodMs uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Every(name string, periodMs uint32) (err error) {
+	if err = call.Check(name, periodMs); err == nil {
+		_, err = call.Value(rawEvery(name, periodMs))
+	}
+	return
+}
+
+func rawEvery(name string, periodMs uint32) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
@@ -79,7 +87,14 @@ func Every(name string, periodMs uint32) witTypes.Result[witTypes.Unit, numax_ru
 //go:wasmimport numax:runtime/timers@0.2.0 cron
 func wasm_import_cron(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr)
 
-func Cron(name string, expression string, scope Scope) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func Cron(name string, expression string, scope Scope) (err error) {
+	if err = call.Check(name, expression, scope); err == nil {
+		_, err = call.Value(rawCron(name, expression, scope))
+	}
+	return
+}
+
+func rawCron(name string, expression string, scope Scope) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)

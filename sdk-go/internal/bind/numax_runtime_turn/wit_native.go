@@ -16,12 +16,28 @@
 package numax_runtime_turn
 
 import (
-	"numax.dev/sdk/internal/bind/numax_runtime_common"
-	witTypes "numax.dev/sdk/internal/wit/types"
+	"numax.dev/sdk/internal/call"
 )
 
-var LockHere func(name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error]
+func LockHere(name string) (err error) {
+	if err = call.Check(name); err == nil {
+		defer call.Catch(&err)
+		Memory.LockHere(name)
+	}
+	return
+}
 
-var Commit func()
+func Commit() {
+	Memory.Commit()
+}
 
-var Rollback func()
+func Rollback() {
+	Memory.Rollback()
+}
+
+// Memory stands in for the host.
+var Memory struct {
+	LockHere func(name string)
+	Commit   func()
+	Rollback func()
+}

@@ -15,6 +15,7 @@ package numax_runtime_turn
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
+	"numax.dev/sdk/internal/call"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
@@ -24,7 +25,14 @@ import (
 //go:wasmimport numax:runtime/turn@0.2.0 lock-here
 func wasm_import_lock_here(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
-func LockHere(name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
+func LockHere(name string) (err error) {
+	if err = call.Check(name); err == nil {
+		_, err = call.Value(rawLockHere(name))
+	}
+	return
+}
+
+func rawLockHere(name string) witTypes.Result[witTypes.Unit, numax_runtime_common.Error] {
 	pinner := &runtime.Pinner{}
 	witFrame := witRuntime.Enter()
 	defer witRuntime.Leave(pinner, witFrame)
