@@ -6,10 +6,9 @@ import (
 	"numax.dev/sdk/internal/answer"
 	"numax.dev/sdk/internal/bind/wasi_http_types"
 	"numax.dev/sdk/internal/guest"
-	slot "numax.dev/sdk/internal/slot/export_wasi_http_incoming_handler"
 )
 
-func init() { slot.Serve = serve }
+func init() { guest.Serve = serve }
 
 func serve(in *wasi_http_types.IncomingRequest, out *wasi_http_types.ResponseOutparam) {
 	defer in.Drop()

@@ -2,14 +2,9 @@
 package guest
 
 import (
-	"fmt"
-	"os"
-	"strings"
-
 	"numax.dev/sdk/internal/bind/numax_runtime_changes"
 	"numax.dev/sdk/internal/bind/numax_runtime_cluster"
 	"numax.dev/sdk/internal/bind/numax_runtime_messaging"
-	"numax.dev/sdk/internal/wit/types"
 )
 
 // Timer is called by the clock.
@@ -58,16 +53,6 @@ func (r *Registered) End() error { return call(r.Shutdown) }
 // Command is what a command does.
 func (r *Registered) Command() error { return call(r.Run) }
 
-// Tick is called when a timer is due.
-func (r *Registered) Tick(name string) error {
-	for _, timer := range r.Timers {
-		if timer.Name == name {
-			return timer.Call()
-		}
-	}
-	return nil
-}
-
 // Each calls every function with x, until one fails.
 func Each[T any](functions []func(T) error, x T) error {
 	for _, f := range functions {
@@ -76,15 +61,4 @@ func Each[T any](functions []func(T) error, x T) error {
 		}
 	}
 	return nil
-}
-
-// Result is what f returns, for an export. The host takes back what the turn wrote that fails.
-func Result(f func() error) types.Result[types.Unit, string] {
-	Start()
-	if err := f(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		// What is not UTF-8 would trap at the border, and the operator would see that instead.
-		return types.Err[types.Unit, string](strings.ToValidUTF8(err.Error(), "\ufffd"))
-	}
-	return types.Ok[types.Unit, string](types.Unit{})
 }

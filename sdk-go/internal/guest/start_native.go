@@ -2,5 +2,5 @@
 
 package guest
 
-// Start is what the guest's main does on a host; a test calls main itself.
-func Start() {}
+// start is what the guest's main does on a host; a test calls main itself.
+func start() {}

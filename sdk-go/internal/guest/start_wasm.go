@@ -9,8 +9,8 @@ func program()
 
 var started bool
 
-// Start calls the guest's main once, before anything else.
-func Start() {
+// start calls the guest's main once, before anything else.
+func start() {
 	if !started {
 		started = true
 		program()

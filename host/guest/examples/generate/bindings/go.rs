@@ -1,8 +1,8 @@
 //! Bindings of `sdk-go`: `internal/bind`, one package for each interface that a guest can call, and below
 //! `internal/bind/exports` one for each handler that it can export.
 //!
-//! Importing a handler's package adds the export to the module. What the generated export calls are the hand-written
-//! packages `internal/slot/export_…`, which know what the guest has registered.
+//! Importing a handler's package adds the export to the module. What the generated export calls is the hand-written
+//! package `internal/guest`, which knows what the guest has registered.
 
 use super::{Generated, export_world, go_patch, go_split, internal, sdk_worlds};
 use numax_guest::BuildError;
@@ -17,6 +17,9 @@ use wit_bindgen_go::{Format, Opts};
 /// Packages that the generated code imports from elsewhere, and ours of the same shape. The module that the generator
 /// names cannot be fetched with Go's checksum database, and its memory handling traps (see `go_patch`).
 const RUNTIME: (&str, &str) = ("go.bytecodealliance.org/pkg/wit/", "numax.dev/sdk/internal/wit/");
+
+/// Where the generator expects a package for each exported interface; one package of ours stands for all of them.
+const GUEST: &str = "numax.dev/sdk/internal/guest";
 
 /// The generated part of `sdk-go`.
 ///
@@ -45,7 +48,7 @@ fn world(name: &str) -> Result<Vec<(String, String)>, BuildError> {
     let opts = Opts {
         format: Format::True,
         pkg_name: Some("numax.dev/sdk/internal/bind".into()),
-        export_pkg_name: Some("numax.dev/sdk/internal/slot".into()),
+        export_pkg_name: Some(GUEST.into()),
         ..Opts::default()
     };
     let mut files = Files::default();
@@ -53,6 +56,11 @@ fn world(name: &str) -> Result<Vec<(String, String)>, BuildError> {
     let mut out = Vec::new();
     for (path, contents) in files.iter() {
         let mut text = String::from_utf8_lossy(contents).replace(RUNTIME.0, RUNTIME.1);
+        if let Some((head, rest)) = text.split_once(&format!("\"{GUEST}/"))
+            && let Some((package, tail)) = rest.split_once('"')
+        {
+            text = format!("{head}{package} \"{GUEST}\"{tail}");
+        }
         if path.ends_with(".go") {
             let patched =
                 go_patch::patch(&text).map_err(|e| BuildError::Wit(format!("Go bindings, {path}: {e}")))?;

@@ -15,7 +15,7 @@ package wit_exports
 
 import (
 	"numax.dev/sdk/internal/bind/wasi_http_types"
-	"numax.dev/sdk/internal/slot/export_wasi_http_incoming_handler"
+	export_wasi_http_incoming_handler "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	"runtime"
 )

@@ -15,7 +15,7 @@ package wit_exports
 
 import (
 	"numax.dev/sdk/internal/bind/numax_runtime_cluster"
-	"numax.dev/sdk/internal/slot/export_numax_runtime_peer_handler"
+	export_numax_runtime_peer_handler "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"

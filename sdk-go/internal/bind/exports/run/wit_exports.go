@@ -14,7 +14,7 @@
 package wit_exports
 
 import (
-	"numax.dev/sdk/internal/slot/export_wasi_cli_run"
+	export_wasi_cli_run "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"

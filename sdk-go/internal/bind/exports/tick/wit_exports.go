@@ -14,7 +14,7 @@
 package wit_exports
 
 import (
-	"numax.dev/sdk/internal/slot/export_numax_runtime_tick_handler"
+	export_numax_runtime_tick_handler "numax.dev/sdk/internal/guest"
 	witRuntime "numax.dev/sdk/internal/wit/runtime"
 	witTypes "numax.dev/sdk/internal/wit/types"
 	"runtime"
