@@ -21,16 +21,9 @@ type Reader struct {
 	end    error  // why there is no more: a body that was cut off must not seem whole to who reads again
 }
 
-// NewReader reads what a message's Consume has given.
+// NewReader reads what a message's Consume has given, which fails only when it is asked twice.
 func NewReader(body types.Result[*wasi_http_types.IncomingBody, types.Unit]) *Reader {
-	b := &Reader{end: io.EOF}
-	if body.IsOk() {
-		b.body = body.Ok()
-		if s := b.body.Stream(); s.IsOk() {
-			b.stream = s.Ok()
-		}
-	}
-	return b
+	return &Reader{body: body.Ok(), stream: body.Ok().Stream().Ok(), end: io.EOF}
 }
 
 // Fill waits for the end, or for more than so many bytes.
@@ -46,15 +39,11 @@ func (b *Reader) Fill(size int) error {
 }
 
 func (b *Reader) Read(p []byte) (int, error) {
-	if len(p) == 0 {
-		return 0, nil
-	}
-	if len(b.rest) == 0 {
-		part, err := b.next(max(len(p), readSize))
-		if err != nil {
+	if len(b.rest) == 0 && len(p) > 0 {
+		var err error
+		if b.rest, err = b.next(max(len(p), readSize)); err != nil {
 			return 0, err
 		}
-		b.rest = part
 	}
 	n := copy(p, b.rest)
 	b.rest = b.rest[n:]
@@ -82,10 +71,7 @@ func (b *Reader) Close() error {
 		b.stream.Drop()
 		b.stream = nil
 	}
-	if b.body != nil {
-		b.body.Drop()
-		b.body = nil
-	}
+	b.body.Drop() // does nothing the second time
 	return nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"io"
 
 	"numax.dev/sdk/internal/bind/wasi_http_types"
-	"numax.dev/sdk/internal/bind/wasi_io_poll"
 	"numax.dev/sdk/internal/bind/wasi_io_streams"
 	"numax.dev/sdk/internal/wit/types"
 )
@@ -13,25 +12,15 @@ import (
 type Writer struct {
 	body   *wasi_http_types.OutgoingBody
 	stream *wasi_io_streams.OutputStream
-	ready  *wasi_io_poll.Pollable
 }
 
-// NewWriter writes what a message's Body has given.
-func NewWriter(body types.Result[*wasi_http_types.OutgoingBody, types.Unit]) (o Writer) {
-	if body.IsOk() {
-		o.body = body.Ok()
-		if r := o.body.Write(); r.IsOk() {
-			o.stream = r.Ok()
-		}
-	}
-	return o
+// NewWriter writes what a message's Body has given, which fails only when it is asked twice.
+func NewWriter(body types.Result[*wasi_http_types.OutgoingBody, types.Unit]) Writer {
+	return Writer{body.Ok(), body.Ok().Write().Ok()}
 }
 
 // Write sends as much at a time as the host has room for, and waits when it has none. Other goroutines rest meanwhile.
 func (o *Writer) Write(p []byte) error {
-	if o.stream == nil {
-		return io.ErrClosedPipe
-	}
 	for len(p) > 0 {
 		room := o.stream.CheckWrite()
 		if room.IsErr() {
@@ -39,10 +28,9 @@ func (o *Writer) Write(p []byte) error {
 		}
 		n := int(min(room.Ok(), uint64(len(p))))
 		if n == 0 {
-			if o.ready == nil {
-				o.ready = o.stream.Subscribe()
-			}
-			o.ready.Block()
+			ready := o.stream.Subscribe()
+			ready.Block()
+			ready.Drop()
 			continue
 		}
 		if r := o.stream.Write(p[:n]); r.IsErr() {
@@ -55,9 +43,6 @@ func (o *Writer) Write(p []byte) error {
 
 // Flush waits until the host has taken what was written.
 func (o *Writer) Flush() error {
-	if o.stream == nil {
-		return io.ErrClosedPipe
-	}
 	if r := o.stream.BlockingFlush(); r.IsErr() {
 		return streamError(r.Err(), io.ErrClosedPipe)
 	}
@@ -66,15 +51,7 @@ func (o *Writer) Flush() error {
 
 // Finish lets the handles go, children before what they belong to.
 func (o *Writer) Finish(complete bool) {
-	if o.ready != nil {
-		o.ready.Drop()
-	}
-	if o.stream != nil {
-		o.stream.Drop()
-	}
-	if o.body == nil {
-		return
-	}
+	o.stream.Drop()
 	if complete {
 		wasi_http_types.OutgoingBodyFinish(o.body, types.None[*wasi_http_types.Fields]())
 	} else {

@@ -66,13 +66,8 @@ func (h *Handle) Take() int32 {
 
 // TakeOrNil is the handle, which is held no longer, or 0.
 func (h *Handle) TakeOrNil() int32 {
-	if h == nil {
+	if h == nil || h.value == 0 {
 		return 0
 	}
-	value := h.value
-	if value != 0 {
-		h.value = 0
-		held.Add(-1)
-	}
-	return value
+	return h.Take()
 }
