@@ -1,4 +1,5 @@
-//! What a module answers and hears: [`on!`](crate::on).
+//! What a module answers and hears. [`on!`](crate::on) hands each event to each of its lines, by the function here that has the
+//! line's first word as its name. So a module imports what its own kinds of handlers need, and nothing else.
 
 use crate::bindings::imports::numax::runtime::timers::Scope;
 use crate::{Change, Error, Message, Named, Peer, Result, host};
@@ -6,11 +7,9 @@ use std::fmt::Display;
 use std::time::Duration;
 
 /// What a handler comes to; an error takes back what its turn wrote.
-#[doc(hidden)]
-pub type Outcome = std::result::Result<(), String>;
+pub type Outcome = Result<(), String>;
 
 /// What a handler may return: nothing, or a result.
-#[doc(hidden)]
 pub trait Told {
     fn told(self) -> Outcome;
 }
@@ -21,112 +20,115 @@ impl Told for () {
     }
 }
 
-impl<E: Display> Told for std::result::Result<(), E> {
+impl<E: Display> Told for Result<(), E> {
     fn told(self) -> Outcome {
         self.map_err(|e| e.to_string())
     }
 }
 
-#[doc(hidden)]
 pub fn told(result: impl Told) -> Outcome {
     result.told()
 }
 
-/// Everything that one [`on!`](crate::on) has registered.
-#[doc(hidden)]
-pub struct Handlers {
+/// Why the handlers are called.
+pub enum Event<'a> {
+    /// The host is to be told what they want to hear of.
+    Register,
+    Init,
+    Shutdown,
+    /// The timer of this name is due. It is taken, because one function on two timers gives both its name.
+    Tick(Option<&'a str>),
+    Changes(&'a [Change]),
+    Message(&'a Message),
+    Peer(&'a Peer),
+    /// A request to be taken, and the place for its answer.
     #[cfg(feature = "http")]
-    pub http: Option<fn(crate::http::Request) -> crate::http::Response>,
-    pub timers: &'static [Timer],
-    pub watches: &'static [Watch],
-    pub topics: &'static [Topic],
-    pub peer: Option<fn(Peer) -> Outcome>,
-    pub init: Option<fn() -> Outcome>,
-    pub shutdown: Option<fn() -> Outcome>,
+    Http(&'a mut Option<crate::http::Request>, &'a mut Option<crate::http::Response>),
 }
 
-#[doc(hidden)]
-pub struct Timer {
-    pub name: &'static str,
-    pub when: When,
-    pub call: fn() -> Outcome,
-}
-
-#[doc(hidden)]
-pub enum When {
-    Every(Duration),
-    Cron(&'static str),
-}
-
-#[doc(hidden)]
-pub struct Watch {
-    pub values: fn() -> (&'static str, String),
-    pub call: fn(&[Change]) -> Outcome,
-}
-
-#[doc(hidden)]
-pub struct Topic {
-    pub topics: &'static str,
-    pub call: fn(Message) -> Outcome,
-}
-
-/// The family and the keys of what is watched.
-#[doc(hidden)]
-pub fn watched<V: Named>(values: V) -> (&'static str, String) {
-    (V::FAMILY, values.keys())
-}
+/// Everything that one [`on!`](crate::on) has registered.
+pub struct Handlers(pub fn(&mut Event) -> Outcome);
 
 impl Handlers {
-    fn register(&self) -> Result {
-        for timer in self.timers {
-            match timer.when {
-                When::Every(period) => {
-                    let long = |_| Error::Invalid("a period has at most 49 days; take cron".into());
-                    host::timers::every(timer.name, period.as_millis().try_into().map_err(long)?)?;
-                }
-                When::Cron(expression) => {
-                    host::timers::cron(timer.name, expression, Scope::OneNode)?;
-                }
-            }
-        }
-        for watch in self.watches {
-            let (family, keys) = (watch.values)();
-            host::changes::watch(family, &keys)?;
-        }
-        for topic in self.topics {
-            host::messaging::subscribe(topic.topics)?;
-        }
-        Ok(())
+    pub const NONE: Self = Self(|_| Ok(()));
+
+    pub fn hear(&self, mut event: Event) -> Outcome {
+        self.0(&mut event)
     }
 
-    pub fn init(&self) -> Outcome {
-        told(self.register())?;
-        self.init.map_or(Ok(()), |init| init())
+    /// `None` without a handler for HTTP.
+    #[cfg(feature = "http")]
+    pub fn answer(&self, request: crate::http::Request) -> Option<crate::http::Response> {
+        let mut answer = None;
+        self.hear(Event::Http(&mut Some(request), &mut answer)).ok().and(answer)
     }
+}
 
-    pub fn shutdown(&self) -> Outcome {
-        self.shutdown.map_or(Ok(()), |shutdown| shutdown())
+#[cfg(feature = "http")]
+pub fn http<T: crate::http::IntoResponse>(
+    event: &mut Event,
+    _: &str,
+    f: impl FnOnce(crate::http::Request) -> crate::http::Result<T>,
+) -> Outcome {
+    if let Event::Http(request @ Some(_), answer) = event {
+        **answer = request.take().map(|request| crate::http::answer(f, request));
     }
+    Ok(())
+}
 
-    pub fn tick(&self, name: &str) -> Outcome {
-        self.timers.iter().find(|timer| timer.name == name).map_or(Ok(()), |timer| (timer.call)())
-    }
+pub fn every<T: Told>(event: &mut Event, name: &str, period: Duration, f: impl FnOnce() -> T) -> Outcome {
+    let Event::Register = event else { return tick(event, name, f) };
+    let long = |_| Error::Invalid("a period has at most 49 days; take cron".into());
+    period.as_millis().try_into().map_err(long).and_then(|ms| Ok(host::timers::every(name, ms)?)).told()
+}
 
-    pub fn change(&self, changes: &[Change]) -> Outcome {
-        self.watches.iter().try_for_each(|watch| {
-            let (family, keys) = (watch.values)();
+pub fn cron<T: Told>(event: &mut Event, name: &str, expression: &str, f: impl FnOnce() -> T) -> Outcome {
+    let Event::Register = event else { return tick(event, name, f) };
+    host::timers::cron(name, expression, Scope::OneNode).map_err(Error::from).told()
+}
+
+fn tick<T: Told>(event: &mut Event, name: &str, f: impl FnOnce() -> T) -> Outcome {
+    let Event::Tick(due) = event else { return Ok(()) };
+    due.take_if(|due| *due == name).map_or(Ok(()), |_| f().told())
+}
+
+pub fn watch<V: Named, T: Told>(
+    event: &Event,
+    _: &str,
+    values: V,
+    f: impl FnOnce(&[Change]) -> T,
+) -> Outcome {
+    match event {
+        Event::Register => host::changes::watch(V::FAMILY, &values.keys()).map_err(Error::from).told(),
+        Event::Changes(all) => {
+            let keys = values.keys();
             let covers =
                 |key: &str| keys.strip_suffix('*').map_or(key == keys, |prefix| key.starts_with(prefix));
-            let own: Vec<_> =
-                changes.iter().filter(|c| c.family == family && covers(&c.key)).cloned().collect();
-            if own.is_empty() { Ok(()) } else { (watch.call)(&own) }
-        })
+            let own = Vec::from_iter(all.iter().filter(|c| c.family == V::FAMILY && covers(&c.key)).cloned());
+            if own.is_empty() { Ok(()) } else { f(&own).told() }
+        }
+        _ => Ok(()),
     }
+}
 
-    pub fn message(&self, message: &Message) -> Outcome {
-        let wanted = |topic: &&Topic| matches(topic.topics, &message.topic);
-        self.topics.iter().filter(wanted).try_for_each(|topic| (topic.call)(message.clone()))
+pub fn subscribe<T: Told>(event: &Event, _: &str, topics: &str, f: impl FnOnce(Message) -> T) -> Outcome {
+    match *event {
+        Event::Register => host::messaging::subscribe(topics).map_err(Error::from).told(),
+        Event::Message(message) if matches(topics, &message.topic) => f(message.clone()).told(),
+        _ => Ok(()),
     }
+}
+
+pub fn peer<T: Told>(event: &Event, _: &str, f: impl FnOnce(Peer) -> T) -> Outcome {
+    if let Event::Peer(peer) = *event { f(peer.clone()).told() } else { Ok(()) }
+}
+
+pub fn init<T: Told>(event: &Event, _: &str, f: impl FnOnce() -> T) -> Outcome {
+    if let Event::Init = event { f().told() } else { Ok(()) }
+}
+
+pub fn shutdown<T: Told>(event: &Event, _: &str, f: impl FnOnce() -> T) -> Outcome {
+    if let Event::Shutdown = event { f().told() } else { Ok(()) }
 }
 
 /// Whether a pattern of topics covers one: `*` stands for a segment, a last `>` for the rest.
@@ -172,94 +174,27 @@ fn matches(pattern: &str, topic: &str) -> bool {
 /// wrote, and is logged.
 #[macro_export]
 macro_rules! on {
-    ($($handlers:tt)*) => {
-        $crate::__on!([] [] [] [] [] [] [] $($handlers)*);
-    };
-}
-
-/// Sorts the handlers by their kind: http, timers, watches, topics, peer, init, shutdown.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! __on {
-    ([] $t:tt $w:tt $s:tt $p:tt $i:tt $e:tt http => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!([$f] $t $w $s $p $i $e $($($rest)*)?);
-    };
-    ($h:tt [$($t:tt)*] $w:tt $s:tt $p:tt $i:tt $e:tt every($period:expr) => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h [$($t)* (Every $period, $f)] $w $s $p $i $e $($($rest)*)?);
-    };
-    ($h:tt [$($t:tt)*] $w:tt $s:tt $p:tt $i:tt $e:tt cron($when:expr) => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h [$($t)* (Cron $when, $f)] $w $s $p $i $e $($($rest)*)?);
-    };
-    ($h:tt $t:tt [$($w:tt)*] $s:tt $p:tt $i:tt $e:tt watch($values:expr) => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h $t [$($w)* ($values, $f)] $s $p $i $e $($($rest)*)?);
-    };
-    ($h:tt $t:tt $w:tt [$($s:tt)*] $p:tt $i:tt $e:tt subscribe($topics:expr) => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h $t $w [$($s)* ($topics, $f)] $p $i $e $($($rest)*)?);
-    };
-    ($h:tt $t:tt $w:tt $s:tt [] $i:tt $e:tt peer => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h $t $w $s [$f] $i $e $($($rest)*)?);
-    };
-    ($h:tt $t:tt $w:tt $s:tt $p:tt [] $e:tt init => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h $t $w $s $p [$f] $e $($($rest)*)?);
-    };
-    ($h:tt $t:tt $w:tt $s:tt $p:tt $i:tt [] shutdown => $f:expr $(, $($rest:tt)*)?) => {
-        $crate::__on!($h $t $w $s $p $i [$f] $($($rest)*)?);
-    };
-    (
-        [$($http:expr)?] [$(($when:ident $at:expr, $tick:expr))*] [$(($values:expr, $change:expr))*]
-        [$(($topics:expr, $message:expr))*] [$($peer:expr)?] [$($init:expr)?] [$($shutdown:expr)?]
-    ) => {
+    ($($kind:ident $(($what:expr))? => $f:expr),* $(,)?) => {
         #[doc(hidden)]
-        #[allow(dead_code, clippy::needless_update)]
-        pub(crate) const HANDLERS: $crate::Handlers = $crate::Handlers {
-            $(http: ::core::option::Option::Some(|request| $crate::http::answer($http, request)),)?
-            timers: &[$($crate::Timer {
-                name: ::core::stringify!($tick),
-                when: $crate::When::$when($at),
-                call: || $crate::told($tick()),
-            }),*],
-            watches: &[$($crate::Watch {
-                values: || $crate::watched($values),
-                call: |changes| $crate::told($change(changes)),
-            }),*],
-            topics: &[$($crate::Topic {
-                topics: $topics,
-                call: |message| $crate::told($message(message)),
-            }),*],
-            $(peer: ::core::option::Option::Some(|peer| $crate::told($peer(peer))),)?
-            $(init: ::core::option::Option::Some(|| $crate::told($init())),)?
-            $(shutdown: ::core::option::Option::Some(|| $crate::told($shutdown())),)?
-            ..$crate::Handlers::NONE
-        };
-        $crate::__export!(http $($http)?);
-        $crate::__export!(tick $($tick)*);
-        $crate::__export!(change $($change)*);
-        $crate::__export!(message $($message)*);
-        $crate::__export!(peer $($peer)?);
-        $crate::__export!(lifecycle $($tick)* $($change)* $($message)* $($init)? $($shutdown)?);
+        #[allow(dead_code)]
+        pub(crate) const HANDLERS: $crate::Handlers = $crate::Handlers(|event| {
+            $($crate::handlers::$kind(event, ::core::stringify!($f), $($what,)? $f)?;)*
+            ::core::result::Result::Ok(())
+        });
+        $crate::__export!(http: $($kind)*);
+        $crate::__export!(tick: $($kind)*);
+        $crate::__export!(change: $($kind)*);
+        $crate::__export!(message: $($kind)*);
+        $crate::__export!(peer: $($kind)*);
+        $crate::__export!(lifecycle: $($kind)*);
     };
 }
 
-impl Handlers {
-    #[doc(hidden)]
-    pub const NONE: Self = Self {
-        #[cfg(feature = "http")]
-        http: None,
-        timers: &[],
-        watches: &[],
-        topics: &[],
-        peer: None,
-        init: None,
-        shutdown: None,
-    };
-}
-
-/// Makes the export of one kind of handlers, if there are any. Only a component has exports.
+/// Makes an export if one of these kinds of handlers needs it. Only a component has exports.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __export {
-    ($kind:ident) => {};
-    (http $($f:tt)+) => {
+    (http: http $($rest:ident)*) => {
         $crate::__export!(@ export_http __export_http wasi::http::incoming_handler {
             fn handle(
                 request: $crate::bindings::imports::wasi::http::types::IncomingRequest,
@@ -268,45 +203,54 @@ macro_rules! __export {
                 $crate::http::serve(&HANDLERS, request, out)
             }
         });
+        // A second one would never be asked: let the compiler refuse its export.
+        $crate::__export!(http: $($rest)*);
     };
-    (tick $($f:tt)+) => {
+    (tick: cron $($rest:ident)*) => { $crate::__export!(tick: every); };
+    (tick: every $($rest:ident)*) => {
         $crate::__export!(@ export_tick __export_tick numax::runtime::tick_handler {
             fn on_tick(name: ::std::string::String, _now_ms: u64) -> $crate::Outcome {
-                HANDLERS.tick(&name)
+                HANDLERS.hear($crate::handlers::Event::Tick(::core::option::Option::Some(&name)))
             }
         });
     };
-    (change $($f:tt)+) => {
+    (change: watch $($rest:ident)*) => {
         $crate::__export!(@ export_change __export_change numax::runtime::change_handler {
             fn on_change(changes: ::std::vec::Vec<$crate::Change>) -> $crate::Outcome {
-                HANDLERS.change(&changes)
+                HANDLERS.hear($crate::handlers::Event::Changes(&changes))
             }
         });
     };
-    (message $($f:tt)+) => {
+    (message: subscribe $($rest:ident)*) => {
         $crate::__export!(@ export_message __export_message numax::runtime::message_handler {
             fn on_message(message: $crate::Message) -> $crate::Outcome {
-                HANDLERS.message(&message)
+                HANDLERS.hear($crate::handlers::Event::Message(&message))
             }
         });
     };
-    (peer $($f:tt)+) => {
+    (peer: peer $($rest:ident)*) => {
         $crate::__export!(@ export_peer __export_peer numax::runtime::peer_handler {
             fn on_peer(peer: $crate::Peer) -> $crate::Outcome {
-                HANDLERS.peer.map_or(::core::result::Result::Ok(()), |seen| seen(peer))
+                HANDLERS.hear($crate::handlers::Event::Peer(&peer))
             }
         });
     };
-    (lifecycle $($f:tt)+) => {
+    // All but these two need a beginning.
+    (lifecycle: http $($rest:ident)*) => { $crate::__export!(lifecycle: $($rest)*); };
+    (lifecycle: peer $($rest:ident)*) => { $crate::__export!(lifecycle: $($rest)*); };
+    (lifecycle: $($kind:ident)+) => {
         $crate::__export!(@ export_lifecycle __export_lifecycle numax::runtime::lifecycle {
             fn init() -> $crate::Outcome {
-                HANDLERS.init()
+                HANDLERS.hear($crate::handlers::Event::Register)?;
+                HANDLERS.hear($crate::handlers::Event::Init)
             }
             fn shutdown() -> $crate::Outcome {
-                HANDLERS.shutdown()
+                HANDLERS.hear($crate::handlers::Event::Shutdown)
             }
         });
     };
+    ($export:ident: $other:ident $($rest:ident)*) => { $crate::__export!($export: $($rest)*); };
+    ($export:ident:) => {};
     (@ $bindings:ident $export:ident $($interface:ident)::+ { $($functions:tt)+ }) => {
         #[cfg(target_arch = "wasm32")]
         const _: () = {

@@ -42,7 +42,7 @@
 //! [`turn`].
 //!
 //! # Tests
-//! Outside of WebAssembly the same calls go to a node in memory, so that `cargo test` needs no numax: see [`test`].
+//! Outside of WebAssembly the same calls go to a node in memory, so that `cargo test` needs no numax: see [`mod@test`].
 
 // The generated bindings name this crate by its name.
 extern crate self as numax;
@@ -77,7 +77,8 @@ mod app;
 mod collections;
 mod doc;
 mod error;
-mod handlers;
+#[doc(hidden)]
+pub mod handlers;
 #[cfg(feature = "http")]
 pub mod http;
 pub mod live;
@@ -102,7 +103,7 @@ pub use collections::{List, Lists, Map, Maps, Place, Set, Sets};
 pub use doc::{Doc, Docs, Part};
 pub use error::{Error, Result};
 #[doc(hidden)]
-pub use handlers::{Handlers, Outcome, Timer, Topic, Watch, When, told, watched};
+pub use handlers::{Handlers, Outcome, told};
 pub use live::follow;
 pub use others::{id, id_at, info, peers, publish};
 pub use range::{Pages, Range};

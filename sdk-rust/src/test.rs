@@ -14,10 +14,11 @@
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
+use crate::handlers::Event;
 #[cfg(feature = "http")]
 use crate::http::{Body, IntoResponse, Request, Response};
 use crate::memory::node::{self, HERE, here, on, peer};
-use crate::{Handlers, Outcome, PeerState, turn};
+use crate::{Handlers, PeerState, turn};
 use std::time::SystemTime;
 
 /// The answer of a handler to a request, as the host would have it made: status and body. [`Node::request`] takes and gives
@@ -95,7 +96,8 @@ impl Node {
     /// An empty node, on which the module has begun.
     pub fn new(handlers: &'static Handlers) -> Self {
         let node = Self(node::add(handlers));
-        node.handle(Handlers::init);
+        node.hear(Event::Register);
+        node.hear(Event::Init);
         node
     }
 
@@ -109,7 +111,7 @@ impl Node {
     /// The answer to a request that has headers: an app of axum asks for a `content-type` before it reads JSON.
     #[cfg(feature = "http")]
     pub fn request(&self, request: ::http::Request<impl Into<Body>>) -> ::http::Response<Vec<u8>> {
-        let handle = self.handlers().http.expect("a handler for HTTP");
+        let handle = |request| self.handlers().answer(request).expect("a handler for HTTP");
         self.run(true, || serve(handle, request.map(Into::into)))
     }
 
@@ -120,7 +122,7 @@ impl Node {
 
     /// Has every timer go off once.
     pub fn tick(&self) {
-        self.handlers().timers.iter().for_each(|timer| self.handle(|_| (timer.call)()));
+        on(self.0, |node| node.timers.clone()).iter().for_each(|name| self.hear(Event::Tick(Some(name))));
     }
 
     /// Sets the clock by which writes are compared.
@@ -147,14 +149,14 @@ impl Node {
 
     /// Ends the module in good order.
     pub fn shutdown(self) {
-        self.handle(Handlers::shutdown);
+        self.hear(Event::Shutdown);
     }
 
     fn link(&self, other: &Self, state: PeerState) {
         let alive = state == PeerState::Alive;
         for (one, two) in [(other, self.0), (self, other.0)] {
             if on(one.0, |node| if alive { node.peers.insert(two) } else { node.peers.remove(&two) }) {
-                one.handle(|handlers| handlers.peer.map_or(Ok(()), |seen| seen(peer(two, state))));
+                one.hear(Event::Peer(&peer(two, state)));
             }
         }
     }
@@ -164,8 +166,8 @@ impl Node {
     }
 
     /// A call of the long-lived instance, which does not hear of what it writes.
-    fn handle(&self, f: impl FnOnce(&Handlers) -> Outcome) {
-        self.run(false, || f(self.handlers()).expect("a handler failed"));
+    fn hear(&self, event: Event) {
+        self.run(false, || self.handlers().hear(event).expect("a handler failed"));
     }
 
     fn take(&self, other: &Self) {
@@ -188,13 +190,13 @@ impl Node {
         let ((changes, messages), peers) = on(self.0, |node| (node.news(), node.peers.clone()));
         if !changes.is_empty() {
             if heard {
-                self.handle(|handlers| handlers.change(&changes));
+                self.hear(Event::Changes(&changes));
             }
             peers.iter().for_each(|node| Self(*node).take(self));
         }
         for message in &messages {
             for node in [self.0].iter().chain(&peers) {
-                Self(*node).handle(|handlers| handlers.message(message));
+                Self(*node).hear(Event::Message(message));
             }
         }
     }

@@ -15,10 +15,9 @@ const STEP: usize = 64 << 10;
 
 #[doc(hidden)]
 pub fn serve(handlers: &Handlers, incoming: raw::IncomingRequest, out: raw::ResponseOutparam) {
-    let answer = match (request(incoming), handlers.http) {
-        (Ok(request), Some(handle)) => handle(request),
-        (Err(e), _) => (400, format!("the request cannot be read: {e}\n")).into_response(),
-        (_, None) => Response::default(),
+    let answer = match request(incoming) {
+        Ok(request) => handlers.answer(request).unwrap_or_default(),
+        Err(e) => (400, format!("the request cannot be read: {e}\n")).into_response(),
     };
     send(out, answer);
 }
@@ -103,13 +102,17 @@ impl<M> Read for Incoming<M> {
 
 fn send(out: raw::ResponseOutparam, answer: Response) {
     let (head, body) = answer.into_parts();
-    let mut headers: Vec<_> =
-        head.headers.iter().map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())).collect();
+    let mut headers: Vec<_> = head
+        .headers
+        .iter()
+        .map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec()))
+        .collect();
     if !body.is_stream() && !head.headers.contains_key("content-length") {
         // A known length spares the client the chunks.
         headers.push(("content-length".to_owned(), body.bytes.len().to_string().into()));
     }
-    let outgoing = raw::OutgoingResponse::new(raw::Fields::from_list(&headers).unwrap_or_else(|_| allowed(&headers)));
+    let outgoing =
+        raw::OutgoingResponse::new(raw::Fields::from_list(&headers).unwrap_or_else(|_| allowed(&headers)));
     if head.status != 200 {
         // Every status that the crate `http` takes is one.
         let _ = outgoing.set_status_code(head.status.as_u16());

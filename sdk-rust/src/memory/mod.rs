@@ -106,10 +106,10 @@ interfaces! {
         + pub fn commit() { here(Node::commit) }
         + pub fn rollback() { here(Node::rollback) }
     }
-    // A test calls what was registered by itself.
+    // A test has them go off by itself.
     timers {
-        every(_name: &str, _period_ms: u32) -> () = Ok(());
-        cron(_name: &str, _expression: &str, _scope: Scope) -> () = Ok(());
+        every(name: &str, _period_ms: u32) -> () = { here(|node| node.timers.push(name.to_owned())); Ok(()) };
+        cron(name: &str, _expression: &str, _scope: Scope) -> () = every(name, 0);
     }
     changes {
         watch(family: &str, keys: &str) -> () = check(family, keys, "");

@@ -26,6 +26,8 @@ pub(crate) struct Node {
     /// Its place among the nodes of the test.
     pub number: usize,
     pub handlers: Option<&'static Handlers>,
+    /// The names of the timers that were registered.
+    pub timers: Vec<String>,
     pub denied: BTreeSet<String>,
     pub peers: BTreeSet<usize>,
     pub serving: bool,
