@@ -45,40 +45,28 @@ impl<'a, T> Pages<'a, T> {
     pub(crate) fn new(range: Range, fetch: impl FnMut(&Range) -> Page<T> + 'a) -> Self {
         Self { fetch: Box::new(fetch), range, page: Vec::new().into_iter(), more: true }
     }
+
+    fn turn_page(&mut self) -> Result {
+        let (page, next) = (self.fetch)(&self.range)?;
+        let Range { after, before, backwards, limit, .. } = &mut self.range;
+        self.more = next.is_some() && (*limit == 0 || page.len() < *limit as usize);
+        *limit = limit.saturating_sub(u32::try_from(page.len()).unwrap_or(u32::MAX));
+        *(if *backwards { before } else { after }) = next;
+        self.page = page.into_iter();
+        Ok(())
+    }
 }
 
 impl<T> Iterator for Pages<'_, T> {
     type Item = Result<T>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some(entry) = self.page.next() {
-                return Some(Ok(entry));
-            }
-            if !self.more {
-                return None;
-            }
-            match (self.fetch)(&self.range) {
-                Ok((page, next)) => {
-                    self.more = next.is_some();
-                    if self.range.limit > 0 {
-                        self.range.limit =
-                            self.range.limit.saturating_sub(u32::try_from(page.len()).unwrap_or(u32::MAX));
-                        self.more &= self.range.limit > 0;
-                    }
-                    if self.range.backwards {
-                        self.range.before = next;
-                    } else {
-                        self.range.after = next;
-                    }
-                    self.page = page.into_iter();
-                }
-                Err(e) => {
-                    self.more = false;
-                    return Some(Err(e));
-                }
+        while self.page.len() == 0 && std::mem::take(&mut self.more) {
+            if let Err(e) = self.turn_page() {
+                return Some(Err(e));
             }
         }
+        self.page.next().map(Ok)
     }
 }
 

@@ -89,22 +89,15 @@ fn form(text: &str) -> String {
 
 /// Undoes percent-encoding. What is no valid escape stays as it is; bytes that are not UTF-8 become U+FFFD.
 fn decoded(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while let Some(&byte) = bytes.get(at) {
-        let digit = |at: usize| bytes.get(at).and_then(|d| char::from(*d).to_digit(16));
-        match (byte, digit(at + 1), digit(at + 2)) {
-            (b'%', Some(high), Some(low)) => {
-                // Two hexadecimal digits fit a byte.
-                out.push((high * 16 + low) as u8);
-                at += 3;
-            }
-            _ => {
-                out.push(byte);
-                at += 1;
-            }
-        }
+    let mut parts = text.split('%');
+    let mut out = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        let digit = |at: usize| char::from(*part.as_bytes().get(at)?).to_digit(16);
+        // Two hexadecimal digits fit a byte.
+        let (byte, length) =
+            digit(0).zip(digit(1)).map_or((b'%', 0), |(high, low)| ((high * 16 + low) as u8, 2));
+        out.push(byte);
+        out.extend(&part.as_bytes()[length..]);
     }
     String::from_utf8_lossy(&out).into_owned()
 }

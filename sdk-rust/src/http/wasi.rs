@@ -48,16 +48,10 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     let mut body =
         Incoming::new(incoming.consume(), incoming).ok_or_else(|| io::Error::other("its body was taken"))?;
     let mut bytes = Vec::new();
-    let mut room = READ_FIRST;
-    while room > 0 && body.part(&mut bytes, room)? {
-        room = READ_FIRST - bytes.len();
-    }
-    let mut rest = Vec::new();
-    let more = room == 0 && body.part(&mut rest, STEP)?;
+    while bytes.len() <= READ_FIRST && body.part(&mut bytes, STEP)? {}
+    let more = (bytes.len() > READ_FIRST).then(|| bytes.split_off(READ_FIRST));
     let mut whole = Body::from(bytes);
-    if more {
-        whole.rest = Some(RefCell::new(Box::new(io::Cursor::new(rest).chain(body))));
-    }
+    whole.rest = more.map(|more| RefCell::new(Box::new(io::Cursor::new(more).chain(body)) as _));
     request.body(whole).map_err(io::Error::other)
 }
 
