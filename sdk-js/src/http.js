@@ -6,7 +6,7 @@ import { Fields, OutgoingBody, OutgoingResponse, ResponseOutparam } from 'wasi:h
 import { HttpError, answer } from './errors.js';
 import { env, turn } from './others.js';
 import { callable } from './values.js';
-import { Body, headersOf, joined, latin1, write } from './wasi.js';
+import { chunksOf, headersOf, joined, latin1, write } from './wasi.js';
 
 /** A body of up to this size is read before the handler runs: reading it there would end the handler's turn. */
 const SMALL = 1 << 20;
@@ -15,15 +15,15 @@ const SMALL = 1 << 20;
 function received(body) {
   const parts = [];
   let size = 0;
-  for (let part; size <= SMALL && (part = body.read()); size += part.length) parts.push(part);
+  for (let part; size <= SMALL && (part = body.next().value); size += part.length) parts.push(part);
   if (size <= SMALL) return joined(parts);
   return new ReadableStream({
     pull(controller) {
-      const chunk = parts.shift() ?? body.read();
+      const chunk = parts.shift() ?? body.next().value;
       if (chunk === undefined) controller.close();
       else controller.enqueue(chunk);
     },
-    cancel: () => body.close(),
+    cancel: () => void body.return(),
   });
 }
 
@@ -66,7 +66,7 @@ export function http({ default: app }) {
 }
 
 async function serve(app, incoming, out) {
-  const requestBody = new Body(incoming, () => new HttpError(400, 'the body of the request could not be read to its end'));
+  const requestBody = chunksOf(incoming, () => new HttpError(400, 'the body of the request could not be read to its end'));
   let response;
   let outgoing;
   const respond = async (fetch) => {
@@ -99,7 +99,7 @@ async function serve(app, incoming, out) {
     stream?.[Symbol.dispose]();
     body?.[Symbol.dispose](); // unfinished: the client sees it too
   } finally {
-    requestBody.close();
+    requestBody.return();
     incoming[Symbol.dispose]();
   }
 }

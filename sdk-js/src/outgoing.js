@@ -4,7 +4,7 @@
 import { handle } from 'wasi:http/outgoing-handler@0.2.12';
 import { Fields, OutgoingBody, OutgoingRequest, RequestOptions } from 'wasi:http/types@0.2.12';
 import { NumaxError } from './errors.js';
-import { Body, headersOf, joined, latin1, write } from './wasi.js';
+import { chunksOf, headersOf, joined, latin1, write } from './wasi.js';
 
 function failed({ origin }, { tag }) {
   if (tag === 'HTTP-request-denied') return new NumaxError('denied', `network.outbound = ["${origin}"]`);
@@ -51,8 +51,7 @@ export async function send(request, timeout) {
   coming[Symbol.dispose]();
   if (tag === 'err') throw failed(url, answer);
   try {
-    const [parts, rest] = [[], new Body(answer, () => failed(url, { tag: 'the answer broke off' }))];
-    for (let part; (part = rest.read()); ) parts.push(part);
+    const parts = [...chunksOf(answer, () => failed(url, { tag: 'the answer broke off' }))];
     return new Response(parts.length > 0 ? joined(parts) : null, { status: answer.status(), headers: headersOf(answer) });
   } finally {
     answer[Symbol.dispose]();

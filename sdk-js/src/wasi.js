@@ -24,44 +24,20 @@ export const latin1 = {
 };
 
 /** The body of a request or an answer, read when it is asked for. `broken` makes the error of one that breaks off. */
-export class Body {
-  #message;
-  #broken;
-  #body;
-  #stream;
-  #done = false;
-
-  constructor(message, broken) {
-    this.#message = message;
-    this.#broken = broken;
-  }
-
-  /** The next bytes, or undefined at the end. */
-  read() {
-    if (this.#done) return undefined;
-    if (!this.#stream) {
-      this.#body = this.#message.consume();
-      this.#stream = this.#body.stream();
-    }
+export function* chunksOf(message, broken) {
+  const body = message.consume();
+  const stream = body.stream();
+  try {
     for (;;) {
-      let chunk;
-      try {
-        chunk = this.#stream.blockingRead(READ);
-      } catch (e) {
-        this.close();
-        if ((e?.payload ?? e)?.tag === 'closed') return undefined;
-        throw this.#broken();
-      }
-      if (chunk.length > 0) return chunk;
+      const chunk = stream.blockingRead(READ);
+      if (chunk.length > 0) yield chunk;
     }
-  }
-
-  /** Lets go of everything, in the order that the host wants: children first. */
-  close() {
-    this.#done = true;
-    this.#stream?.[Symbol.dispose]();
-    if (this.#body) IncomingBody.finish(this.#body)[Symbol.dispose]();
-    this.#stream = this.#body = undefined;
+  } catch (e) {
+    if ((e?.payload ?? e)?.tag !== 'closed') throw broken();
+  } finally {
+    // In the order that the host wants: children first.
+    stream[Symbol.dispose]();
+    IncomingBody.finish(body)[Symbol.dispose]();
   }
 }
 
