@@ -130,35 +130,40 @@ class Register(Named):
         call(self._host.remove, self.key)
 
 
-class Clearable:
-    """What can be emptied."""
+class Listing(Generic[T]):
+    """What maps, sets, lists and `local` share. Iterating gives `entries`."""
+
+    _host: Any
+    _key: tuple[str, ...]
+    """What each call of the host begins with; `local` has none."""
+
+    def entries(self, **within: Any) -> Iterator[T]:
+        """The entries within a range."""
+        return _pairs(lambda rest: self._host.entries(*self._key, rest), within)
 
     def clear(self, **within: Any) -> bool:
         """Removes what lies within a range, or as much as this turn still takes; False when some is left for another turn."""
-        raise NotImplementedError
+        return bool(call(self._host.clear, *self._key, _range(**within)))
 
     def sweep(self, **within: Any) -> None:
         """Removes all of a range, in as many turns as it takes."""
         while not self.clear(**within):
             _host.turn.commit()
 
+    def __iter__(self) -> Iterator[T]:
+        return self.entries()
 
-class Collection(Named, Clearable, Generic[T]):
-    """What maps, sets and lists share. Iterating gives `entries`. The number of entries is `size()`."""
+
+class Collection(Named, Listing[T]):
+    """What maps, sets and lists share. The number of entries is `size()`."""
+
+    def __init__(self, key: str) -> None:
+        super().__init__(key)
+        self._key = (self.key,)
 
     def size(self) -> int:
         """The number of entries."""
         return int(call(self._host.size, self.key))
-
-    def entries(self, **within: Any) -> Iterator[T]:
-        """The entries within a range."""
-        return _pairs(lambda rest: self._host.entries(self.key, rest), within)
-
-    def clear(self, **within: Any) -> bool:
-        return bool(call(self._host.clear, self.key, _range(**within)))
-
-    def __iter__(self) -> Iterator[T]:
-        return self.entries()
 
     def __bool__(self) -> bool:
         return self.size() > 0
@@ -168,52 +173,47 @@ class Collection(Named, Clearable, Generic[T]):
         raise TypeError(f"a {type(self).__name__} has no len(): ask for its .size()")
 
 
-class Subscripted:
-    """`x[name]`, `x[name] = value` and `del x[name]` are `get`, `set` and `remove`; to read what is not there is a `KeyError`."""
+class Fields(Listing[tuple[str, Value]]):
+    """Values by names: the fields of a map, the keys of `local`. `x[name]`, `x[name] = value`, `del x[name]` and `name in x` are
+    `get`, `set`, `remove` and `contains`, but to read so what is not there is a `KeyError`."""
 
-    def __getitem__(self: Any, name: str) -> Value:
-        found: Value | None = self.get(name)
+    def get(self, name: str) -> Value | None:
+        """The value of a name; None when there is none."""
+        return value(call(self._host.get, *self._key, text(name, "a name")))
+
+    def get_many(self, names: Iterable[str]) -> list[Value | None]:
+        """The values of several names."""
+        return _many(lambda some: self._host.get_many(*self._key, some), names)
+
+    def contains(self, name: str) -> bool:
+        """Whether a name has a value."""
+        return bool(call(self._host.contains, *self._key, text(name, "a name")))
+
+    def set(self, name: str, x: Data) -> None:
+        """Writes a value."""
+        call(self._host.set, *self._key, text(name, "a name"), data(x))
+
+    def remove(self, name: str) -> None:
+        """Removes a name; nothing happens when there is none."""
+        call(self._host.remove, *self._key, text(name, "a name"))
+
+    def __getitem__(self, name: str) -> Value:
+        found = self.get(name)
         if found is None:
             raise KeyError(name)
         return found
 
-    def __setitem__(self: Any, name: str, x: Data) -> None:
-        self.set(name, x)
-
-    def __delitem__(self: Any, name: str) -> None:
-        self.remove(name)
+    __contains__, __setitem__, __delitem__ = contains, set, remove
 
 
-class Map(Collection[tuple[str, Value]], Subscripted):
+class Map(Collection[tuple[str, Value]], Fields):
     """Fields, each like a `Register`. `"field" in map` asks for one, `map["field"]` reads and writes it."""
 
     family = "maps"
 
-    def get(self, field: str) -> Value | None:
-        """A field's value; None when there is none."""
-        return value(call(self._host.get, self.key, text(field, "a field")))
-
-    def get_many(self, fields: Iterable[str]) -> list[Value | None]:
-        """The values of several fields."""
-        return _many(lambda names: self._host.get_many(self.key, names), fields)
-
-    def contains(self, field: str) -> bool:
-        """Whether a field has a value."""
-        return bool(call(self._host.contains, self.key, text(field, "a field")))
-
-    __contains__ = contains
-
-    def set(self, field: str, x: Data) -> None:
-        """Writes a field."""
-        call(self._host.set, self.key, text(field, "a field"), data(x))
-
-    def set_default(self, field: str, x: Data) -> None:
+    def set_default(self, name: str, x: Data) -> None:
         """As `Register.set_default`."""
-        call(self._host.set_default, self.key, text(field, "a field"), data(x))
-
-    def remove(self, field: str) -> None:
-        """Removes a field; nothing happens when there is none."""
-        call(self._host.remove, self.key, text(field, "a field"))
+        call(self._host.set_default, self.key, text(name, "a name"), data(x))
 
 
 class Set(Collection[str]):
@@ -335,40 +335,10 @@ class Doc(Named):
         call(_host.docs.apply_update, self.key, data(update, "an update"))
 
 
-class Local(Clearable, Subscripted):
+class Local(Fields):
     """Values of this node alone: durable, ordered, never replicated. Iterating gives `entries`."""
 
-    def get(self, key: str) -> Value | None:
-        """The value of a key; None when there is none."""
-        return value(call(_host.local.get, text(key, "a key")))
-
-    def get_many(self, keys: Iterable[str]) -> list[Value | None]:
-        """The values of several keys."""
-        return _many(_host.local.get_many, keys)
-
-    def contains(self, key: str) -> bool:
-        """Whether a key has a value."""
-        return bool(call(_host.local.contains, text(key, "a key")))
-
-    __contains__ = contains
-
-    def set(self, key: str, x: Data) -> None:
-        """Writes a value."""
-        call(_host.local.set, text(key, "a key"), data(x))
-
-    def remove(self, key: str) -> None:
-        """Removes a key; nothing happens when there is none."""
-        call(_host.local.remove, text(key, "a key"))
-
-    def entries(self, **within: Any) -> Iterator[tuple[str, Value]]:
-        """Keys with their values, within a range."""
-        return _pairs(_host.local.entries, within)
-
-    def clear(self, **within: Any) -> bool:
-        return bool(call(_host.local.clear, _range(**within)))
-
-    def __iter__(self) -> Iterator[tuple[str, Value]]:
-        return self.entries()
+    _host, _key = _host.local, ()
 
 
 local = Local()
