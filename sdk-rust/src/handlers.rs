@@ -87,6 +87,16 @@ pub fn cron<T: Told>(event: &mut Event, name: &str, expression: &str, f: impl Fn
     host::timers::cron(name, expression, Scope::OneNode).map_err(Error::from).told()
 }
 
+pub fn cron_everywhere<T: Told>(
+    event: &mut Event,
+    name: &str,
+    expression: &str,
+    f: impl FnOnce() -> T,
+) -> Outcome {
+    let Event::Register = event else { return tick(event, name, f) };
+    host::timers::cron(name, expression, Scope::EveryNode).map_err(Error::from).told()
+}
+
 fn tick<T: Told>(event: &mut Event, name: &str, f: impl FnOnce() -> T) -> Outcome {
     let Event::Tick(due) = event else { return Ok(()) };
     due.take_if(|due| *due == name).map_or(Ok(()), |_| f().told())
@@ -152,7 +162,8 @@ fn matches(pattern: &str, topic: &str) -> bool {
 /// # const TODOS: Map = Map("todos");
 /// numax::on! {
 ///     every(Duration::from_secs(30)) => sweep,
-///     cron("0 6 * * *") => report,
+///     cron("0 6 * * *") => report, // on one node
+///     cron_everywhere("0 * * * *") => tidy,
 ///     watch(TODOS) => changed,
 ///     subscribe("orders.>") => ordered,
 ///     peer => seen,
@@ -162,6 +173,7 @@ fn matches(pattern: &str, topic: &str) -> bool {
 ///
 /// fn sweep() -> numax::Result { Ok(()) }
 /// fn report() {}
+/// fn tidy() {}
 /// fn changed(_: &[Change]) {}
 /// fn ordered(_: Message) {}
 /// fn seen(_: Peer) {}
@@ -207,6 +219,7 @@ macro_rules! __export {
         $crate::__export!(http: $($rest)*);
     };
     (tick: cron $($rest:ident)*) => { $crate::__export!(tick: every); };
+    (tick: cron_everywhere $($rest:ident)*) => { $crate::__export!(tick: every); };
     (tick: every $($rest:ident)*) => {
         $crate::__export!(@ export_tick __export_tick numax::runtime::tick_handler {
             fn on_tick(name: ::std::string::String, _now_ms: u64) -> $crate::Outcome {
