@@ -45,6 +45,15 @@ impl Supply {
         taken.is_ok()
     }
 
+    pub(crate) fn is_mostly_taken(&self) -> bool {
+        self.free.load(Ordering::Relaxed) < self.total / 2
+    }
+
+    /// Whether [`Supply::take`] would.
+    pub(crate) fn has_room(&self, held: u64, more: u64) -> bool {
+        left(self.free.load(Ordering::Relaxed), held.saturating_add(more), more).is_some()
+    }
+
     pub(crate) fn give_back(&self, held: &AtomicU64, amount: u64) {
         held.fetch_sub(amount, Ordering::Relaxed);
         self.free.fetch_add(amount, Ordering::Relaxed);
@@ -112,13 +121,18 @@ impl Shares {
         self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
     }
 
-    /// Whether one more instance of a module could grow to twice what any has wanted, or to a quarter of what the module has.
-    /// Its own idle instances end for that.
-    pub(crate) fn has_headroom(&self, grant: &ModuleGrant) -> bool {
+    /// Whether one more instance of a module could grow to twice what any has wanted, or to a quarter of what the module has, and
+    /// leave room for so many others. Its own idle instances end for that.
+    pub(crate) fn has_headroom(&self, grant: &ModuleGrant, others: u64) -> bool {
         let fits = || {
-            let has = grant.held().memory.load(Ordering::Relaxed);
-            let more = grant.held().largest.load(Ordering::Relaxed).saturating_mul(2).min(has / 4);
-            left(self.memory.free.load(Ordering::Relaxed), has.saturating_add(more), more).is_some()
+            let held = grant.held();
+            let [places, has, largest] =
+                [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
+            let more = largest
+                .saturating_mul(2)
+                .min(has / 4)
+                .saturating_add(others.saturating_mul(has / places.max(1)));
+            self.memory.has_room(has, more) && (others == 0 || self.places.has_room(places, others + 1))
         };
         while !fits() {
             if !self.let_go(|of| of.is_of(grant)) {
@@ -285,5 +299,17 @@ mod tests {
             assert_eq!(fill(&supply).1, total);
             assert!(!supply.take(&AtomicU64::new(0), 1));
         }
+    }
+
+    #[test]
+    fn a_place_that_is_kept_for_another_request_is_no_headroom() {
+        let shares = Arc::new(Shares::new(100, 1 << 30, 0));
+        let grant =
+            Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+        let mut places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
+        places.pop();
+        assert!(!shares.has_headroom(&grant, 1));
+        places.pop();
+        assert!(shares.has_headroom(&grant, 1) && !shares.has_headroom(&grant, 2));
     }
 }

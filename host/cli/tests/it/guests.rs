@@ -22,15 +22,19 @@ pub fn guests(folder: &Path) {
 
 /// Asks for something and leaves the connection open.
 pub fn ask(node: &mut Running, head: &str) -> (String, TcpStream) {
+    try_to_ask(node, head).unwrap()
+}
+
+fn try_to_ask(node: &mut Running, head: &str) -> std::io::Result<(String, TcpStream)> {
     let line = node.line("listening on http://");
     let address = line.rsplit("http://").next().unwrap();
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream
-        .write_all(format!("{head} HTTP/1.1\r\nhost: test\r\ntransfer-encoding: chunked\r\n\r\n").as_bytes())
-        .unwrap();
+    let mut stream = TcpStream::connect(address)?;
+    stream.write_all(
+        format!("{head} HTTP/1.1\r\nhost: test\r\ntransfer-encoding: chunked\r\n\r\n").as_bytes(),
+    )?;
     let mut answer = vec![0; 1000];
-    let read = stream.read(&mut answer).unwrap();
-    (String::from_utf8_lossy(&answer[..read]).into_owned(), stream)
+    let read = stream.read(&mut answer)?;
+    Ok((String::from_utf8_lossy(&answer[..read]).into_owned(), stream))
 }
 
 #[test]
@@ -116,7 +120,9 @@ fn silent_connections_leave_files_for_storage_under_a_low_hard_limit() {
     let mut node = Running::of(folder.path(), "node", command);
     let address = node.line("listening on http://").rsplit("http://").next().unwrap().to_owned();
     let _silent: Vec<_> = (0..300).map(|_| TcpStream::connect(&address).unwrap()).collect();
-    let (answer, _) = ask(&mut node, "POST /visit");
+    // It has their address, so it is turned away with them until the lobby has a seat.
+    let answer = std::iter::repeat_with(|| try_to_ask(&mut node, "POST /visit")).take(100_000).flatten();
+    let answer = answer.map(|(answer, _)| answer).find(|answer| !answer.is_empty()).unwrap();
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     node.signal("TERM");
     assert!(!node.end().expect(0, &[]).err.contains("open files"));

@@ -1,6 +1,8 @@
 //! Everything that a module can have too much of, and how much of it it has.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Duration;
 
 /// A limit of a module: one of its policy, its share of the node, or a fixed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,8 +92,27 @@ pub(crate) struct Held {
     pub(crate) memory: AtomicU64,
     /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
+    /// Requests that wait for an instance, and those that wait for their part of the connections.
+    pub(crate) heirs: Heirs,
+    pub(crate) connection_heirs: Heirs,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.
     pub(crate) open: AtomicU64,
+}
+
+/// Requests that have each ended another, and wait for its room.
+#[derive(Debug, Default)]
+pub(crate) struct Heirs(Arc<()>);
+
+impl Heirs {
+    /// Is one of them for so long.
+    pub(crate) async fn wait(&self, time: Duration) {
+        let _counted = self.0.clone();
+        tokio::time::sleep(time).await;
+    }
+
+    pub(crate) fn count(&self) -> u64 {
+        Arc::strong_count(&self.0) as u64 - 1
+    }
 }

@@ -92,6 +92,7 @@ impl Site {
             Some(idle) => idle,
             None => self.room(asker.as_ref()).await?,
         };
+        let has_guest = asker.as_ref().map(Asker::has_guest);
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
@@ -102,9 +103,10 @@ impl Site {
             }
             e => e,
         });
+        drop(has_guest);
         if let (Err(RunError::Busy(_)), Some(asker)) = (&ended, asker) {
             // The guest has run and cannot be run again, but its client is told to come back.
-            asker.close_request(self.module.grant());
+            asker.close_guest(self.module.grant());
         }
         ended?;
         idle.uses += 1;
@@ -138,8 +140,10 @@ impl Site {
                 break;
             }
         }
-        // A guest that has begun cannot wait for memory.
-        while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant))
+        // A guest that has begun cannot wait for memory. And room that other requests have made is theirs: whoever has lost it
+        // may be back before they look again.
+        let mut heirs = grant.held().heirs.count();
+        while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant, std::mem::take(&mut heirs)))
             && asker.make_room(grant).await
         {}
         loop {

@@ -1,12 +1,14 @@
 //! The open connections: no more than there is room for, none that is idle keeps another one out, and one module's requests
 //! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
+mod asker;
 mod client;
 mod lobby;
 
 use super::pinned::Spare;
 use crate::grant::ModuleGrant;
-use crate::shares::{Supply, WHOLE};
+use crate::shares::Supply;
+pub(super) use asker::Asker;
 use bytes::Bytes;
 use client::{Client, Clients};
 use http_body::{Body, Frame, SizeHint};
@@ -40,9 +42,6 @@ const STALL: u64 = 200;
 
 /// For how long no other takes the room of a new socket, in milliseconds: its request may still be on its way.
 const NEW: u64 = 250;
-
-/// The part of the node from which on a module makes room for others.
-const LARGE_PART: u64 = WHOLE / 32;
 
 /// All connections of a server.
 pub(super) struct Connections {
@@ -82,6 +81,10 @@ struct State {
     answered: AtomicBool,
     /// Whose request it has.
     grant: Mutex<Option<Arc<ModuleGrant>>>,
+    /// Guests that run for it.
+    guests: AtomicUsize,
+    /// A guest has had its request, so what waits of the answer counts as the module's memory.
+    had_guest: AtomicBool,
     /// Of a stream, its connection.
     carrier: Option<Arc<State>>,
     /// Its own room, which one of its streams may have when there is no other.
@@ -124,6 +127,11 @@ impl State {
         if is_stalled { long(answer, STALL, now) } else { BUSY }
     }
 
+    /// Since when it is idle or stalled.
+    fn waits_since(&self, now: u64) -> u64 {
+        self.idle_since(now).min(self.stalled_since(now))
+    }
+
     /// Whether a guest has its request, and waits for more of the body.
     fn uploads(&self) -> bool {
         let [request, _] = &self.waits;
@@ -140,6 +148,15 @@ impl State {
     fn gives_way_to(&self, client: &Client) -> bool {
         self.client.outweighs(client)
             && (self.carried.load(Ordering::Relaxed) == 0 || self.client.has_far_more_sockets(client))
+    }
+
+    fn has_guest(&self) -> bool {
+        self.guests.load(Ordering::Relaxed) > 0
+    }
+
+    /// Whether its guest has ended, and may have left an answer that takes memory.
+    fn has_leftovers(&self) -> bool {
+        !self.has_guest() && self.had_guest.load(Ordering::Relaxed)
     }
 
     fn is_of(&self, grant: &Arc<ModuleGrant>) -> bool {
@@ -277,13 +294,21 @@ impl Connections {
             let now = self.now();
             let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
             let peer = |state: &State| may(state) && !client.outweighs(&state.client);
+            // These give way in a moment.
+            let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
             let mut closing =
                 self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
+            // A request that is cut may be sent again after it has run. So that comes last, unless few are idle.
+            let evict = |busy: bool| {
+                let is_due = |state: &State| busy || state.idle_since(now) != BUSY;
+                self.evict(|state| state.gives_way_to(client) && has(state) && is_due(state)).is_some()
+            };
             while closing < self.ahead
                 && (self.close_stale(may)
-                    || self.evict(|state| state.gives_way_to(client) && has(state)).is_some()
+                    || evict(self.quiet.is_mostly_taken())
                     || self.close_stream(peer)
-                    || self.close(peer, State::idle_since))
+                    || self.close(peer, State::idle_since)
+                    || !self.open().values().any(is_new) && evict(true))
             {
                 closing += 1;
             }
@@ -311,6 +336,8 @@ impl Connections {
             over: AtomicBool::new(false),
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
+            guests: AtomicUsize::new(0),
+            had_guest: AtomicBool::new(false),
             carrier,
             own: Arc::new(Semaphore::new(1)),
             carried: AtomicU64::new(0),
@@ -371,94 +398,6 @@ impl Connections {
     }
 }
 
-/// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
-fn burst(grant: &ModuleGrant) -> usize {
-    usize::try_from(grant.held().places.load(Ordering::Relaxed) / 4).unwrap_or(0)
-}
-
-/// A client, where its request needs room.
-#[derive(Clone)]
-pub(super) struct Asker {
-    all: Arc<Connections>,
-    client: Arc<Client>,
-}
-
-impl Asker {
-    /// Closes one of a module's requests: that which has waited longest for its client, else one of a client that has a large part of
-    /// the module, else the oldest endless answer, else one of any far larger client, else a stalled stream, else an upload if most of them are. False if there is none.
-    pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let (all, its) = (&self.all, |state: &State| state.is_of(grant));
-        let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
-        let evict = |slack| {
-            let evicted = all.evict(|state| state.client.crowds(&self.client, slack) && its(state));
-            // Or its next request would take the room while this one waits for it.
-            evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
-        };
-        let most_upload = || {
-            let open = all.open();
-            open.values()
-                .filter(|state| its(state))
-                .map(|state| if state.uploads() { 1 } else { -1 })
-                .sum::<i64>()
-                > 0
-        };
-        all.close(its, State::idle_since)
-            || evict(burst(grant))
-            || all.close(
-                |state| !self.client.crowds(&state.client, burst(grant)) && its(state),
-                State::endless_since,
-            )
-            || evict(0)
-            || all.close(its_peers, State::stalled_since)
-            || most_upload() && all.close(its_peers, State::uploads_for)
-    }
-
-    /// Closes a request of the module that has the largest part of the node, and lets it end: one that waits for its client, else an
-    /// endless answer if modules with those have most of the node, and it has no less than the asking one. False if there is none.
-    pub(super) async fn relieve(&self, part: impl Fn(&ModuleGrant) -> u64, own: u64) -> bool {
-        let part = |state: &State| state.grant().as_deref().map_or(0, &part);
-        let may = |state: &State| {
-            let slack = state.grant().as_deref().map_or(0, burst);
-            !self.client.crowds(&state.client, slack) && part(state) >= own.max(LARGE_PART)
-        };
-        let (now, mut parts) = (self.all.now(), BTreeMap::new());
-        for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
-            let module = state.grant().as_deref().map(|grant| std::ptr::from_ref(grant.held()).addr());
-            parts.insert(module, part(state));
-        }
-        // Parts are small, and times far from 2⁴⁸ ms.
-        let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
-        let waits = |state: &State, now| rank(state) | state.idle_since(now).min(state.stalled_since(now));
-        let closes = self.all.close(|state| part(state) >= LARGE_PART, waits)
-            || parts.into_values().sum::<u64>() > WHOLE / 2
-                && self.all.close(may, |state, now| rank(state) | state.endless_since(now));
-        if closes {
-            tokio::time::sleep(RETRY).await;
-        }
-        closes
-    }
-
-    /// Closes one of a module's requests, and lets it end.
-    pub(super) async fn make_room(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let closes = self.close_request(grant);
-        if closes {
-            tokio::time::sleep(RETRY).await;
-        }
-        closes
-    }
-
-    /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
-    /// answer does: else clients that are long gone could hold all of the module's instances.
-    pub(super) async fn displaced(&self, grant: &Arc<ModuleGrant>) {
-        let entry = self.all.enter(self.client.clone(), None, None);
-        entry.state.idle.store(BUSY, Ordering::Relaxed);
-        entry.state.endless.store(self.all.now(), Ordering::Relaxed);
-        *entry.state.grant() = Some(grant.clone());
-        self.client.requests.fetch_add(1, Ordering::Relaxed);
-        entry.closed().await;
-    }
-}
-
 /// An open connection. Its room is free again when this is dropped.
 pub(super) struct Connection {
     all: Arc<Connections>,
@@ -492,7 +431,7 @@ impl Connection {
 
     /// Its client.
     pub(super) fn asker(&self) -> Asker {
-        Asker { all: self.all.clone(), client: self.state.client.clone() }
+        Asker::of(self)
     }
 
     /// What it may borrow.
@@ -551,6 +490,7 @@ impl Connection {
     /// A request has come; it lasts until the answer to it is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> Request {
         self.state.over.store(false, Ordering::Relaxed);
+        self.state.had_guest.store(false, Ordering::Relaxed);
         self.state.asked.store(true, Ordering::Relaxed);
         Request { connection: self.clone() }
     }
@@ -582,8 +522,19 @@ impl Request {
         if state.client.is_held_back(grant) {
             return false;
         }
-        while !all.quiet.take(&grant.held().connections, state.weight()) {
-            if !self.connection.asker().make_room(grant).await {
+        // Room that other requests have made is theirs, at a stream's weight each.
+        let held = grant.held();
+        let mut kept = 2 * held.connection_heirs.count();
+        loop {
+            let kept = std::mem::take(&mut kept);
+            let has_room =
+                || all.quiet.has_room(held.connections.load(Ordering::Relaxed), kept + state.weight());
+            if (kept == 0 || has_room()) && all.quiet.take(&held.connections, state.weight()) {
+                break;
+            }
+            if self.connection.asker().close_request(grant, |_| true) {
+                held.connection_heirs.wait(RETRY).await;
+            } else if kept == 0 {
                 return false;
             }
         }

@@ -92,19 +92,19 @@ async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests()
     for request in [&upload, &stream] {
         assert!(request.claim(&grant, Duration::MAX).await);
     }
-    assert!(!carrier.asker().close_request(&grant));
+    assert!(!carrier.asker().close_request(&grant, |_| true));
     let (sending, taking) =
         (upload.connection().silence(Side::Request), stream.connection().silence(Side::Answer));
     taking.begins(Duration::ZERO);
     tokio::time::sleep(Duration::from_millis(STALL)).await;
-    assert!(carrier.asker().close_request(&grant));
+    assert!(carrier.asker().close_request(&grant, |_| true));
     stream.connection().closed().await;
     tokio::time::sleep(Duration::from_millis(SILENCE)).await;
     sending.begins(Duration::ZERO);
     taking.ends();
-    assert!(!carrier.asker().close_request(&grant), "uploads are not the most");
+    assert!(!carrier.asker().close_request(&grant, |_| true), "uploads are not the most");
     drop(stream);
-    assert!(carrier.asker().close_request(&grant));
+    assert!(carrier.asker().close_request(&grant, |_| true));
     upload.connection().closed().await;
 }
 
@@ -136,7 +136,7 @@ async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
     }
     let (small, next) = (all.admit([127, 0, 0, 2].into()).await, all.admit(HERE).await);
     let before = Instant::now();
-    assert!(small.asker().close_request(&grant));
+    assert!(small.asker().close_request(&grant, |_| true));
     assert!(!Arc::new(next).begin().claim(&grant, Duration::MAX).await || before.elapsed() >= 3 * RETRY);
 }
 
@@ -188,4 +188,43 @@ async fn a_crowd_of_small_clients_waits_beyond_the_lobby() {
     assert_eq!(lobby.next().await.0, 2);
     third.await;
     assert_eq!(lobby.next().await.0, 3);
+}
+
+#[tokio::test]
+async fn requests_without_an_instance_do_not_shield_those_with_one() {
+    let all = Connections::new(100);
+    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let mut requests = Vec::new();
+    for _ in 0..3 {
+        requests.push(Arc::new(all.admit(HERE).await).begin());
+        assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
+    }
+    let [file, answered, events] = &requests[..] else { unreachable!() };
+    drop(answered.connection().asker().has_guest());
+    let _guest = events.connection().asker().has_guest();
+    events.has_events();
+    let deaf = [file, answered].map(|request| request.connection().silence(Side::Answer));
+    deaf.iter().for_each(|silence| silence.begins(Duration::from_millis(SILENCE)));
+    assert!(all.admit(HERE).await.asker().close_guest(&grant));
+    let closing = [file, answered, events].map(|it| it.connection().state.closing.load(Ordering::Relaxed));
+    assert_eq!(closing, [false, true, true]);
+}
+
+#[tokio::test]
+async fn no_request_is_cut_for_a_newcomer_while_most_connections_are_idle() {
+    let all = Connections::new(31);
+    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let (mut office, mut idle) = (Vec::new(), Vec::new());
+    for _ in 0..10 {
+        office.push(Arc::new(all.admit(HERE).await).begin());
+        assert!(office.last().unwrap().claim(&grant, Duration::MAX).await);
+    }
+    for host in 2..23 {
+        idle.push(all.admit([127, 0, 0, host].into()).await);
+    }
+    tokio::select! {
+        _ = all.admit([127, 0, 0, 99].into()) => unreachable!("nobody has left"),
+        () = idle[0].closed() => {}
+    }
+    assert!(office.iter().all(|request| !request.connection().state.closing.load(Ordering::Relaxed)));
 }

@@ -1,0 +1,138 @@
+//! Who gives way when a module has no room for a request.
+
+use super::client::Client;
+use super::{BUSY, Connection, Connections, RETRY, State};
+use crate::grant::ModuleGrant;
+use crate::shares::WHOLE;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+/// The part of the node from which on a module makes room for others.
+const LARGE_PART: u64 = WHOLE / 32;
+
+/// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
+fn burst(grant: &ModuleGrant) -> usize {
+    usize::try_from(grant.held().places.load(Ordering::Relaxed) / 4).unwrap_or(0)
+}
+
+/// A client, where its request needs room.
+#[derive(Clone)]
+pub(in crate::http) struct Asker {
+    all: Arc<Connections>,
+    client: Arc<Client>,
+    state: Arc<State>,
+}
+
+impl Asker {
+    pub(super) fn of(Connection { all, state, .. }: &Connection) -> Asker {
+        Asker { all: all.clone(), client: state.client.clone(), state: state.clone() }
+    }
+
+    /// Its request has an instance for as long as the answer is held.
+    pub(in crate::http) fn has_guest(&self) -> HasGuest {
+        self.state.guests.fetch_add(1, Ordering::Relaxed);
+        self.state.had_guest.store(true, Ordering::Relaxed);
+        HasGuest(self.state.clone())
+    }
+
+    /// Closes a request that has one of a module's instances, and one that waits with an answer in its memory. Others would free
+    /// nothing, and a client can bring those faster than they end. False if there is none.
+    pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let leftovers =
+            self.all.close(|state| state.has_leftovers() && state.is_of(grant), State::waits_since);
+        self.close_request(grant, State::has_guest) || leftovers
+    }
+
+    /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger
+    /// client, else any of a client that has a large part of the module, else the oldest endless answer, else any of a far larger
+    /// client, else a stalled stream, else an upload if most of them are. False if there is none.
+    pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: fn(&State) -> bool) -> bool {
+        let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
+        let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
+        let evict = |slack| {
+            let evicted = all.evict(|state| state.client.crowds(&self.client, slack) && its(state));
+            // Or its next request would take the room while this one waits for it.
+            evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
+        };
+        let most_upload = || {
+            let open = all.open();
+            open.values()
+                .filter(|state| its(state))
+                .map(|state| if state.uploads() { 1 } else { -1 })
+                .sum::<i64>()
+                > 0
+        };
+        all.close(its, State::idle_since)
+            // Many may be behind that address, and only this costs none of them a request.
+            || all.close(|state| state.client.crowds(&self.client, 0) && its(state), State::endless_since)
+            || evict(burst(grant))
+            || all.close(
+                |state| !self.client.crowds(&state.client, burst(grant)) && its(state),
+                State::endless_since,
+            )
+            || evict(0)
+            || all.close(its_peers, State::stalled_since)
+            || most_upload() && all.close(its_peers, State::uploads_for)
+    }
+
+    /// Closes a request of the module that has the largest part of the node, and lets it end: one that waits for its client, else an
+    /// endless answer if modules with those have most of the node, and it has no less than the asking one. False if there is none.
+    pub(in crate::http) async fn relieve(&self, part: impl Fn(&ModuleGrant) -> u64, own: u64) -> bool {
+        let part = |state: &State| state.grant().as_deref().map_or(0, &part);
+        let may = |state: &State| {
+            let slack = state.grant().as_deref().map_or(0, burst);
+            state.has_guest()
+                && !self.client.crowds(&state.client, slack)
+                && part(state) >= own.max(LARGE_PART)
+        };
+        let (now, mut parts) = (self.all.now(), BTreeMap::new());
+        for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
+            let module = state.grant().as_deref().map(|grant| std::ptr::from_ref(grant.held()).addr());
+            parts.insert(module, part(state));
+        }
+        // Parts are small, and times far from 2⁴⁸ ms.
+        let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
+        let waits = |state: &State, now| rank(state) | state.waits_since(now);
+        let leftovers = self.all.close(|state| state.has_leftovers() && part(state) >= LARGE_PART, waits);
+        let closes = self.all.close(|state| state.has_guest() && part(state) >= LARGE_PART, waits)
+            || parts.into_values().sum::<u64>() > WHOLE / 2
+                && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
+            || leftovers;
+        if closes {
+            tokio::time::sleep(RETRY).await;
+        }
+        closes
+    }
+
+    /// As [`Asker::close_guest`], and lets it end.
+    pub(in crate::http) async fn make_room(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let closes = self.close_guest(grant);
+        if closes {
+            grant.held().heirs.wait(RETRY).await;
+        }
+        closes
+    }
+
+    /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
+    /// answer does: else clients that are long gone could hold all of the module's instances.
+    pub(in crate::http) async fn displaced(&self, grant: &Arc<ModuleGrant>) {
+        let entry = self.all.enter(self.client.clone(), None, None);
+        entry.state.idle.store(BUSY, Ordering::Relaxed);
+        entry.state.endless.store(self.all.now(), Ordering::Relaxed);
+        entry.state.guests.store(1, Ordering::Relaxed);
+        *entry.state.grant() = Some(grant.clone());
+        self.client.requests.fetch_add(1, Ordering::Relaxed);
+        entry.closed().await;
+    }
+}
+
+/// See [`Asker::has_guest`].
+pub(in crate::http) struct HasGuest(Arc<State>);
+
+impl Drop for HasGuest {
+    fn drop(&mut self) {
+        self.0.guests.fetch_sub(1, Ordering::Relaxed);
+    }
+}
