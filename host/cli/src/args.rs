@@ -130,7 +130,8 @@ pub(crate) enum Command {
     /// Puts a new version of a module in the place of the one that runs
     ///
     /// Its component and its policy are read anew, checked and compiled first; if anything is wrong with them, or the new
-    /// version's init fails, the old one goes on. Requests under way end on the old one, and none fails.
+    /// version's init fails, the old one goes on. Requests under way end on the old one, and none fails. Only where the
+    /// same component gets a policy that takes something away, the old version ends in any case.
     #[command(after_help = "Examples:\n  \
         numax reload inventory --data ./data\n  \
         numax reload inventory --node ./a --node ./b")]

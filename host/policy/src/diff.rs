@@ -26,20 +26,24 @@ impl Diff {
         Self { won: beyond(new, old), lost: beyond(old, new), changed }
     }
 
-    /// Whether a module may be allowed less under the new policy: it has lost a grant, or a quota is tighter.
+    /// Whether a module may be allowed less under the new policy: it [revokes](Diff::revokes), or the node's own limit counts in the
+    /// place of a quota, and may be lower.
     #[must_use]
     pub fn restricts(old: &Policy, new: &Policy) -> bool {
-        let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
-            new.quotas;
-        let tighter = |new: Option<u64>, old: Option<u64>| new.unwrap_or(u64::MAX) < old.unwrap_or(u64::MAX);
-        // Without one of these the node's own limit counts, which may be lower.
-        let may_be = |new: Option<u64>, old: Option<u64>| tighter(new, old) || new.is_none() && old.is_some();
-        may_be(cpu_ms_per_run, old.quotas.cpu_ms_per_run)
-            || may_be(memory_max_mb, old.quotas.memory_max_mb)
-            || tighter(ops_per_sec, old.quotas.ops_per_sec)
-            || tighter(bytes_written_per_sec, old.quotas.bytes_written_per_sec)
-            || tighter(storage_max_mb, old.quotas.storage_max_mb)
-            || !beyond(old, new).is_empty()
+        let gone = |of: fn(&Quotas) -> Option<u64>| of(&old.quotas).is_some() && of(&new.quotas).is_none();
+        gone(|quotas| quotas.cpu_ms_per_run) || gone(|quotas| quotas.memory_max_mb) || Self::revokes(old, new)
+    }
+
+    /// Whether the new policy lacks a grant, or has a quota that is new or tighter.
+    #[must_use]
+    pub fn revokes(old: &Policy, new: &Policy) -> bool {
+        let limits = |policy: &Policy| {
+            let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
+                policy.quotas;
+            [cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb]
+                .map(|limit| limit.unwrap_or(u64::MAX))
+        };
+        limits(new).into_iter().zip(limits(old)).any(|(new, old)| new < old) || !beyond(old, new).is_empty()
     }
 }
 

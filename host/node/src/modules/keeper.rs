@@ -307,10 +307,13 @@ impl Keeper {
     async fn replace(&mut self, next: Next, versions: &mut mpsc::Receiver<Next>) -> Option<Next> {
         let Next { config, module, stop, tell } = next;
         let (name, mut later) = (module.name().to_owned(), None);
-        let old = self.running.as_ref();
-        let restricts = old.is_some_and(|old| Diff::restricts(old.grant().policy(), module.grant().policy()));
+        // It runs, or would be started again.
+        let old = self.status.borrow().module.clone();
+        let old = old.filter(|old| Diff::revokes(old.grant().policy(), module.grant().policy()));
         // A module can fail on purpose, to keep what it has. Other code may have failed for any reason.
-        let revokes = restricts && old.is_some_and(|old| old.has_code_of(&module));
+        let (restricts, revokes) = (old.is_some(), old.is_some_and(|old| old.has_code_of(&module)));
+        // A revocation goes on when nobody waits for it any more: a module could outwait its operator.
+        let stop = if revokes { self.stop.child_token() } else { stop };
         let limit = if revokes { self.loader.config.shutdown_timeout.value } else { Duration::MAX };
         let gives_way = async {
             tokio::time::sleep(PATIENCE).await;
@@ -376,7 +379,7 @@ impl Keeper {
         }
         self.config = config.clone();
         self.status.send_modify(|status| {
-            status.turn(State::Restarting);
+            status.turn(if status.state.has_run() { State::Restarting } else { State::Failing });
             (status.module, status.config) = (Some(module.clone()), Some(config.clone()));
             status.trouble = Some(error.to_string());
         });

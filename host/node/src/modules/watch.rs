@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use numax_os::files::Stamp;
 use numax_policy::signature;
 
-use super::Modules;
 use super::keeper::PATIENCE;
+use super::{ModuleError, Modules};
 use crate::config::ModuleConfig;
 
 /// How often the files are looked at. One that has changed since the last look is still being written.
@@ -43,6 +43,7 @@ impl Modules {
                 biased;
                 reloaded = async { offered?.await } => match reloaded {
                     Ok(_) => tracing::info!(module = name, took = ?began.elapsed(), "reloaded"),
+                    Err(error @ ModuleError::Revoked { .. }) => tracing::error!("{error}"),
                     Err(error) => tracing::error!("{name} was not reloaded, and the old version goes on: {error}"),
                 },
                 () = outdated => {}

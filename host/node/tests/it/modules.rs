@@ -359,8 +359,12 @@ async fn a_module_does_not_keep_a_grant_by_failing_without_it() {
     let error = site.modules.replace(failing).await.unwrap_err();
     assert!(matches!(error, ModuleError::Revoked { .. }), "{error}");
     assert_eq!(site.state("reactor"), Some(State::Restarting));
-    assert!(site.notes().await.contains(&"1 shutdown".to_owned()));
+    assert!(site.notes().await.contains(&"2 shutdown".to_owned()));
     assert!(get(address, "/own/x").await.starts_with("HTTP/1.1 503"), "its paths are no neighbour's");
+    std::fs::write(reactor.policy_path(), policy.replace("time = true", "") + "[quotas]\nops_per_sec = 99")
+        .unwrap();
+    let error = site.modules.reload("reactor").await.unwrap_err();
+    assert!(matches!(error, ModuleError::Revoked { .. }), "also while it does not run: {error}");
     site.modules.replace(reactor).await.unwrap();
     assert_eq!(site.state("reactor"), Some(State::Running));
     site.end().await;

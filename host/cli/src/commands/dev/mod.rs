@@ -16,6 +16,7 @@ use std::{fs, thread};
 use clap::Args;
 use numax_guest::watch::Files;
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files};
+use numax_node::ModuleError;
 use numax_node::config::{Inputs, ModuleConfig, NodeConfig, load};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
@@ -253,7 +254,7 @@ impl<'a> Session<'a> {
                     BuildError::Policy(error) => Failure::policy(error).text(self.screen.colour()),
                     other => other.to_string(),
                 };
-                self.fail("not built", &why);
+                self.fail("not built", &why, true);
             }
         }
     }
@@ -283,7 +284,12 @@ impl<'a> Session<'a> {
                 Ok(Some(taken)) if taken.kind().command => site.run(taken),
                 Ok(_) => {}
                 Err(error) => {
-                    return self.fail("does not run", &Failure::module(error).text(self.screen.colour()));
+                    let goes_on = !matches!(error, ModuleError::Revoked { .. });
+                    return self.fail(
+                        "does not run",
+                        &Failure::module(error).text(self.screen.colour()),
+                        goes_on,
+                    );
                 }
             }
         }
@@ -317,8 +323,8 @@ impl<'a> Session<'a> {
     }
 
     /// There is no new version, for this reason.
-    fn fail(&self, what: &str, why: &str) {
-        let goes_on = if self.runs.is_some() { ", and the last version goes on" } else { "" };
+    fn fail(&self, what: &str, why: &str, goes_on: bool) {
+        let goes_on = if goes_on && self.runs.is_some() { ", and the last version goes on" } else { "" };
         let head = format!("{}{what}{goes_on}", self.changed());
         self.screen.say(&format!("{} {head}\n{why}", self.screen.paint(31, "✗")));
         self.tell(&format!("{head}\n\n{}", plain(why)));
