@@ -46,7 +46,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`], as for every function here. [`DraftError::Busy`] when somebody else edits the text.
     pub fn text_insert(&mut self, key: &Key, index: u32, chunk: &str) -> Result<(), DraftError> {
-        self.text_edit(key, EDIT + chunk.len(), true, |document| document.insert(index, chunk))
+        self.text_edit(key, EDIT + chunk.len(), !chunk.is_empty(), |document| document.insert(index, chunk))
     }
 
     /// Removes `len` UTF-16 units from `index` on.

@@ -264,7 +264,8 @@ fn a_turn_holds_a_thousand_texts_and_says_what_they_take() {
 #[test]
 fn a_full_draft_takes_removals_only() {
     let mut node = Node::new(1);
-    let writes: [fn(&mut Draft) -> Result<(), DraftError>; 5] = [
+    type Write = fn(&mut Draft) -> Result<(), DraftError>;
+    let writes: [Write; 5] = [
         |draft| draft.counter_increment(&key("k"), 1),
         |draft| draft.map_set(&key("k"), b"f", bytes("v")),
         |draft| draft.list_insert(&key("k"), &Place::First, bytes("v")).map(drop),

@@ -10,7 +10,7 @@ pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use locks::Lock;
 pub use quota::{Quota, QuotaUse};
-pub(crate) use storage::STORES;
+pub(crate) use storage::{OpenBatch, STORES, list_ids};
 
 use crate::audit::AuditLog;
 use crate::cpu::Processors;
@@ -378,8 +378,7 @@ impl ModuleGrant {
         }
     }
 
-    pub(crate) fn committed(&self, bytes: usize) {
-        self.storage.iter().for_each(|storage| storage.wrote(bytes));
+    pub(crate) fn committed(&self) {
         self.module.counters.commits.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -402,7 +401,7 @@ mod tests {
         assert_eq!(new.counters(), old.counters());
         let without = grant("").after(&new);
         without.charge(1).unwrap();
-        without.committed(0);
+        without.committed();
         assert_eq!(old.counters().commits, 1);
     }
 

@@ -5,6 +5,7 @@
 
 use super::SessionError;
 use numax_crdt::Kind;
+use numax_crdt::limits::RESERVED_PREFIX;
 use numax_policy::{KeyPattern, Policy, Values};
 use numax_replica::{Keys, Reader};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,11 +15,16 @@ use std::time::Instant;
 /// What the keys of all key-value stores begin with.
 pub(crate) const STORES: &str = "__nx/kv/";
 
+/// What the key of the map begins with that has the ids of a legacy module's list. A zero follows it.
+pub(crate) fn list_ids(list: &str) -> String {
+    format!("{RESERVED_PREFIX}legacy/ids/{list:.200}")
+}
+
 /// The rows are counted again after this part of what was left has been written, but after no less than [`LEAST`] of the limit.
 const PART: u64 = 4;
 const LEAST: u64 = 16;
 
-/// A module that has too much is taken at that word for so many times as long as counting took.
+/// The rows of a module that has too much are not counted again for so many times as long as that took.
 const REST: u32 = 10;
 
 #[derive(Debug)]
@@ -29,6 +35,8 @@ pub(crate) struct Storage {
     rest: u32,
     /// Bytes that may be written before the next count.
     allowance: AtomicU64,
+    /// Bytes of the module's open batches, which no count of rows finds.
+    open: AtomicU64,
     /// Until when it counts as full. Held while rows are counted.
     full: Arc<tokio::sync::Mutex<Option<Instant>>>,
     counted: Mutex<Option<u64>>,
@@ -42,6 +50,7 @@ impl Storage {
             keys: writable(policy),
             rest: if deterministic { 0 } else { REST },
             allowance: AtomicU64::new(0),
+            open: AtomicU64::new(0),
             full: Arc::default(),
             counted: Mutex::default(),
         }))
@@ -52,8 +61,8 @@ impl Storage {
         self.allowance.load(Ordering::Relaxed) > 0
     }
 
-    pub(crate) fn wrote(&self, bytes: usize) {
-        let less = |left: u64| Some(left.saturating_sub(bytes as u64));
+    fn wrote(&self, bytes: u64) {
+        let less = |left: u64| Some(left.saturating_sub(bytes));
         // It fails only where `less` gives none.
         let _ = self.allowance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
     }
@@ -66,9 +75,7 @@ impl Storage {
         let (mut full, storage) = (self.full.clone().lock_owned().await, self.clone());
         let over = || {
             let max = self.max_mb;
-            SessionError::Quota(format!(
-                "storage_max_mb = {max}; only removals are taken until less is stored"
-            ))
+            SessionError::Quota(format!("storage_max_mb = {max}; remove something, or raise it"))
         };
         if self.has_allowance() {
             return Ok(());
@@ -79,8 +86,11 @@ impl Storage {
         // It goes on when the call is dropped, so it has the lock and leaves its result.
         let counting = tokio::task::spawn_blocking(move || {
             let (began, limit) = (Instant::now(), storage.max_mb.saturating_mul(1 << 20));
-            let stored = reader.stored(&storage.keys, limit).map_err(|error| error.to_string())?;
-            *storage.counted.lock().unwrap_or_else(PoisonError::into_inner) = Some(stored);
+            // First, or a batch that is committed meanwhile could be in neither.
+            let open = storage.open.load(Ordering::Relaxed);
+            let rows = reader.stored(&storage.keys, limit).map_err(|error| error.to_string())?;
+            *storage.counted.lock().unwrap_or_else(PoisonError::into_inner) = Some(rows);
+            let stored = rows.saturating_add(open);
             let allowance = if stored < limit { ((limit - stored) / PART).max(limit / LEAST) } else { 0 };
             storage.allowance.store(allowance, Ordering::Relaxed);
             *full = (allowance == 0).then(|| Instant::now() + storage.rest * began.elapsed());
@@ -93,6 +103,32 @@ impl Storage {
     /// MiB at the last count, which ends at the limit.
     pub(crate) fn used_mb(&self) -> Option<u64> {
         self.counted.lock().unwrap_or_else(PoisonError::into_inner).map(|bytes| bytes.div_ceil(1 << 20))
+    }
+}
+
+/// A session's open batch, as it counts for the quota.
+#[derive(Debug)]
+pub(crate) struct OpenBatch {
+    storage: Arc<Storage>,
+    bytes: u64,
+}
+
+impl OpenBatch {
+    pub(crate) fn new(storage: &Arc<Storage>) -> OpenBatch {
+        OpenBatch { storage: storage.clone(), bytes: 0 }
+    }
+
+    /// What it has grown by counts as written at once: nobody may wait for the end of its commit.
+    pub(crate) fn resize(&mut self, bytes: usize) {
+        let before = std::mem::replace(&mut self.bytes, bytes as u64);
+        self.storage.wrote(self.bytes.saturating_sub(before));
+        self.storage.open.fetch_add(self.bytes.wrapping_sub(before), Ordering::Relaxed);
+    }
+}
+
+impl Drop for OpenBatch {
+    fn drop(&mut self) {
+        self.resize(0);
     }
 }
 
@@ -110,7 +146,14 @@ fn writable(policy: &Policy) -> Vec<Keys> {
             start: pattern.start().to_owned(),
             below: pattern.is_prefix(),
         };
-        all.extend(patterns.into_iter().map(keys));
+        all.extend(patterns.iter().copied().map(keys));
+        if kind == Some(Kind::List) {
+            let ids = |pattern: &KeyPattern| {
+                let start = list_ids(pattern.start()) + if pattern.is_prefix() { "" } else { "\0" };
+                Keys { kind: Some(Kind::Map), start, below: true }
+            };
+            all.extend(patterns.into_iter().map(ids));
+        }
     }
     for store in policy.stores() {
         let keys = |kind| Keys { kind: Some(kind), start: format!("{STORES}{store}/"), below: true };

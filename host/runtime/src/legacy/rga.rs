@@ -6,6 +6,7 @@
 use super::call::{Answer, Call, Failure, Listing, Span, with_room};
 use super::crdt::STEP;
 use super::system::unix_millis;
+use crate::grant::{SessionError, list_ids};
 use crate::instance::Data;
 use crate::session::Session;
 use numax_crdt::Kind::List;
@@ -16,12 +17,11 @@ use uuid::fmt::Hyphenated;
 use wasmtime_wasi::WasiView;
 use wasmtime_wasi::p2::bindings::random::insecure::Host as _;
 
-/// The map of a list's ids. It is named by a hash, because the list's key may have the greatest length already.
+/// The map of a list's ids. Its name has only the beginning of the list's key, which may have the greatest length already, and a hash.
 fn ids_of(list: &Key) -> Answer<Key> {
-    Ok(Session::system_key(format_args!(
-        "legacy/ids/{:.32}",
-        blake3::hash(list.as_bytes()).to_hex().as_str()
-    ))?)
+    let (start, hash) = (list_ids(&String::from_utf8_lossy(list.as_bytes())), blake3::hash(list.as_bytes()));
+    let key = Key::new(format!("{start}\0{:.32}", hash.to_hex().as_str()));
+    Ok(key.map_err(|error| SessionError::Invalid(error.to_string()))?)
 }
 
 async fn position(session: &mut Session, ids: &Key, id: &str) -> Answer<Option<Position>> {

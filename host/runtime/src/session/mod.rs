@@ -16,7 +16,7 @@ use crate::backend::Backend;
 use crate::bus::Message;
 use crate::cpu::CpuMeter;
 use crate::error::RunError;
-use crate::grant::Lock;
+use crate::grant::{Lock, OpenBatch};
 use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
 use bytes::Bytes;
@@ -61,6 +61,8 @@ pub struct Session {
     open: Option<Open>,
     /// The batch counts as the module's memory.
     memory: Lent,
+    /// And as stored, if the module has a quota for that.
+    stored: Option<OpenBatch>,
     /// What the turn has published.
     outbox: Vec<Message>,
     cpu: Arc<CpuMeter>,
@@ -91,6 +93,7 @@ impl Session {
         let (gate, writer) = (Gate::new(), next_writer());
         Session {
             memory: Lent::nothing(shares, grant.clone()),
+            stored: grant.storage().map(OpenBatch::new),
             grant,
             backend,
             cpu,
@@ -165,8 +168,7 @@ impl Session {
     async fn append(&mut self) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
-        let bytes = open.draft.bytes();
-        let _room = grant.room_to_commit(bytes).await;
+        let _room = grant.room_to_commit(open.draft.bytes()).await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -180,13 +182,15 @@ impl Session {
         };
         self.memory.resize(0);
         let Some(open) = &self.open else { return Ok(()) };
-        match open.replica.commit(batch).await {
+        let committed = open.replica.commit(batch).await;
+        self.count_stored();
+        match committed {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
                 if let Some(batch) = ticket.dot {
                     self.gate.wrote(batch);
                 }
-                self.grant.committed(bytes);
+                self.grant.committed();
                 Ok(())
             }
             Err(e) => Err(self.stopped(&e.to_string())),
@@ -219,6 +223,8 @@ impl Session {
         let grant = self.grant.clone();
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let _room = grant.room_to_commit(bytes).await;
+        let mut stored = grant.storage().map(OpenBatch::new);
+        stored.iter_mut().for_each(|stored| stored.resize(bytes));
         let Some(open) = &mut self.open else { return Ok(false) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
@@ -228,7 +234,7 @@ impl Session {
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
             self.gate.wrote(batch);
-            self.grant.committed(bytes);
+            self.grant.committed();
         }
         Ok(written)
     }
@@ -247,6 +253,7 @@ impl Session {
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
+        self.count_stored();
     }
 
     /// Whether storage has failed under a call of this session.
@@ -297,11 +304,6 @@ impl Session {
             return Err(SessionError::Invalid(what));
         }
         Key::new(name.to_owned()).map_err(|e| SessionError::Invalid(e.to_string()))
-    }
-
-    /// The key of a value that the host keeps for guests. No policy's pattern reaches it; see [`Draft::as_system`].
-    pub(crate) fn system_key(name: impl std::fmt::Display) -> Result<Key, SessionError> {
-        Key::new(format!("{RESERVED_PREFIX}{name}")).map_err(|e| SessionError::Invalid(e.to_string()))
     }
 
     /// See [`Draft::is_nearly_full`]; the same of its messages.
@@ -437,6 +439,7 @@ impl Session {
             // Other sessions' rows are visible before they are safe.
             self.gate.reach(open.reader.seen(mark));
         }
+        self.count_stored();
         self.storage_failed |= matches!(result, Err(SessionError::Unavailable(_)));
         result
     }
@@ -465,6 +468,12 @@ impl Session {
             return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
         }
         Ok(())
+    }
+
+    fn count_stored(&mut self) {
+        if let (Some(stored), Some(open)) = (&mut self.stored, &self.open) {
+            stored.resize(open.draft.bytes());
+        }
     }
 
     /// Finds out whether the module may store more.

@@ -129,6 +129,14 @@ async fn a_module_stores_no_more_than_its_quota_and_may_remove_to_go_on() {
     soon("room", async { while status("/store?x".to_owned()).await != 200 {} }).await;
 }
 
+#[tokio::test]
+async fn open_batches_count_as_stored() {
+    let node = Node::new();
+    let policy = "[capabilities]\nnetwork.serve = true\nmaps = ['m']\n[quotas]\nstorage_max_mb = 1";
+    let server = serve_with(&node, vec![load(Guest::Web, "quotas-open", policy)], |_| {}).await;
+    assert!(get(server.addr(), "/write?100000").await.text().contains("storage_max_mb"));
+}
+
 /// Runs a command with so many instances of a core module, on a node with ten places.
 async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module) {
     let text = format!(
