@@ -117,11 +117,12 @@ pub fn numax() -> Result<PathBuf> {
 
 /// Builds the program without what can be left out of it: object stores, and all engines but one.
 pub fn small_numax() -> Result<PathBuf> {
-    program(&["--no-default-features"])
+    // It is built once: what the compiler would keep for the next time only costs.
+    program(&["--no-default-features", "--config", "profile.dev.incremental=false"])
 }
 
-fn program(features: &[&str]) -> Result<PathBuf> {
-    shell::run(shell::cargo().args(["build", "--package", "numax-cli"]).args(features))?;
+fn program(flags: &[&str]) -> Result<PathBuf> {
+    shell::run(shell::cargo().args(["build", "--package", "numax-cli"]).args(flags))?;
     let path = shell::target_dir().join("debug").join(format!("numax{}", std::env::consts::EXE_SUFFIX));
     if !path.is_file() {
         bail!("cargo built numax-cli, but {} is not there", path.display());
