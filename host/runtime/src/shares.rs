@@ -45,6 +45,10 @@ impl Supply {
         taken.is_ok()
     }
 
+    fn is_short(&self) -> bool {
+        self.free.load(Ordering::Relaxed) < self.total / 8
+    }
+
     pub(crate) fn is_mostly_taken(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.total / 2
     }
@@ -142,10 +146,19 @@ impl Shares {
         true
     }
 
+    /// Whether a module has a place for one more instance, beside those that its requests wait for. Then what it lacks is memory.
+    pub(crate) fn has_place(&self, grant: &ModuleGrant) -> bool {
+        self.places.has_room(grant.held().places.load(Ordering::Relaxed), grant.held().heirs.count() + 1)
+    }
+
+    /// Whether less than an eighth of the memory is free.
+    pub(crate) fn is_short_of_memory(&self) -> bool {
+        self.memory.is_short()
+    }
+
     /// Whether less than an eighth of the places or of the memory is free. Idle instances end for that.
     pub(crate) fn is_short(&self, grant: &ModuleGrant) -> bool {
-        let short = |supply: &Supply| supply.free.load(Ordering::Relaxed) < supply.total / 8;
-        while short(&self.places) || short(&self.memory) {
+        while self.places.is_short() || self.memory.is_short() {
             if !self.let_one_go(grant) {
                 return true;
             }

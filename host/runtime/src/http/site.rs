@@ -3,7 +3,7 @@
 use super::connections::Asker;
 use crate::cpu::metered;
 use crate::error::RunError;
-use crate::grant::ModuleGrant;
+use crate::grant::{ModuleGrant, Quota};
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::shares::IdlePool;
@@ -106,7 +106,7 @@ impl Site {
         drop(has_guest);
         if let (Err(RunError::Busy(_)), Some(asker)) = (&ended, asker) {
             // The guest has run and cannot be run again, but its client is told to come back.
-            asker.close_guest(self.module.grant());
+            asker.close_guest(self.module.grant(), true);
         }
         ended?;
         idle.uses += 1;
@@ -136,22 +136,31 @@ impl Site {
         // Event streams and deaf clients stay, so those of a few modules would keep all that shares allow from the others.
         for _ in 0..RELIEF {
             let Some(asker) = asker.filter(|_| shares.is_short(grant)) else { break };
-            if !asker.relieve(|other| shares.part(other), shares.part(grant)).await {
+            if !asker
+                .relieve(|other| shares.part(other), shares.part(grant), shares.is_short_of_memory())
+                .await
+            {
                 break;
             }
         }
-        // A guest that has begun cannot wait for memory. And room that other requests have made is theirs: whoever has lost it
-        // may be back before they look again.
-        let mut heirs = grant.held().heirs.count();
-        while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant, std::mem::take(&mut heirs)))
-            && asker.make_room(grant).await
+        // Room that other requests have made is theirs: whoever has lost it may be back before they look again.
+        let heirs = grant.held().heirs.count();
+        if let Some(asker) = asker.filter(|_| heirs > 0 && !shares.has_headroom(grant, heirs))
+            && !asker.make_room(grant, shares.has_place(grant)).await
+        {
+            grant.exceeded(Quota::Instances);
+            return Err(RunError::Busy("only so many instances".to_owned()));
+        }
+        // A guest that has begun cannot wait for memory.
+        while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant, 0))
+            && asker.make_room(grant, true).await
         {}
         loop {
             let fresh = self.fresh().await;
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };
-            if !asker.make_room(grant).await {
+            if !asker.make_room(grant, shares.has_place(grant)).await {
                 return fresh;
             }
         }

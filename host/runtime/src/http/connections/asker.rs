@@ -37,11 +37,11 @@ impl Asker {
         HasGuest(self.state.clone())
     }
 
-    /// Closes a request that has one of a module's instances, and one that waits with an answer in its memory. Others would free
-    /// nothing, and a client can bring those faster than they end. False if there is none.
-    pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>) -> bool {
+    /// Closes a request that has one of a module's instances and, where `memory` lacks, one whose answer has waited long in that.
+    /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
+    pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
         let leftovers =
-            self.all.close(|state| state.has_leftovers() && state.is_of(grant), State::waits_since);
+            memory && self.all.close(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
         self.close_request(grant, State::has_guest) || leftovers
     }
 
@@ -79,7 +79,12 @@ impl Asker {
 
     /// Closes a request of the module that has the largest part of the node, and lets it end: one that waits for its client, else an
     /// endless answer if modules with those have most of the node, and it has no less than the asking one. False if there is none.
-    pub(in crate::http) async fn relieve(&self, part: impl Fn(&ModuleGrant) -> u64, own: u64) -> bool {
+    pub(in crate::http) async fn relieve(
+        &self,
+        part: impl Fn(&ModuleGrant) -> u64,
+        own: u64,
+        memory: bool,
+    ) -> bool {
         let part = |state: &State| state.grant().as_deref().map_or(0, &part);
         let may = |state: &State| {
             let slack = state.grant().as_deref().map_or(0, burst);
@@ -94,8 +99,9 @@ impl Asker {
         }
         // Parts are small, and times far from 2⁴⁸ ms.
         let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
-        let waits = |state: &State, now| rank(state) | state.waits_since(now);
-        let leftovers = self.all.close(|state| state.has_leftovers() && part(state) >= LARGE_PART, waits);
+        let waits = |state: &State, now| rank(state) | state.idle_since(now).min(state.stalled_since(now));
+        let leftovers = memory
+            && self.all.close(|state| state.has_leftovers() && part(state) >= LARGE_PART, State::idle_since);
         let closes = self.all.close(|state| state.has_guest() && part(state) >= LARGE_PART, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2
                 && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
@@ -107,8 +113,8 @@ impl Asker {
     }
 
     /// As [`Asker::close_guest`], and lets it end.
-    pub(in crate::http) async fn make_room(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let closes = self.close_guest(grant);
+    pub(in crate::http) async fn make_room(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
+        let closes = self.close_guest(grant, memory);
         if closes {
             grant.held().heirs.wait(RETRY).await;
         }

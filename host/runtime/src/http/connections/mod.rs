@@ -127,11 +127,6 @@ impl State {
         if is_stalled { long(answer, STALL, now) } else { BUSY }
     }
 
-    /// Since when it is idle or stalled.
-    fn waits_since(&self, now: u64) -> u64 {
-        self.idle_since(now).min(self.stalled_since(now))
-    }
-
     /// Whether a guest has its request, and waits for more of the body.
     fn uploads(&self) -> bool {
         let [request, _] = &self.waits;
@@ -298,17 +293,13 @@ impl Connections {
             let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
             let mut closing =
                 self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
-            // A request that is cut may be sent again after it has run. So that comes last, unless few are idle.
-            let evict = |busy: bool| {
-                let is_due = |state: &State| busy || state.idle_since(now) != BUSY;
-                self.evict(|state| state.gives_way_to(client) && has(state) && is_due(state)).is_some()
-            };
             while closing < self.ahead
                 && (self.close_stale(may)
-                    || evict(self.quiet.is_mostly_taken())
+                    || self.evict_for(client, &has)
                     || self.close_stream(peer)
                     || self.close(peer, State::idle_since)
-                    || !self.open().values().any(is_new) && evict(true))
+                    || !self.open().values().any(is_new)
+                        && self.evict(|state| state.gives_way_to(client) && has(state)).is_some())
             {
                 closing += 1;
             }
@@ -370,6 +361,15 @@ impl Connections {
     /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
     fn close_stream(&self, may: impl Fn(&State) -> bool) -> bool {
         self.close(|state| may(state) && state.carrier.is_some(), State::idle_since)
+    }
+
+    /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
+    fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
+        let (now, busy) = (self.now(), self.quiet.is_mostly_taken());
+        self.evict(|state| {
+            state.gives_way_to(client) && may(state) && (busy || state.idle_since(now) != BUSY)
+        })
+        .is_some()
     }
 
     /// Closes the youngest of these, whatever it is doing.
@@ -443,7 +443,7 @@ impl Connection {
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
         self.all.close_stale(|_| true)
-            || self.all.evict(|state| state.gives_way_to(client)).is_some()
+            || self.all.evict_for(client, |_| true)
             || self.all.close_stream(|state| !client.outweighs(&state.client))
     }
 
@@ -532,11 +532,10 @@ impl Request {
             if (kept == 0 || has_room()) && all.quiet.take(&held.connections, state.weight()) {
                 break;
             }
-            if self.connection.asker().close_request(grant, |_| true) {
-                held.connection_heirs.wait(RETRY).await;
-            } else if kept == 0 {
+            if !self.connection.asker().close_request(grant, |_| true) {
                 return false;
             }
+            held.connection_heirs.wait(RETRY).await;
         }
         let time = u64::try_from(time.as_millis()).unwrap_or(BUSY);
         let now = all.now();

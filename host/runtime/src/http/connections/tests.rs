@@ -117,11 +117,12 @@ async fn a_large_client_does_not_end_the_streams_of_a_small_one() {
         state.idle.store(BUSY / 2, Ordering::Relaxed);
     }
     while all.has_room() {
-        let busy = all.admit(HERE).await;
-        busy.state.idle.store(BUSY, Ordering::Relaxed);
-        large.push(busy);
+        let request = Arc::new(all.admit(HERE).await).begin();
+        let grant = ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None);
+        assert!(request.claim(&Arc::new(grant), Duration::MAX).await);
+        large.push(request);
     }
-    assert!(!large[0].close_for_stream() && !upload.state.closing.load(Ordering::Relaxed));
+    assert!(!large[0].connection().close_for_stream() && !upload.state.closing.load(Ordering::Relaxed));
     assert!(small.close_for_stream());
 }
 
@@ -205,9 +206,12 @@ async fn requests_without_an_instance_do_not_shield_those_with_one() {
     events.has_events();
     let deaf = [file, answered].map(|request| request.connection().silence(Side::Answer));
     deaf.iter().for_each(|silence| silence.begins(Duration::from_millis(SILENCE)));
-    assert!(all.admit(HERE).await.asker().close_guest(&grant));
-    let closing = [file, answered, events].map(|it| it.connection().state.closing.load(Ordering::Relaxed));
-    assert_eq!(closing, [false, true, true]);
+    let asker = all.admit(HERE).await.asker();
+    let closing = || [file, answered, events].map(|it| it.connection().state.closing.load(Ordering::Relaxed));
+    assert!(asker.close_guest(&grant, false));
+    assert_eq!(closing(), [false, false, true]);
+    assert!(asker.close_guest(&grant, true));
+    assert_eq!(closing(), [false, true, true]);
 }
 
 #[tokio::test]
