@@ -117,8 +117,7 @@ pub fn numax() -> Result<PathBuf> {
 
 /// Builds the program without what can be left out of it: object stores, and all engines but one.
 pub fn small_numax() -> Result<PathBuf> {
-    // It is built once: what the compiler would keep for the next time only costs.
-    program(&["--no-default-features", "--config", "profile.dev.incremental=false"])
+    program(&["--no-default-features", "--config", "xtask/demo.toml"])
 }
 
 fn program(flags: &[&str]) -> Result<PathBuf> {
