@@ -3,21 +3,19 @@
 //!
 //! That process fills the cache. A node without one compiles the module once more, and knows then that this ends.
 
+use super::lanes::{Lane, Lanes};
 use super::{Engine, EngineConfig};
 use numax_policy::legacy;
 use std::collections::HashMap;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 /// How long compiling may take. The engines of languages take a minute on a slow processor.
 const TIME: Duration = Duration::from_secs(600);
-
-/// How long a module waits for another before it is compiled beside it: that one may be made to take all of its time.
-const WAIT: Duration = Duration::from_secs(60);
 
 /// How long a module that could not be compiled is refused without another try, at least: the machine may have been busy. And how
 /// many times as long as the attempt took.
@@ -42,8 +40,7 @@ pub(super) struct Compiler {
     program: PathBuf,
     cache: Option<PathBuf>,
     memory: u64,
-    /// Held while a module is compiled, which takes all processors. The second is for those that have waited long.
-    turns: [Mutex<()>; 2],
+    lanes: Mutex<Lanes>,
     /// Modules that could not be compiled: until when they are refused, and why.
     refused: Mutex<HashMap<blake3::Hash, (Instant, String)>>,
 }
@@ -55,7 +52,7 @@ impl Compiler {
             program,
             cache,
             memory: guests.clamp(2 << 30, 4 << 30),
-            turns: Default::default(),
+            lanes: Mutex::default(),
             refused: Mutex::default(),
         }
     }
@@ -64,12 +61,24 @@ impl Compiler {
     pub(super) fn compile(&self, hash: &blake3::Hash, wasm: &[u8]) -> wasmtime::Result<()> {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         refused().retain(|_, (until, _)| Instant::now() < *until);
-        let _turn = self.turn();
-        if let Some((_, why)) = refused().get(hash) {
-            wasmtime::bail!("{why}");
-        }
-        let began = Instant::now();
-        let why = match self.run(wasm) {
+        let mut may_pass = true;
+        let (began, ended) = loop {
+            if let Some((_, why)) = refused().get(hash) {
+                wasmtime::bail!("{why}");
+            }
+            let began = Instant::now();
+            let Some(lane) = self.lanes().take(may_pass, began) else {
+                thread::sleep(PAUSE);
+                continue;
+            };
+            let ended = self.run(wasm, lane).transpose();
+            self.lanes().leave(lane);
+            match ended {
+                Some(ended) => break (began, ended),
+                None => may_pass = false,
+            }
+        };
+        let why = match ended {
             Ok((Some(0), _)) => return Ok(()),
             Ok((Some(TOO_MUCH), _)) => {
                 format!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
@@ -90,31 +99,28 @@ impl Compiler {
         wasmtime::bail!("{why}")
     }
 
-    fn turn(&self) -> MutexGuard<'_, ()> {
-        let began = Instant::now();
-        loop {
-            for turn in self.turns.iter().take(1 + usize::from(began.elapsed() > WAIT)) {
-                match turn.try_lock() {
-                    Ok(turn) => return turn,
-                    Err(TryLockError::Poisoned(turn)) => return turn.into_inner(),
-                    Err(TryLockError::WouldBlock) => {}
-                }
-            }
-            thread::sleep(PAUSE);
-        }
+    fn lanes(&self) -> MutexGuard<'_, Lanes> {
+        self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How the process has ended, and what it has said.
-    fn run(&self, wasm: &[u8]) -> io::Result<(Option<i32>, String)> {
+    /// How the process has ended, and what it has said. None if it had to leave its lane.
+    fn run(&self, wasm: &[u8], lane: Lane) -> io::Result<Option<(Option<i32>, String)>> {
         let mut command = Command::new(&self.program);
         command.arg("compile").arg(self.memory.to_string()).args(&self.cache);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        // It stays open: when this process ends, the other one does.
+        // It stays open: when it is closed or this process ends, the other one does.
         let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
         // If that fails, how the process ends says why.
         let _ = input.write_all(&(wasm.len() as u64).to_le_bytes()).and_then(|()| input.write_all(wasm));
-        let ended = child.wait_with_output()?;
-        Ok((ended.status.code(), String::from_utf8_lossy(&ended.stdout).into_owned()))
+        let waiting = thread::Builder::new().spawn(|| child.wait_with_output())?;
+        while !waiting.is_finished() {
+            if self.lanes().must_leave(lane, Instant::now()) {
+                return Ok(None);
+            }
+            thread::sleep(PAUSE);
+        }
+        let ended = waiting.join().map_err(|_| io::ErrorKind::Interrupted)??;
+        Ok(Some((ended.status.code(), String::from_utf8_lossy(&ended.stdout).into_owned())))
     }
 }
 

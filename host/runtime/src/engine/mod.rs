@@ -8,6 +8,7 @@
 mod cache;
 mod compiler;
 mod config;
+mod lanes;
 mod pool;
 mod preinit;
 mod profile;
