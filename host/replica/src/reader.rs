@@ -56,6 +56,11 @@ impl Reader {
         stored(&self.shared, keys, enough)
     }
 
+    /// Bytes of the engine's files, which have all rows but the latest. Blocks.
+    pub fn engine_bytes(&self) -> u64 {
+        self.shared.engine().disk_bytes()
+    }
+
     /// Whether [`Reader::vector`] covers a batch.
     pub fn has(&self, batch: numax_crdt::Dot) -> bool {
         self.shared.advertised().covers(batch)

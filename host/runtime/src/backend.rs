@@ -23,6 +23,11 @@ pub trait Backend: Send + Sync + 'static {
     /// As for [`Backend::replica`].
     async fn node_id(&self) -> Result<NodeId, String>;
 
+    /// Bytes that are free on the datastore's disk, if that is known. Blocking.
+    fn free_space(&self) -> Option<u64> {
+        None
+    }
+
     /// The addresses of a name that a guest asks for: what the system's resolver says. Blocking.
     ///
     /// # Errors

@@ -194,7 +194,7 @@ impl ModuleGrant {
         &self.module.held
     }
 
-    /// Its quota of storage, if it has one.
+    /// What it may store, if it may write.
     pub(crate) fn storage(&self) -> Option<&Arc<Storage>> {
         self.storage.as_ref()
     }

@@ -61,9 +61,10 @@ impl Quota {
     /// What the log says when it is exceeded. Nothing where that ends a run, whose error says it.
     pub(super) fn warning(self) -> Option<&'static str> {
         match self {
-            Quota::Ops | Quota::Bytes | Quota::Storage => {
-                Some("writes were refused; see [quotas] in the module's policy")
-            }
+            Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
+            Quota::Storage => Some(
+                "writes were refused: the module stores its storage_max_mb, or half of what is free on the datastore's disk",
+            ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
             Quota::Disk => Some("the disk of a folder is nearly full; make room, or see guests.disk_reserve"),

@@ -1,9 +1,11 @@
-//! `storage_max_mb`: how much may stand under the keys that a module may write.
+//! How much may stand under the keys that a module may write: its `storage_max_mb`, and half of what is free on the datastore's
+//! disk. The other half is for the next checkpoint of its rows, and for its neighbours.
 //!
 //! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
 //! module's first write, and again whenever it has written a part of what was left.
 
 use super::SessionError;
+use crate::backend::Backend;
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_policy::{KeyPattern, Policy, Values};
@@ -27,28 +29,31 @@ const LEAST: u64 = 16;
 /// The rows of a module that has too much are not counted again for so many times as long as that took.
 const REST: u32 = 10;
 
+/// Bytes of rows that may not have reached the engine's files yet.
+const UNFLUSHED: u64 = 256 << 20;
+
 #[derive(Debug)]
 pub(crate) struct Storage {
     keys: Vec<Keys>,
-    max_mb: u64,
-    /// See [`REST`]. Zero where nothing may hang on how long something takes.
-    rest: u32,
+    max_mb: Option<u64>,
+    /// Nothing may hang on the disk then, or on how long something takes.
+    deterministic: bool,
     /// Bytes that may be written before the next count.
     allowance: AtomicU64,
     /// Bytes of the module's open batches, which no count of rows finds.
     open: AtomicU64,
-    /// Until when it counts as full. Held while rows are counted.
-    full: Arc<tokio::sync::Mutex<Option<Instant>>>,
+    /// Until when it counts as full, and of what. Held while rows are counted.
+    full: Arc<tokio::sync::Mutex<Option<(Instant, String)>>>,
     counted: Mutex<Option<u64>>,
 }
 
 impl Storage {
-    /// None if the policy has no such quota.
+    /// None if the module may write nothing.
     pub(super) fn new(policy: &Policy, deterministic: bool) -> Option<Arc<Storage>> {
         Some(Arc::new(Storage {
-            max_mb: policy.quotas().storage_max_mb?,
-            keys: writable(policy),
-            rest: if deterministic { 0 } else { REST },
+            keys: Some(writable(policy)).filter(|keys| !keys.is_empty())?,
+            max_mb: policy.quotas().storage_max_mb,
+            deterministic,
             allowance: AtomicU64::new(0),
             open: AtomicU64::new(0),
             full: Arc::default(),
@@ -71,33 +76,56 @@ impl Storage {
     ///
     /// # Errors
     /// If there are too many, or storage cannot be read.
-    pub(crate) async fn renew(self: &Arc<Self>, reader: Reader) -> Result<(), SessionError> {
+    pub(crate) async fn renew(
+        self: &Arc<Self>,
+        reader: Reader,
+        backend: Arc<dyn Backend>,
+    ) -> Result<(), SessionError> {
         let (mut full, storage) = (self.full.clone().lock_owned().await, self.clone());
-        let over = || {
-            let max = self.max_mb;
-            SessionError::Quota(format!("storage_max_mb = {max}; remove something, or raise it"))
-        };
         if self.has_allowance() {
             return Ok(());
         }
-        if full.is_some_and(|until| Instant::now() < until) {
-            return Err(over());
+        if let Some((_, limit)) = full.as_ref().filter(|(until, _)| Instant::now() < *until) {
+            return Err(SessionError::Quota(limit.clone()));
         }
         // It goes on when the call is dropped, so it has the lock and leaves its result.
         let counting = tokio::task::spawn_blocking(move || {
-            let (began, limit) = (Instant::now(), storage.max_mb.saturating_mul(1 << 20));
-            // First, or a batch that is committed meanwhile could be in neither.
-            let open = storage.open.load(Ordering::Relaxed);
-            let rows = reader.stored(&storage.keys, limit).map_err(|error| error.to_string())?;
-            *storage.counted.lock().unwrap_or_else(PoisonError::into_inner) = Some(rows);
-            let stored = rows.saturating_add(open);
-            let allowance = if stored < limit { ((limit - stored) / PART).max(limit / LEAST) } else { 0 };
-            storage.allowance.store(allowance, Ordering::Relaxed);
-            *full = (allowance == 0).then(|| Instant::now() + storage.rest * began.elapsed());
-            Ok(allowance > 0)
+            let began = Instant::now();
+            let counted = storage.count(&reader, backend.free_space().filter(|_| !storage.deterministic));
+            if let (Err(SessionError::Quota(limit)), false) = (&counted, storage.deterministic) {
+                *full = Some((Instant::now() + REST * began.elapsed(), limit.clone()));
+            }
+            counted
         });
-        let has_room = counting.await.unwrap_or_else(|error| Err(error.to_string()));
-        if has_room.map_err(SessionError::Unavailable)? { Ok(()) } else { Err(over()) }
+        counting.await.unwrap_or_else(|error| Err(SessionError::Unavailable(error.to_string())))
+    }
+
+    /// Gives a new allowance if there is room. Blocking.
+    fn count(&self, reader: &Reader, free: Option<u64>) -> Result<(), SessionError> {
+        let share = free.map_or(u64::MAX, |free| free / 2);
+        let limit = self.max_mb.map_or(share, |max| share.min(max.saturating_mul(1 << 20)));
+        // First, or a batch that is committed meanwhile could be in neither.
+        let mut stored = self.open.load(Ordering::Relaxed);
+        // Usually the rows of all modules together are far from it.
+        if self.max_mb.is_some() || reader.engine_bytes().saturating_add(UNFLUSHED) > limit {
+            let rows = reader.stored(&self.keys, limit);
+            let rows = rows.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+            *self.counted.lock().unwrap_or_else(PoisonError::into_inner) = Some(rows);
+            stored = stored.saturating_add(rows);
+        }
+        if stored >= limit {
+            return Err(SessionError::Quota(match self.max_mb.filter(|_| limit < share) {
+                Some(max) => format!("storage_max_mb = {max}; remove something, or raise it"),
+                None => format!(
+                    "{} MiB, half of what is free on the datastore's disk; remove something, or make room there",
+                    share >> 20
+                ),
+            }));
+        }
+        // What is free changes by what others write, too.
+        let allowance = ((limit - stored) / PART).max(limit / LEAST).min(share / LEAST);
+        self.allowance.store(allowance.max(1), Ordering::Relaxed);
+        Ok(())
     }
 
     /// MiB at the last count, which ends at the limit.
@@ -121,8 +149,10 @@ impl OpenBatch {
     /// What it has grown by counts as written at once: nobody may wait for the end of its commit.
     pub(crate) fn resize(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.bytes, bytes as u64);
-        self.storage.wrote(self.bytes.saturating_sub(before));
-        self.storage.open.fetch_add(self.bytes.wrapping_sub(before), Ordering::Relaxed);
+        if before != self.bytes {
+            self.storage.wrote(self.bytes.saturating_sub(before));
+            self.storage.open.fetch_add(self.bytes.wrapping_sub(before), Ordering::Relaxed);
+        }
     }
 }
 

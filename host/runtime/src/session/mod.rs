@@ -61,7 +61,7 @@ pub struct Session {
     open: Option<Open>,
     /// The batch counts as the module's memory.
     memory: Lent,
-    /// And as stored, if the module has a quota for that.
+    /// And as stored, if the module may write.
     stored: Option<OpenBatch>,
     /// What the turn has published.
     outbox: Vec<Message>,
@@ -484,7 +484,8 @@ impl Session {
         let Some(storage) = self.grant.storage().cloned() else { return Ok(()) };
         let open = self.open().await?;
         open.draft.set_full(false);
-        let room = storage.renew(open.reader.clone()).await;
+        let reader = open.reader.clone();
+        let room = storage.renew(reader, self.backend.clone()).await;
         if let Err(SessionError::Quota(_)) = room {
             self.grant.exceeded(Quota::Storage);
         }
@@ -495,7 +496,7 @@ impl Session {
     async fn prepare_retry(&mut self, error: DraftError) -> Result<(), SessionError> {
         let draft = &mut self.open().await?.draft;
         match error {
-            // Boxed, since every call holds this future and few modules have the quota.
+            // Boxed, since every call holds this future and few come here.
             DraftError::Full => Box::pin(self.may_store()).await?,
             DraftError::Miss(miss) => {
                 let unavailable =

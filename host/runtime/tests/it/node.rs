@@ -11,6 +11,7 @@ use numax_replica::{Applied, Core, CoreConfig, Draft, Replica, ReplicaConfig, Re
 use numax_runtime::{Backend, Bus, Engine, EngineConfig, Module, ModuleOptions, PeerState, PeerView};
 use numax_store::{Disk, Faults, MemDisk, MemGenerations};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
@@ -89,6 +90,8 @@ pub struct Node {
     /// What its hardware does wrong.
     pub faults: Faults,
     pub bus: Bus,
+    /// Bytes that are free on its disk.
+    pub free: Arc<AtomicU64>,
     feed: Receiver<Arc<Applied>>,
     /// What counters had reached, to show increments and not totals.
     totals: BTreeMap<(Key, bool), u64>,
@@ -96,7 +99,7 @@ pub struct Node {
 }
 
 /// What the runtime sees of a node.
-struct TestBackend(Replica, Bus);
+struct TestBackend(Replica, Bus, Arc<AtomicU64>);
 
 #[async_trait::async_trait]
 impl Backend for TestBackend {
@@ -106,6 +109,10 @@ impl Backend for TestBackend {
 
     async fn node_id(&self) -> Result<NodeId, String> {
         Ok(self.0.node())
+    }
+
+    fn free_space(&self) -> Option<u64> {
+        Some(self.2.load(Ordering::Relaxed))
     }
 
     fn resolve(&self, name: &str) -> std::io::Result<Vec<std::net::IpAddr>> {
@@ -181,11 +188,12 @@ impl Node {
         };
         let (feed, bus) = (replica.applied(), Bus::default());
         bus.set_peer(neighbour);
-        Node { feed, replica, faults: faults.clone(), bus, totals: BTreeMap::new(), fences: 0 }
+        let free = Arc::new(AtomicU64::new(1 << 40));
+        Node { feed, replica, faults: faults.clone(), bus, free, totals: BTreeMap::new(), fences: 0 }
     }
 
     pub fn backend(&self) -> Arc<dyn Backend> {
-        Arc::new(TestBackend(self.replica.clone(), self.bus.clone()))
+        Arc::new(TestBackend(self.replica.clone(), self.bus.clone(), self.free.clone()))
     }
 
     /// A draft of the test's own, to read and to write with.

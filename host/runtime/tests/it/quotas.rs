@@ -8,6 +8,7 @@ use crate::server::{Server, serve_on, serve_with};
 use numax_runtime::session::{Quota, QuotaUse};
 use numax_runtime::{Artifact, Module, ModuleOptions, RunError, Runtime};
 use std::cell::Cell;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 fn standing(module: &Module, quota: Quota) -> QuotaUse {
@@ -127,6 +128,27 @@ async fn a_module_stores_no_more_than_its_quota_and_may_remove_to_go_on() {
     assert!(matches!(full, QuotaUse { used: Some(1..), limit: Some(1), exceeded: 2, .. }), "{full:?}");
     assert_eq!(get(server.addr(), "/unstore?0").await.text(), "Ok(())");
     soon("room", async { while status("/store?x".to_owned()).await != 200 {} }).await;
+}
+
+#[tokio::test]
+async fn a_module_without_a_quota_leaves_room_on_the_disk_for_its_neighbour() {
+    let node = Node::new();
+    let module =
+        |name, rest| load(Guest::Web, name, &format!("[capabilities]\nnetwork.serve = true\n{rest}"));
+    let modules = vec![
+        module("quotas-disk", "maps = ['m']\n[http]\nroutes = ['/store']"),
+        module("quotas-disk-neighbour", "counters = ['*']"),
+    ];
+    let server = serve_with(&node, modules, |_| {}).await;
+    let store = async |field: usize| get(server.addr(), &format!("/store?{field}")).await;
+    node.free.store(1_900_000, Ordering::Relaxed);
+    for field in 0..10 {
+        assert_eq!(store(field).await.status(), 200);
+    }
+    assert!(store(10).await.text().contains("half of what is free on the datastore's disk"));
+    assert_eq!(get(server.addr(), "/visit").await.status(), 200);
+    node.free.store(1 << 30, Ordering::Relaxed);
+    soon("room", async { while store(10).await.status() != 200 {} }).await;
 }
 
 #[tokio::test]
