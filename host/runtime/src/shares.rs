@@ -45,8 +45,14 @@ impl Supply {
         taken.is_ok()
     }
 
-    fn is_short(&self) -> bool {
+    /// Whether less than an eighth is free.
+    pub(crate) fn is_short(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.total / 8
+    }
+
+    /// How much of [`WHOLE`] that is.
+    pub(crate) fn part(&self, held: &AtomicU64) -> u64 {
+        held.load(Ordering::Relaxed).saturating_mul(WHOLE) / self.total.max(1)
     }
 
     pub(crate) fn is_mostly_taken(&self) -> bool {
@@ -120,6 +126,15 @@ impl Shares {
         taken.then(|| Place { shares: self.clone(), grant: grant.clone() })
     }
 
+    /// A place for the instance that has a module's timers and handlers, whatever its requests hold. It has one of those, and
+    /// two during a reload.
+    pub(crate) fn resident_place(self: &Arc<Self>, grant: &Arc<ModuleGrant>) -> Option<Place> {
+        self.take(&self.places, &AtomicU64::new(0), grant, 1, Quota::Instances).then(|| {
+            grant.held().places.fetch_add(1, Ordering::Relaxed);
+            Place { shares: self.clone(), grant: grant.clone() }
+        })
+    }
+
     /// Bytes of memory for an instance of a module.
     pub(crate) fn take_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
         self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
@@ -168,10 +183,7 @@ impl Shares {
 
     /// How much of [`WHOLE`] a module has, of the places or of the memory.
     pub(crate) fn part(&self, grant: &ModuleGrant) -> u64 {
-        let of = |supply: &Supply, held: &AtomicU64| {
-            held.load(Ordering::Relaxed).saturating_mul(WHOLE) / supply.total.max(1)
-        };
-        of(&self.places, &grant.held().places).max(of(&self.memory, &grant.held().memory))
+        self.places.part(&grant.held().places).max(self.memory.part(&grant.held().memory))
     }
 
     /// They are free again.

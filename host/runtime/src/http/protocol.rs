@@ -11,7 +11,9 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::future::poll_fn;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::Poll;
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
@@ -33,7 +35,8 @@ pub(super) async fn serve(
 ) {
     let connection = Arc::new(connection);
     let serving = async {
-        let opening = Box::pin(tokio::time::timeout(worker.config.slow_timeout, open(&worker, stream)));
+        let opening = open(&worker, stream, &connection);
+        let opening = Box::pin(tokio::time::timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
@@ -54,7 +57,11 @@ pub(super) async fn serve(
 }
 
 /// Shakes hands, and finds out whether the client speaks HTTP/2: by ALPN, or without TLS by its first bytes.
-async fn open(worker: &Worker, stream: std::net::TcpStream) -> io::Result<(Transport, bool)> {
+async fn open(
+    worker: &Worker,
+    stream: std::net::TcpStream,
+    connection: &Connection,
+) -> io::Result<(Transport, bool)> {
     // Without it small answers wait for the client's acknowledgement; if it fails, they do.
     let _ = stream.set_nodelay(true);
     // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
@@ -65,7 +72,17 @@ async fn open(worker: &Worker, stream: std::net::TcpStream) -> io::Result<(Trans
         stream.peek(&mut first).await?;
         return Ok((Either::Left(stream), &first == b"PRI "));
     };
-    let stream = certificate.acceptor().accept(stream).await?;
+    let mut accept = certificate.acceptor().accept(stream);
+    let stream = loop {
+        // All that a server says in a handshake fits into its socket, so it waits only for the client's part.
+        if let Some(socket) = accept.get_ref() {
+            socket.readable().await?;
+        }
+        let step = poll_fn(|cx| Poll::Ready(Pin::new(&mut accept).poll(cx)));
+        if let Poll::Ready(stream) = connection.shake_hands(step).await {
+            break stream?;
+        }
+    };
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     Ok((Either::Right(Box::new(stream)), is_http2))
 }

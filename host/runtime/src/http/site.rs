@@ -136,10 +136,7 @@ impl Site {
         // Event streams and deaf clients stay, so those of a few modules would keep all that shares allow from the others.
         for _ in 0..RELIEF {
             let Some(asker) = asker.filter(|_| shares.is_short(grant)) else { break };
-            if !asker
-                .relieve(|other| shares.part(other), shares.part(grant), shares.is_short_of_memory())
-                .await
-            {
+            if !asker.relieve_guests(shares, grant).await {
                 break;
             }
         }

@@ -11,7 +11,6 @@ use crate::error::RunError;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::session::Registrations;
-use crate::wasi::Stdio;
 use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
@@ -55,7 +54,7 @@ macro_rules! handler {
 impl Instance {
     /// Makes an instance. Nothing of it has been called yet.
     pub(super) async fn new(runtime: &Runtime, module: &Module) -> Result<Instance, RunError> {
-        let mut slot = runtime.slot(module, Stdio::Log)?;
+        let mut slot = runtime.resident_slot(module)?;
         let exports = module.exports();
         let meter = slot.store.data().cpu.clone();
         let store = &mut slot.store;

@@ -69,7 +69,15 @@ impl Runtime {
 
     /// A store for an instance of a module.
     pub(crate) fn slot(&self, module: &Module, stdio: Stdio) -> Result<Slot, RunError> {
-        let place = self.inner.shares.place(module.grant());
+        self.slot_in(self.inner.shares.place(module.grant()), module, stdio)
+    }
+
+    /// The same for the one that has its timers and handlers.
+    pub(crate) fn resident_slot(&self, module: &Module) -> Result<Slot, RunError> {
+        self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log)
+    }
+
+    fn slot_in(&self, place: Option<Place>, module: &Module, stdio: Stdio) -> Result<Slot, RunError> {
         let place = place.ok_or_else(|| too_many_instances(&self.inner.engine))?;
         Ok(Slot { store: new_store(self, module, stdio)?, _place: place })
     }

@@ -4,7 +4,7 @@ use crate::client::{Client, get};
 use crate::guests::Guest;
 use crate::node::{Node, OPEN, engine_with, load, load_with, new_engine, soon};
 use crate::server::{Server, serve, serve_on, serve_with};
-use numax_runtime::{Engine, HttpConfig, Module, ModuleOptions};
+use numax_runtime::{Engine, HttpConfig, Module, ModuleOptions, Reactive};
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -176,6 +176,48 @@ async fn one_client_does_not_keep_another_from_a_module() {
     let mut other = Client::connect_as_another(server.addr()).await;
     other.request("GET", "/instance").await;
     assert_eq!(other.head().await.unwrap().status, 200);
+}
+
+#[tokio::test]
+async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
+    let (node, engine) = (Node::new(), new_engine(100));
+    let module = |route: &str| {
+        let (name, policy) = (route.replace('/', "-"), format!("{OPEN}\n[http]\nroutes = ['{route}']\n"));
+        load_with(&engine, Guest::Web, &format!("limits-filled{name}"), &policy, ModuleOptions::default())
+    };
+    let routes = ["/stall/1", "/stall/2", "/stall/3", "/instance"];
+    let server = serve_on(engine.clone(), &node, routes.map(module).into(), |_| {}).await;
+    let mut greedy = Vec::new();
+    for (route, share) in routes.into_iter().zip([80, 16, 4]) {
+        for _ in 0..share {
+            let mut client = Client::connect(server.addr()).await;
+            client.request("GET", route).await;
+            assert_eq!(client.head().await.unwrap().status, 200);
+            greedy.push(client);
+        }
+    }
+    assert_eq!(get(server.addr(), "/instance").await.status(), 503);
+    let mut other = Client::connect_as_another(server.addr()).await;
+    other.request("GET", "/instance").await;
+    assert_eq!(other.head().await.unwrap().status, 200);
+}
+
+#[tokio::test]
+async fn a_module_that_is_full_of_event_streams_can_be_reloaded() {
+    let (node, engine) = (Node::new(), new_engine(10));
+    let old = load_with(&engine, Guest::Web, "limits-reload", OPEN, ModuleOptions::default());
+    let server = serve_on(engine.clone(), &node, vec![old.clone()], |_| {}).await;
+    let mut streams = Vec::new();
+    for _ in 0..8 {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/events").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        streams.push(client);
+    }
+    let policy = format!("{OPEN}cluster = true\nmessaging.subscribe = ['>']");
+    let options = ModuleOptions { before: Some(old), ..ModuleOptions::default() };
+    let new = load_with(&engine, Guest::Events, "limits-reload", &policy, options);
+    Reactive::new(server.runtime.clone(), Duration::ZERO).prepare(&new).await.unwrap();
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::{BUSY, Connection, Connections, RETRY, State};
 use crate::grant::ModuleGrant;
-use crate::shares::WHOLE;
+use crate::shares::{Shares, WHOLE};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -52,7 +52,7 @@ impl Asker {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
         let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
         let evict = |slack| {
-            let evicted = all.evict(|state| state.client.crowds(&self.client, slack) && its(state));
+            let evicted = all.evict(|state| state.client.crowds(&self.client, slack) && its(state), |_| 0);
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
@@ -77,19 +77,42 @@ impl Asker {
             || most_upload() && all.close(its_peers, State::uploads_for)
     }
 
-    /// Closes a request of the module that has the largest part of the node, and lets it end: one that waits for its client, else an
-    /// endless answer if modules with those have most of the node, and it has no less than the asking one. False if there is none.
-    pub(in crate::http) async fn relieve(
+    /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
+    pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
+        let part = |of: &ModuleGrant| shares.part(of);
+        let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
+        let leftovers = shares.is_short_of_memory()
+            && self.all.close(|state| state.has_leftovers() && is_large(state), State::idle_since);
+        let closes = self.relieve(grant, part, State::has_guest) || leftovers;
+        if closes {
+            tokio::time::sleep(RETRY).await;
+        }
+        closes
+    }
+
+    /// The same for connections, if the node is short of them and other modules have them.
+    pub(super) fn relieve_connections(&self, grant: &ModuleGrant) -> bool {
+        let quiet = &self.all.quiet;
+        let part = |of: &ModuleGrant| quiet.part(&of.held().connections);
+        let larger = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) > 2 * part(grant));
+        quiet.is_short() && self.relieve(grant, part, larger)
+    }
+
+    /// Closes one of these requests, of the module that has the largest part of the node: one that waits for its client; else an
+    /// endless answer, if modules with those have most of the node and it has no less than the asking one; else, if it has more, any of
+    /// a client that has a large part of it. False if there is none.
+    fn relieve(
         &self,
+        grant: &ModuleGrant,
         part: impl Fn(&ModuleGrant) -> u64,
-        own: u64,
-        memory: bool,
+        holds: impl Fn(&State) -> bool,
     ) -> bool {
+        let own = part(grant);
         let part = |state: &State| state.grant().as_deref().map_or(0, &part);
+        let slack = |state: &State| state.grant().as_deref().map_or(0, burst);
         let may = |state: &State| {
-            let slack = state.grant().as_deref().map_or(0, burst);
-            state.has_guest()
-                && !self.client.crowds(&state.client, slack)
+            holds(state)
+                && !self.client.crowds(&state.client, slack(state))
                 && part(state) >= own.max(LARGE_PART)
         };
         let (now, mut parts) = (self.all.now(), BTreeMap::new());
@@ -100,16 +123,15 @@ impl Asker {
         // Parts are small, and times far from 2⁴⁸ ms.
         let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
         let waits = |state: &State, now| rank(state) | state.idle_since(now).min(state.stalled_since(now));
-        let leftovers = memory
-            && self.all.close(|state| state.has_leftovers() && part(state) >= LARGE_PART, State::idle_since);
-        let closes = self.all.close(|state| state.has_guest() && part(state) >= LARGE_PART, waits)
+        let crowds = |state: &State| {
+            holds(state)
+                && state.client.crowds(&self.client, slack(state))
+                && part(state) > own.max(LARGE_PART)
+        };
+        self.all.close(|state| holds(state) && part(state) >= LARGE_PART, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2
                 && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
-            || leftovers;
-        if closes {
-            tokio::time::sleep(RETRY).await;
-        }
-        closes
+            || self.all.evict(crowds, rank).is_some()
     }
 
     /// As [`Asker::close_guest`], and lets it end.

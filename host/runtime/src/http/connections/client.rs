@@ -13,6 +13,9 @@ use tokio::sync::Semaphore;
 /// Connections and streams that tell no client from another: a browser opens six.
 const FEW: usize = 8;
 
+/// Steps of TLS handshakes that one client has in a round of the workers. One can take milliseconds, and costs the client nothing.
+const HANDSHAKES: usize = 8;
+
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
     /// Its connections, its streams, and guests that go on after answering it.
@@ -25,6 +28,8 @@ pub(super) struct Client {
     pub(super) waiting: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
+    /// See [`HANDSHAKES`].
+    pub(super) handshakes: Semaphore,
     /// The module that turns it away, and until when.
     held_back: Mutex<Option<(Arc<ModuleGrant>, Instant)>>,
 }
@@ -104,6 +109,7 @@ impl Clients {
             sockets: 0.into(),
             requests: 0.into(),
             waiting: 0.into(),
+            handshakes: Semaphore::new(HANDSHAKES),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         });

@@ -299,7 +299,7 @@ impl Connections {
                     || self.close_stream(peer)
                     || self.close(peer, State::idle_since)
                     || !self.open().values().any(is_new)
-                        && self.evict(|state| state.gives_way_to(client) && has(state)).is_some())
+                        && self.evict(|state| state.gives_way_to(client) && has(state), |_| 0).is_some())
             {
                 closing += 1;
             }
@@ -365,16 +365,19 @@ impl Connections {
 
     /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
     fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
-        let (now, busy) = (self.now(), self.quiet.is_mostly_taken());
-        self.evict(|state| {
-            state.gives_way_to(client) && may(state) && (busy || state.idle_since(now) != BUSY)
-        })
-        .is_some()
+        let may = |state: &State| state.gives_way_to(client) && may(state);
+        match self.quiet.is_mostly_taken() {
+            true => self.evict(may, |_| 0).is_some(),
+            false => self.close(may, |state, now| match state.idle_since(now) {
+                BUSY => BUSY,
+                _ => now.saturating_sub(state.opened),
+            }),
+        }
     }
 
-    /// Closes the youngest of these, whatever it is doing.
-    fn evict(&self, may: impl Fn(&State) -> bool) -> Option<Arc<State>> {
-        self.choose(may, |state, now| now.saturating_sub(state.opened)).inspect(|state| {
+    /// Closes the youngest of these with the least `rank`, whatever it is doing.
+    fn evict(&self, may: impl Fn(&State) -> bool, rank: impl Fn(&State) -> u64) -> Option<Arc<State>> {
+        self.choose(may, |state, now| rank(state) | now.saturating_sub(state.opened)).inspect(|state| {
             state.evicted.store(true, Ordering::Relaxed);
             state.close.notify_one();
         })
@@ -432,6 +435,14 @@ impl Connection {
     /// Its client.
     pub(super) fn asker(&self) -> Asker {
         Asker::of(self)
+    }
+
+    /// Takes a step of its handshake when its client has few others in this round of the worker.
+    pub(super) async fn shake_hands<T>(&self, step: impl Future<Output = T>) -> T {
+        let _place = self.state.client.handshakes.acquire().await;
+        let done = step.await;
+        tokio::task::yield_now().await;
+        done
     }
 
     /// What it may borrow.
@@ -515,8 +526,8 @@ pub(super) struct Request {
 }
 
 impl Request {
-    /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, one of
-    /// the module's requests makes room. False if none can.
+    /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, a request
+    /// of a far larger module makes room, or one of its own. False if none can.
     pub(super) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
         if state.client.is_held_back(grant) {
@@ -532,7 +543,8 @@ impl Request {
             if (kept == 0 || has_room()) && all.quiet.take(&held.connections, state.weight()) {
                 break;
             }
-            if !self.connection.asker().close_request(grant, |_| true) {
+            let asker = self.connection.asker();
+            if !asker.relieve_connections(grant) && !asker.close_request(grant, |_| true) {
                 return false;
             }
             held.connection_heirs.wait(RETRY).await;

@@ -232,3 +232,55 @@ async fn no_request_is_cut_for_a_newcomer_while_most_connections_are_idle() {
     }
     assert!(office.iter().all(|request| !request.connection().state.closing.load(Ordering::Relaxed)));
 }
+
+#[tokio::test]
+async fn an_idle_connection_of_a_large_client_stays_if_its_request_comes_first() {
+    let (all, mut office) = (Connections::new(100), Vec::new());
+    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    for _ in 0..20 {
+        office.push(Arc::new(all.admit(HERE).await));
+    }
+    assert!(all.evict_for(&all.clients.at([127, 0, 0, 2].into()), |_| true));
+    let chosen = office.iter().find(|it| it.state.closing.load(Ordering::Relaxed)).unwrap();
+    let request = chosen.begin();
+    assert!(request.claim(&grant, Duration::MAX).await);
+    tokio::time::timeout(RETRY, chosen.closed()).await.unwrap_err();
+}
+
+#[tokio::test]
+async fn one_client_that_fills_many_modules_leaves_connections_for_another() {
+    let (all, mut large) = (Connections::new(1000), Vec::new());
+    let grant =
+        || Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let small = Arc::new(all.admit([127, 0, 0, 2].into()).await).begin();
+    let first = grant();
+    for grant in [first.clone(), grant(), grant(), grant(), grant(), grant()] {
+        // Not through `admit`, which would wait for the last socket.
+        let ask = || Arc::new(all.enter(all.clients.at(HERE), None, None)).begin();
+        while let request = ask()
+            && request.claim(&grant, Duration::MAX).await
+        {
+            large.push(request);
+        }
+    }
+    let leave = async {
+        let is_evicted = |request: &Request| request.connection.state.evicted.load(Ordering::Relaxed);
+        assert!(large.iter().find(|it| is_evicted(it)).unwrap().connection.state.is_of(&first));
+        large.retain(|request| !is_evicted(request));
+    };
+    let last = grant();
+    assert!(tokio::join!(biased; small.claim(&last, Duration::MAX), leave).0);
+}
+
+#[tokio::test]
+async fn handshakes_of_one_client_do_not_all_come_before_that_of_another() {
+    let (all, order, mut tasks) = (Connections::new(200), Arc::new(Mutex::new(Vec::new())), Vec::new());
+    for from in [&[HERE; 100][..], &[[127, 0, 0, 2].into()]].concat() {
+        tasks.push((all.admit(from).await, order.clone(), from));
+    }
+    let shake = async |(connection, order, from): (Connection, Arc<Mutex<Vec<IpAddr>>>, _)| {
+        connection.shake_hands(async { order.lock().unwrap().push(from) }).await;
+    };
+    tasks.into_iter().map(shake).collect::<tokio::task::JoinSet<_>>().join_all().await;
+    assert!(order.lock().unwrap().iter().position(|from| *from != HERE).unwrap() < 50);
+}

@@ -51,7 +51,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 answer(out, 200, &all.len().to_string());
             }
             "/events" | "/events/2" => events("text/event-stream", out),
-            "/stall" => events("text/plain", out),
+            "/stall" | "/stall/1" | "/stall/2" | "/stall/3" => events("text/plain", out),
             "/leak" => loop {
                 std::mem::forget(wasip2::cli::stdout::get_stdout());
             },
