@@ -31,7 +31,10 @@ impl Diff {
     #[must_use]
     pub fn restricts(old: &Policy, new: &Policy) -> bool {
         let gone = |of: fn(&Quotas) -> Option<u64>| of(&old.quotas).is_some() && of(&new.quotas).is_none();
-        gone(|quotas| quotas.cpu_ms_per_run) || gone(|quotas| quotas.memory_max_mb) || Self::revokes(old, new)
+        gone(|quotas| quotas.cpu_ms_per_run)
+            || gone(|quotas| quotas.memory_max_mb)
+            || gone(|quotas| quotas.storage_max_mb)
+            || Self::revokes(old, new)
     }
 
     /// Whether the new policy lacks a grant, or has a quota that is new or tighter.

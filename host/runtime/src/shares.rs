@@ -50,7 +50,7 @@ impl Supply {
         self.free.load(Ordering::Relaxed) < self.total / 8
     }
 
-    /// How much of [`WHOLE`] that is.
+    /// What a module holds, as a part of [`WHOLE`].
     pub(crate) fn part(&self, held: &AtomicU64) -> u64 {
         held.load(Ordering::Relaxed).saturating_mul(WHOLE) / self.total.max(1)
     }
@@ -126,7 +126,7 @@ impl Shares {
         taken.then(|| Place { shares: self.clone(), grant: grant.clone() })
     }
 
-    /// A place for the instance that has a module's timers and handlers, whatever its requests hold. It has one of those, and
+    /// Any free place, for the instance that has a module's timers and handlers, whatever its requests hold. It has one of those, and
     /// two during a reload.
     pub(crate) fn resident_place(self: &Arc<Self>, grant: &Arc<ModuleGrant>) -> Option<Place> {
         self.take(&self.places, &AtomicU64::new(0), grant, 1, Quota::Instances).then(|| {
@@ -164,6 +164,13 @@ impl Shares {
     /// Whether a module has a place for one more instance, beside those that its requests wait for. Then what it lacks is memory.
     pub(crate) fn has_place(&self, grant: &ModuleGrant) -> bool {
         self.places.has_room(grant.held().places.load(Ordering::Relaxed), grant.held().heirs.count() + 1)
+    }
+
+    /// Whether a module has a place for one more instance, and as much memory as any has wanted.
+    pub(crate) fn has_room(&self, grant: &ModuleGrant) -> bool {
+        let [has, largest] =
+            [&grant.held().memory, &grant.held().largest].map(|it| it.load(Ordering::Relaxed));
+        self.has_place(grant) && self.memory.has_room(has, largest)
     }
 
     /// Whether less than an eighth of the memory is free.

@@ -22,7 +22,7 @@ const TIME: Duration = Duration::from_secs(600);
 const REFUSAL: Duration = Duration::from_secs(120);
 const REST: u32 = 6;
 
-/// Characters that are kept of its error, in which the module chooses names.
+/// Bytes that are kept of its error, in which the module chooses names. They fit into a pipe that is read only at the end.
 const MAX_ERROR: usize = 2000;
 
 /// Between two looks at what it has taken.
@@ -61,21 +61,23 @@ impl Compiler {
     pub(super) fn compile(&self, hash: &blake3::Hash, wasm: &[u8]) -> wasmtime::Result<()> {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         refused().retain(|_, (until, _)| Instant::now() < *until);
-        let mut may_pass = true;
+        let mut was_slow = false;
         let (began, ended) = loop {
-            if let Some((_, why)) = refused().get(hash) {
-                wasmtime::bail!("{why}");
-            }
             let began = Instant::now();
-            let Some(lane) = self.lanes().take(may_pass, began) else {
+            let Some(lane) = self.lanes().take(was_slow, began) else {
                 thread::sleep(PAUSE);
                 continue;
             };
+            // Modules of the same code may have waited together.
+            if let Some((_, why)) = refused().get(hash) {
+                self.lanes().leave(lane);
+                wasmtime::bail!("{why}");
+            }
             let ended = self.run(wasm, lane).transpose();
             self.lanes().leave(lane);
             match ended {
                 Some(ended) => break (began, ended),
-                None => may_pass = false,
+                None => was_slow = true,
             }
         };
         let why = match ended {
@@ -87,9 +89,7 @@ impl Compiler {
                 format!("{EXCEEDS}: the system has ended the compiler, most likely for want of memory")
             }
             Ok((Some(code), why)) if why.is_empty() => format!("the compiler has failed with status {code}"),
-            Ok((Some(_), why)) => {
-                why.trim_end().replace(char::is_control, " ").chars().take(MAX_ERROR).collect()
-            }
+            Ok((Some(_), why)) => why.trim_end().replace(char::is_control, " "),
             Err(error) => {
                 tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
                 return Ok(());
@@ -112,14 +112,14 @@ impl Compiler {
         let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
         // If that fails, how the process ends says why.
         let _ = input.write_all(&(wasm.len() as u64).to_le_bytes()).and_then(|()| input.write_all(wasm));
-        let waiting = thread::Builder::new().spawn(|| child.wait_with_output())?;
-        while !waiting.is_finished() {
+        while child.try_wait()?.is_none() {
             if self.lanes().must_leave(lane, Instant::now()) {
-                return Ok(None);
+                drop(input);
+                return child.wait().map(|_| None);
             }
             thread::sleep(PAUSE);
         }
-        let ended = waiting.join().map_err(|_| io::ErrorKind::Interrupted)??;
+        let ended = child.wait_with_output()?;
         Ok(Some((ended.status.code(), String::from_utf8_lossy(&ended.stdout).into_owned())))
     }
 }
@@ -129,7 +129,10 @@ impl Compiler {
 /// # Errors
 /// Why it cannot be compiled, which is for standard output.
 pub fn compile_for_parent(memory: u64, cache: Option<&Path>) -> Result<(), String> {
-    compile_input(memory, cache).map_err(|error| format!("{error:#}"))
+    compile_input(memory, cache).map_err(|error| {
+        let why = format!("{error:#}");
+        why[..why.floor_char_boundary(MAX_ERROR)].to_owned()
+    })
 }
 
 fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {

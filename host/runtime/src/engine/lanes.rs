@@ -21,14 +21,15 @@ pub(super) struct Lanes {
 }
 
 impl Lanes {
-    /// Takes a lane, if there is one. Who gets none asks again soon.
-    pub(super) fn take(&mut self, may_pass: bool, now: Instant) -> Option<Lane> {
+    /// Takes a lane, if there is one. Who gets none asks again soon. One that `was_slow` neither goes before others nor ends them.
+    pub(super) fn take(&mut self, was_slow: bool, now: Instant) -> Option<Lane> {
         let lane = match self.since {
+            _ if was_slow && self.wanted => return None,
             [None, _] => Lane::First,
-            _ if !may_pass || !self.is_slow(Lane::First, now) => return None,
+            _ if !self.is_slow(Lane::First, now) => return None,
             [_, None] => Lane::Passing,
             _ => {
-                self.wanted = true;
+                self.wanted |= !was_slow;
                 return None;
             }
         };
@@ -36,7 +37,7 @@ impl Lanes {
         Some(lane)
     }
 
-    /// Whether the one on this lane has to end, and begin again on the first.
+    /// Whether the one on this lane has to end, and begin again later.
     pub(super) fn must_leave(&self, lane: Lane, now: Instant) -> bool {
         lane == Lane::Passing && self.wanted && self.is_slow(lane, now)
     }
@@ -58,13 +59,15 @@ mod tests {
     fn two_slow_modules_do_not_keep_a_third_waiting() {
         let (mut lanes, start) = (Lanes::default(), Instant::now());
         let [early, late, later] = [0, 1, 2].map(|times| start + times * PATIENCE);
-        assert_eq!([lanes.take(true, early), lanes.take(true, early)], [Some(Lane::First), None]);
-        assert_eq!(lanes.take(true, late), Some(Lane::Passing));
+        assert_eq!([lanes.take(false, early), lanes.take(false, early)], [Some(Lane::First), None]);
+        assert_eq!(lanes.take(false, late), Some(Lane::Passing));
         assert!(!lanes.must_leave(Lane::Passing, later), "nobody waits");
-        assert_eq!(lanes.take(true, late), None);
+        assert_eq!(lanes.take(false, late), None);
         assert!(!lanes.must_leave(Lane::Passing, late) && !lanes.must_leave(Lane::First, later));
         assert!(lanes.must_leave(Lane::Passing, later));
         lanes.leave(Lane::Passing);
-        assert_eq!([lanes.take(false, later), lanes.take(true, later)], [None, Some(Lane::Passing)]);
+        assert_eq!([lanes.take(true, later), lanes.take(false, later)], [None, Some(Lane::Passing)]);
+        lanes.leave(Lane::Passing);
+        assert_eq!(lanes.take(true, later), Some(Lane::Passing));
     }
 }

@@ -1,4 +1,4 @@
-//! How much may stand under the keys that a module may write: its `storage_max_mb`, and half of what is free on the datastore's
+//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else half of what is free on the datastore's
 //! disk. The other half is for the next checkpoint of its rows, and for its neighbours.
 //!
 //! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
@@ -32,6 +32,9 @@ const REST: u32 = 10;
 /// Bytes of rows that may not have reached the engine's files yet.
 const UNFLUSHED: u64 = 256 << 20;
 
+/// Bytes after which the disk is asked again while no rows are counted: others fill it too.
+const UNCOUNTED: u64 = 16 << 20;
+
 #[derive(Debug)]
 pub(crate) struct Storage {
     keys: Vec<Keys>,
@@ -44,7 +47,8 @@ pub(crate) struct Storage {
     open: AtomicU64,
     /// Until when it counts as full, and of what. Held while rows are counted.
     full: Arc<tokio::sync::Mutex<Option<(Instant, String)>>>,
-    counted: Mutex<Option<u64>>,
+    /// Bytes of the rows, if they were counted, and their limit: at the last look.
+    seen: Mutex<[Option<u64>; 2]>,
 }
 
 impl Storage {
@@ -57,7 +61,7 @@ impl Storage {
             allowance: AtomicU64::new(0),
             open: AtomicU64::new(0),
             full: Arc::default(),
-            counted: Mutex::default(),
+            seen: Mutex::default(),
         }))
     }
 
@@ -102,35 +106,40 @@ impl Storage {
 
     /// Gives a new allowance if there is room. Blocking.
     fn count(&self, reader: &Reader, free: Option<u64>) -> Result<(), SessionError> {
-        let share = free.map_or(u64::MAX, |free| free / 2);
-        let limit = self.max_mb.map_or(share, |max| share.min(max.saturating_mul(1 << 20)));
+        let limit = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(free.map(|free| free / 2));
         // First, or a batch that is committed meanwhile could be in neither.
-        let mut stored = self.open.load(Ordering::Relaxed);
-        // Usually the rows of all modules together are far from it.
-        if self.max_mb.is_some() || reader.engine_bytes().saturating_add(UNFLUSHED) > limit {
-            let rows = reader.stored(&self.keys, limit);
-            let rows = rows.map_err(|error| SessionError::Unavailable(error.to_string()))?;
-            *self.counted.lock().unwrap_or_else(PoisonError::into_inner) = Some(rows);
-            stored = stored.saturating_add(rows);
-        }
-        if stored >= limit {
-            return Err(SessionError::Quota(match self.max_mb.filter(|_| limit < share) {
-                Some(max) => format!("storage_max_mb = {max}; remove something, or raise it"),
-                None => format!(
-                    "{} MiB, half of what is free on the datastore's disk; remove something, or make room there",
-                    share >> 20
-                ),
-            }));
-        }
-        // What is free changes by what others write, too.
-        let allowance = ((limit - stored) / PART).max(limit / LEAST).min(share / LEAST);
-        self.allowance.store(allowance.max(1), Ordering::Relaxed);
+        let open = self.open.load(Ordering::Relaxed);
+        // Usually the rows of all modules together are far from half of the disk.
+        let is_near =
+            |limit: &u64| self.max_mb.is_some() || reader.engine_bytes() + UNFLUSHED + open > *limit;
+        let rows = limit.filter(is_near).map(|limit| reader.stored(&self.keys, limit)).transpose();
+        let rows = rows.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [rows, limit];
+        let allowance = match rows.map(|rows| rows.saturating_add(open)).zip(limit) {
+            None => UNCOUNTED,
+            Some((stored, limit)) if stored >= limit => return Err(SessionError::Quota(self.refusal(limit))),
+            // Several modules may take of the same free space.
+            Some((_, limit)) if self.max_mb.is_none() => limit.div_ceil(LEAST),
+            Some((stored, limit)) => ((limit - stored) / PART).max(limit / LEAST),
+        };
+        self.allowance.store(allowance, Ordering::Relaxed);
         Ok(())
     }
 
-    /// MiB at the last count, which ends at the limit.
-    pub(crate) fn used_mb(&self) -> Option<u64> {
-        self.counted.lock().unwrap_or_else(PoisonError::into_inner).map(|bytes| bytes.div_ceil(1 << 20))
+    fn refusal(&self, limit: u64) -> String {
+        match self.max_mb {
+            Some(max) => format!("storage_max_mb = {max}; remove something, or raise it"),
+            None => format!(
+                "{} MiB, half of what is free on the datastore's disk; remove something, make room there, or set storage_max_mb",
+                limit >> 20
+            ),
+        }
+    }
+
+    /// MiB at the last count, which ends at the limit, and that limit.
+    pub(crate) fn standing(&self) -> (Option<u64>, Option<u64>) {
+        let [rows, limit] = *self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        (rows.map(|bytes| bytes.div_ceil(1 << 20)), limit.map(|bytes| bytes >> 20))
     }
 }
 

@@ -61,7 +61,13 @@ pub(super) async fn crdt_rga_insert(
         None => Place::First,
     };
     let inserted = session.step(|d| d.list_insert(&key, &place, value.clone())).await?;
-    session.step(|d| d.as_system(|d| d.map_set(&ids, id.as_bytes(), inserted.to_string().into()))).await?;
+    session
+        .step(|d| {
+            // Also if the element has taken the last of the module's storage: without its id nobody could remove it.
+            d.set_full(false);
+            d.as_system(|d| d.map_set(&ids, id.as_bytes(), inserted.to_string().into()))
+        })
+        .await?;
     c.memory.write(out, id.as_bytes())
 }
 

@@ -25,7 +25,8 @@ impl Module {
                 Quota::Memory => (mib(&held.largest), policy.memory_max_mb.or(Some(DEFAULT_MEMORY >> 20))),
                 Quota::Ops | Quota::Bytes | Quota::Log => grant.rate(quota).unzip(),
                 Quota::Storage => {
-                    (grant.storage().and_then(|storage| storage.used_mb()), policy.storage_max_mb)
+                    let (used, limit) = grant.storage().map(|storage| storage.standing()).unwrap_or_default();
+                    (used, policy.storage_max_mb.or(limit))
                 }
                 Quota::Handles => (None, u64::try_from(MAX_HANDLES).ok()),
                 Quota::Instances => (count(&held.places), Some(largest_share(engine.max_instances().into()))),

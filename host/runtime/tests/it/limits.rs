@@ -187,8 +187,12 @@ async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
     };
     let routes = ["/stall/1", "/stall/2", "/stall/3", "/instance"];
     let server = serve_on(engine.clone(), &node, routes.map(module).into(), |_| {}).await;
-    let mut greedy = Vec::new();
+    let (mut greedy, mut other) = (Vec::new(), Client::connect_as_another(server.addr()).await);
     for (route, share) in routes.into_iter().zip([80, 16, 4]) {
+        // Nobody is cut off for it while there is room.
+        other.request("GET", "/instance").await;
+        assert_eq!(other.answer().await.unwrap().status(), 200);
+        assert_eq!(server.runtime.instances(), greedy.len());
         for _ in 0..share {
             let mut client = Client::connect(server.addr()).await;
             client.request("GET", route).await;
@@ -197,7 +201,6 @@ async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
         }
     }
     assert_eq!(get(server.addr(), "/instance").await.status(), 503);
-    let mut other = Client::connect_as_another(server.addr()).await;
     other.request("GET", "/instance").await;
     assert_eq!(other.head().await.unwrap().status, 200);
 }

@@ -111,6 +111,8 @@ async fn a_module_stores_no_more_than_its_quota_and_may_remove_to_go_on() {
     let module = load(Guest::Web, "quotas-storage", policy);
     let server = serve_with(&node, vec![module.clone()], |_| {}).await;
     let status = async |path: String| get(server.addr(), &path).await.status();
+    // The quota takes the place of the disk's limit.
+    node.free.store(0, Ordering::Relaxed);
     // Only what stands under its keys counts, whoever has written it.
     for (map, bytes) in [("m", 500_000), ("more", 1_000_000)] {
         node.write(|draft| draft.map_set(&key(map), b"", vec![0; bytes].into()).unwrap()).await;

@@ -83,7 +83,7 @@ impl Asker {
         let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
         let leftovers = shares.is_short_of_memory()
             && self.all.close(|state| state.has_leftovers() && is_large(state), State::idle_since);
-        let closes = self.relieve(grant, part, State::has_guest) || leftovers;
+        let closes = self.relieve(grant, part, State::has_guest, !shares.has_room(grant)) || leftovers;
         if closes {
             tokio::time::sleep(RETRY).await;
         }
@@ -94,18 +94,19 @@ impl Asker {
     pub(super) fn relieve_connections(&self, grant: &ModuleGrant) -> bool {
         let quiet = &self.all.quiet;
         let part = |of: &ModuleGrant| quiet.part(&of.held().connections);
-        let larger = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) > 2 * part(grant));
-        quiet.is_short() && self.relieve(grant, part, larger)
+        let is_larger = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) > 2 * part(grant));
+        quiet.is_short() && self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
     }
 
-    /// Closes one of these requests, of the module that has the largest part of the node: one that waits for its client; else an
-    /// endless answer, if modules with those have most of the node and it has no less than the asking one; else, if it has more, any of
-    /// a client that has a large part of it. False if there is none.
+    /// Closes a request that `holds` what lacks, of a module with a large `part` of that; false if there is none. First one that waits for
+    /// its client. Then an endless answer, if modules with those have most of the node. Last, and only for an `urgent` request that would
+    /// be turned away, any of a far larger client in a far larger module.
     fn relieve(
         &self,
         grant: &ModuleGrant,
         part: impl Fn(&ModuleGrant) -> u64,
         holds: impl Fn(&State) -> bool,
+        urgent: bool,
     ) -> bool {
         let own = part(grant);
         let part = |state: &State| state.grant().as_deref().map_or(0, &part);
@@ -126,12 +127,12 @@ impl Asker {
         let crowds = |state: &State| {
             holds(state)
                 && state.client.crowds(&self.client, slack(state))
-                && part(state) > own.max(LARGE_PART)
+                && part(state) > LARGE_PART.max(2 * own)
         };
         self.all.close(|state| holds(state) && part(state) >= LARGE_PART, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2
                 && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
-            || self.all.evict(crowds, rank).is_some()
+            || urgent && self.all.evict(crowds, rank).is_some()
     }
 
     /// As [`Asker::close_guest`], and lets it end.

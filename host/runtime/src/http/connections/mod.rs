@@ -127,10 +127,15 @@ impl State {
         if is_stalled { long(answer, STALL, now) } else { BUSY }
     }
 
+    /// Whether it counts in a module's share of the connections. A guest that goes on after its answer does not.
+    fn is_claimed(&self) -> bool {
+        self.claimed.load(Ordering::Relaxed) != BUSY
+    }
+
     /// Whether a guest has its request, and waits for more of the body.
     fn uploads(&self) -> bool {
         let [request, _] = &self.waits;
-        request.load(Ordering::Relaxed) != BUSY && self.claimed.load(Ordering::Relaxed) != BUSY
+        request.load(Ordering::Relaxed) != BUSY && self.is_claimed()
     }
 
     /// For how long it has uploaded, if that is long; else [`BUSY`]. So the youngest goes first, and the others get to their end.
@@ -437,7 +442,7 @@ impl Connection {
         Asker::of(self)
     }
 
-    /// Takes a step of its handshake when its client has few others in this round of the worker.
+    /// Takes a step of its handshake when few others of its client are doing so, and lets other tasks run before the next.
     pub(super) async fn shake_hands<T>(&self, step: impl Future<Output = T>) -> T {
         let _place = self.state.client.handshakes.acquire().await;
         let done = step.await;
@@ -544,7 +549,7 @@ impl Request {
                 break;
             }
             let asker = self.connection.asker();
-            if !asker.relieve_connections(grant) && !asker.close_request(grant, |_| true) {
+            if !asker.relieve_connections(grant) && !asker.close_request(grant, State::is_claimed) {
                 return false;
             }
             held.connection_heirs.wait(RETRY).await;
