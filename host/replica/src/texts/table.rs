@@ -37,7 +37,10 @@ pub(crate) struct Texts {
 
 #[derive(Debug, Default)]
 struct Table {
+    /// The texts that somebody holds.
     slots: BTreeMap<Key, Slot>,
+    /// Documents that nobody uses, each with its last use. Apart from the slots, of which there may be a hundred thousand.
+    kept: BTreeMap<Key, (u64, Open)>,
     /// Which text a turn waits for; at most one.
     waits: BTreeMap<TurnId, Key>,
     last_turn: TurnId,
@@ -49,14 +52,6 @@ struct Table {
 struct Slot {
     holder: Option<TurnId>,
     queue: VecDeque<(TurnId, oneshot::Sender<Hold>)>,
-    kept: Option<Open>,
-    used: u64,
-}
-
-impl Slot {
-    fn is_idle(&self) -> bool {
-        self.holder.is_none() && self.queue.is_empty() && self.kept.is_none()
-    }
 }
 
 /// The outcome of asking for a text.
@@ -127,13 +122,7 @@ impl Texts {
 
     /// Takes a document out of memory, if it is there.
     pub(crate) fn take(&self, key: &Key) -> Option<Open> {
-        let mut table = self.table();
-        let slot = table.slots.get_mut(key)?;
-        let kept = slot.kept.take();
-        if slot.is_idle() {
-            table.slots.remove(key);
-        }
-        kept
+        self.table().kept.remove(key).map(|(_, open)| open)
     }
 
     /// Puts a document back to memory, without anything that is not committed. The newer one is kept.
@@ -146,30 +135,18 @@ impl Texts {
         let mut table = self.table();
         table.tick += 1;
         let tick = table.tick;
-        let slot = table.slots.entry(key.clone()).or_default();
-        slot.used = tick;
-        match &slot.kept {
-            Some(kept) if (kept.generation, kept.version) > (open.generation, open.version) => {
-                dropped.push(open)
+        let kept = &mut table.kept;
+        match kept.get_mut(key) {
+            Some((used, kept)) if (kept.generation, kept.version) > (open.generation, open.version) => {
+                dropped.push((std::mem::replace(used, tick), open))
             }
-            _ => dropped.extend(slot.kept.replace(open)),
+            _ => dropped.extend(kept.insert(key.clone(), (tick, open))),
         }
-        loop {
-            let kept = || table.slots.iter().filter_map(|(key, slot)| Some((key, slot, slot.kept.as_ref()?)));
-            let bytes: u64 = kept().map(|(_, _, open)| open.stored).sum();
-            if kept().count() <= MAX_KEPT && bytes <= MAX_KEPT_BYTES {
-                break;
-            }
-            let Some(oldest) = kept().min_by_key(|(_, slot, _)| slot.used).map(|(key, _, _)| key.clone())
-            else {
-                break;
-            };
-            if let Some(slot) = table.slots.get_mut(&oldest) {
-                dropped.extend(slot.kept.take());
-                if slot.is_idle() {
-                    table.slots.remove(&oldest);
-                }
-            }
+        while kept.len() > MAX_KEPT
+            || kept.values().map(|(_, open)| open.stored).sum::<u64>() > MAX_KEPT_BYTES
+        {
+            let oldest = kept.iter().min_by_key(|(_, (used, _))| used).map(|(key, _)| key.clone());
+            dropped.extend(oldest.and_then(|key| kept.remove(&key)));
         }
         // Large documents take a moment to go; nobody waits for that.
         drop(table);
@@ -178,12 +155,7 @@ impl Texts {
 
     /// Forgets the documents in memory: some of what is in them was rolled back.
     pub(crate) fn forget_kept(&self) {
-        let kept: Vec<Open> = {
-            let mut table = self.table();
-            let kept = table.slots.values_mut().filter_map(|slot| slot.kept.take()).collect();
-            table.slots.retain(|_, slot| !slot.is_idle());
-            kept
-        };
+        let kept = std::mem::take(&mut self.table().kept);
         drop(kept);
     }
 
@@ -196,7 +168,7 @@ impl Texts {
             };
             let next = slot.queue.pop_front();
             slot.holder = next.as_ref().map(|(turn, _)| *turn);
-            if slot.is_idle() {
+            if next.is_none() {
                 table.slots.remove(key);
             }
             if let Some((turn, _)) = &next {
