@@ -186,7 +186,10 @@ impl RuntimeControl for Modules {
     }
 
     async fn reload(&self, module: String) -> Result<ModuleFacts, Problem> {
-        Modules::reload(self, &module).await.map_err(|error| match problem(error) {
+        let reloaded = Modules::reload(self, &module).await;
+        // Whoever has tried an old or a forged version will not tell.
+        let reloaded = reloaded.inspect_err(|error| tracing::warn!(module, %error, "a reload has failed"));
+        reloaded.map_err(|error| match problem(error) {
             // Its `init` failed, and the old version goes on.
             Problem { status: 422, detail } => Problem { status: 409, detail },
             other => other,

@@ -82,7 +82,7 @@ pub fn schema() -> Value {
         (
             "storage_max_mb",
             number(
-                "MiB under the keys that the module may write; without it half of what is free on the disk",
+                "MiB under the keys that the module may write; without it a sixth of what is free on the disk",
             ),
         ),
     ];

@@ -139,7 +139,11 @@ impl Core {
         if self.is_broken() || is_short && self.can_rebuild() {
             return None;
         }
-        let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
+        // A longer log saves checkpoints, but one that takes the room of the next can never be trimmed again.
+        let budget = match self.generations.has_spare_room() {
+            true => self.config.op_log_budget.max(self.now.shared.engine().disk_bytes()),
+            false => self.config.op_log_budget,
+        };
         if let Some(incoming) = &mut self.incoming {
             // A transfer needs the batches that came since it began. One that does not progress must not fill the
             // disk, unless it replaces lost rows, which need the log anyway.

@@ -58,7 +58,7 @@ impl Draft {
     pub fn kv_scan(&mut self, range: &Range, limit: usize) -> Result<Page<(Bytes, Bytes)>, DraftError> {
         within("key", &range.from, MAX_KEY)?;
         let committed = |range: &Range, limit| self.kv_committed(range, limit);
-        page::merged(range, limit, &self.local, Clone::clone, committed, Bytes::len)
+        page::merged(range, limit, self.step, &self.local, Clone::clone, committed, Bytes::len)
     }
 
     fn kv_committed(&self, range: &Range, limit: usize) -> Result<Vec<(Bytes, Bytes)>, DraftError> {

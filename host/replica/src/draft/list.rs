@@ -16,8 +16,6 @@ use super::{Draft, DraftError, RowWrite, Takes, allowed, both, each, named, page
 use crate::rows::overlay::bounds;
 
 const KIND: Kind = Kind::List;
-/// Elements that are read at once: each may have a megabyte.
-const STEP: usize = 256;
 
 /// The elements that a turn has moved, by list.
 pub(super) type Moved = BTreeMap<Key, BTreeSet<Position>>;
@@ -134,7 +132,7 @@ impl Draft {
         let (mut rest, limit) = (Range { from, to, back }, limit.max(1));
         let (mut items, mut bytes): (Vec<(Position, Bytes)>, usize) = (Vec::new(), 0);
         loop {
-            let step = STEP.min(limit.saturating_add(1) - items.len());
+            let step = self.step.min(limit.saturating_add(1) - items.len());
             let part = self.elements(key, &rest, step)?;
             let is_last = part.len() < step;
             for element in part {

@@ -42,6 +42,13 @@ use crate::{
 /// The number of a guest's instance, by which a watcher skips its own writes.
 pub type WriterId = u64;
 
+/// Entries that a listing reads at once, and the least to which that goes down: each may have a megabyte.
+const STEP: usize = 256;
+const LEAST_STEP: usize = 4;
+
+/// Bytes of supplied rows at which the rest of a turn reads in smaller steps.
+const LARGE: usize = 4 << 20;
+
 /// The open batch of one turn.
 pub struct Draft {
     reader: Reader,
@@ -64,6 +71,8 @@ pub struct Draft {
     supplied: Supplied,
     /// About how much memory those take.
     supplied_bytes: usize,
+    /// See [`STEP`].
+    step: usize,
 }
 
 impl Draft {
@@ -84,6 +93,7 @@ impl Draft {
             usage: Usage::default(),
             supplied: Supplied::default(),
             supplied_bytes: 0,
+            step: STEP,
         }
     }
 
@@ -115,13 +125,17 @@ impl Draft {
 
     /// Gives the draft the rows of a [`Miss`]. They are used until the batch is taken or rolled back.
     pub fn supply(&mut self, loaded: Loaded) {
-        /// What a page takes beside its rows, and a row beside its bytes.
-        const OVERHEAD: usize = 128;
-        for (_, (_, page)) in &loaded.pages {
-            let rows = page.rows.iter().map(|(key, value)| OVERHEAD + key.len() + value.len());
-            self.supplied_bytes += OVERHEAD + rows.sum::<usize>();
-        }
+        self.supplied_bytes += loaded.pages.iter().map(|(_, (_, page))| page.bytes()).sum::<usize>();
         self.supplied.extend(loaded.pages);
+        if self.supplied_bytes >= LARGE && self.step > LEAST_STEP {
+            self.step /= 8;
+            self.keep_pages_below(0);
+        }
+    }
+
+    /// About how much memory the rows take that it was supplied with.
+    pub fn supplied_bytes(&self) -> usize {
+        self.supplied_bytes
     }
 
     /// Forgets the rows that it was supplied with, unless they take less than so many bytes; they are missed again when they
@@ -163,6 +177,7 @@ impl Draft {
         self.drop_texts();
         self.local.clear();
         self.usage = Usage::default();
+        self.step = STEP;
         self.keep_pages_below(0);
     }
 
@@ -180,7 +195,8 @@ impl Draft {
         };
         result.map_err(|error| match error {
             ApplyError::Row(RowError::Miss) => {
-                DraftError::Miss(Miss { reader: self.reader.clone(), wants: access.missed.take() })
+                let enough = if self.step > LEAST_STEP { LARGE } else { usize::MAX };
+                DraftError::Miss(Miss { reader: self.reader.clone(), wants: access.missed.take(), enough })
             }
             other => DraftError::Unavailable(other.to_string()),
         })
@@ -243,6 +259,8 @@ pub enum DraftError {
 pub struct Miss {
     reader: Reader,
     wants: Vec<Want>,
+    /// Bytes at which the draft will ask for less instead.
+    enough: usize,
 }
 
 impl Miss {
@@ -251,11 +269,15 @@ impl Miss {
     /// # Errors
     /// [`DraftError::Unavailable`] when storage cannot be read.
     pub fn load(self) -> Result<Loaded, DraftError> {
-        let mut pages = Vec::with_capacity(self.wants.len());
+        let (mut pages, mut left) = (Vec::with_capacity(self.wants.len()), self.enough);
         for want in self.wants {
-            let page =
-                self.reader.shared.load(&want).map_err(|error| DraftError::Unavailable(error.to_string()))?;
+            let page = self.reader.shared.load(&want, left);
+            let page = page.map_err(|error| DraftError::Unavailable(error.to_string()))?;
+            left = left.saturating_sub(page.1.bytes());
             pages.push((want, page));
+            if left == 0 {
+                break;
+            }
         }
         Ok(Loaded { pages })
     }

@@ -11,8 +11,6 @@ use crate::rows::overlay::bounds;
 
 /// Bytes of a page's entries, unless it has only one.
 pub(super) const MAX_PAGE_BYTES: usize = 1 << 20;
-/// Entries that are read at once: an entry may have a megabyte, so not more than a page is likely to take.
-const STEP: usize = 256;
 
 /// A part of a collection.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,20 +28,21 @@ impl<T> Page<T> {
     }
 }
 
-/// Up to `limit` entries of a range.
+/// Up to `limit` entries of a range, of which at most `step` are read at once.
 ///
 /// `committed` reads so many entries of a range, fewer at its end. `own` are the turn's writes by name, of which `shows` says
 /// what is seen of them; none for a removal. `size` is what an entry counts for the page's bytes, besides its name.
 pub(super) fn merged<V: Clone, W>(
     range: &Range,
     limit: usize,
+    step: usize,
     own: &BTreeMap<Bytes, W>,
     shows: impl Fn(&W) -> Option<V>,
     mut committed: impl FnMut(&Range, usize) -> Result<Vec<(Bytes, V)>, DraftError>,
     size: impl Fn(&V) -> usize,
 ) -> Result<Page<(Bytes, V)>, DraftError> {
     let limit = limit.max(1);
-    let step = limit.saturating_add(1).min(STEP);
+    let step = limit.saturating_add(1).min(step);
     let (mut items, mut bytes): (Vec<(Bytes, V)>, usize) = (Vec::new(), 0);
     let mut rest = range.clone();
     loop {

@@ -99,6 +99,7 @@ impl Draft {
         page::merged(
             range,
             limit,
+            self.step,
             self.writes(kind, key),
             |own| own.put.clone(),
             |range, limit| self.committed(kind, key, |rows| entries::list(rows, kind, range, limit)),

@@ -177,7 +177,7 @@ impl Draft {
             }
         }
         let committed = |range: &Range, limit| self.committed_keys(kind, range, limit);
-        let page = page::merged(range, limit, &own, |live| live.then_some(()), committed, |()| 0)?;
+        let page = page::merged(range, limit, self.step, &own, |live| live.then_some(()), committed, |()| 0)?;
         Ok(page.map(|(key, ())| key))
     }
 

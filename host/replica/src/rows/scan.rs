@@ -35,6 +35,15 @@ pub(crate) struct Page {
     pub whole: Option<Bytes>,
 }
 
+impl Page {
+    /// About how much memory it takes.
+    pub(crate) fn bytes(&self) -> usize {
+        /// What a page takes beside its rows, and a row beside its bytes.
+        const OVERHEAD: usize = 128;
+        OVERHEAD + self.rows.iter().map(|(key, value)| OVERHEAD + key.len() + value.len()).sum::<usize>()
+    }
+}
+
 /// The value that is read from its beginning, or from its first entry.
 fn value_begun(range: &Range) -> Option<Bytes> {
     let len = name::value_prefix_len(&range.from)?;
@@ -46,8 +55,8 @@ fn value_begun(range: &Range) -> Option<Bytes> {
 }
 
 impl Want {
-    /// Reads it; blocks.
-    pub(crate) fn read(&self, engine: &dyn KvRead) -> Result<Page, KvError> {
+    /// Reads it, but no further rows when it has `enough` bytes; blocks.
+    pub(crate) fn read(&self, engine: &dyn KvRead, enough: usize) -> Result<Page, KvError> {
         match self {
             Self::Row(row) => {
                 let value = engine_get(engine, row)?;
@@ -56,11 +65,13 @@ impl Want {
             }
             Self::Rows { range, limit, heads: true } => scan_heads(engine, range, *limit),
             Self::Rows { range, limit, .. } => {
-                let Some(value) = value_begun(range) else { return engine_scan(engine, range, *limit) };
+                let Some(value) = value_begun(range) else {
+                    return fill(engine, engine_step(engine, range, *limit)?, *limit, enough);
+                };
                 // It is read as a whole if it is small, to be kept.
                 let whole = Range { to: Some(name::past_value(&value)), from: value.clone(), back: false };
-                let mut page = engine_step(engine, &whole, limit.saturating_add(1).max(WHOLE_ROWS + 1))?;
-                fill(engine, &mut page, limit.saturating_add(1))?;
+                let page = engine_step(engine, &whole, limit.saturating_add(1).max(WHOLE_ROWS + 1))?;
+                let mut page = fill(engine, page, limit.saturating_add(1), enough)?;
                 page.whole = page.rest.is_none().then_some(value);
                 page.rest = page.rest.map(|rest| Range { to: range.to.clone(), ..rest });
                 Ok(page)
@@ -87,19 +98,21 @@ impl Want {
 
 /// Up to `limit` rows of the engine in a range of names, which lies within one table, with their whole names.
 pub(crate) fn engine_scan(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, KvError> {
-    let mut page = engine_step(engine, range, limit)?;
-    fill(engine, &mut page, limit)?;
-    Ok(page)
+    fill(engine, engine_step(engine, range, limit)?, limit, usize::MAX)
 }
 
-/// Reads on until a page has `limit` rows, or all that there are.
-fn fill(engine: &dyn KvRead, page: &mut Page, limit: usize) -> Result<(), KvError> {
-    while let Some(rest) = page.rest.take_if(|_| page.rows.len() < limit) {
+/// Reads on until a page has `limit` rows, or `enough` bytes, or all that there are.
+fn fill(engine: &dyn KvRead, mut page: Page, limit: usize, enough: usize) -> Result<Page, KvError> {
+    while page.rows.len() < limit
+        && page.rest.is_some()
+        && page.bytes() < enough
+        && let Some(rest) = page.rest.take()
+    {
         let more = engine_step(engine, &rest, limit - page.rows.len())?;
         page.rows.extend(more.rows);
         page.rest = more.rest;
     }
-    Ok(())
+    Ok(page)
 }
 
 /// As [`engine_scan`], with fewer rows where they are large.

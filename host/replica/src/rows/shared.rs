@@ -250,10 +250,10 @@ impl Shared {
         cell
     }
 
-    /// Reads from the engine what a reader wants; blocks. Returns the epoch in which it counts.
-    pub(crate) fn load(&self, want: &Want) -> Result<(u64, Page), KvError> {
+    /// Reads from the engine what a reader wants, or `enough` bytes of it; blocks. Returns the epoch in which it counts.
+    pub(crate) fn load(&self, want: &Want, enough: usize) -> Result<(u64, Page), KvError> {
         let epoch = self.state().epoch;
-        let page = want.read(&*self.engine()).inspect_err(|error| self.note(error))?;
+        let page = want.read(&*self.engine(), enough).inspect_err(|error| self.note(error))?;
         let mut state = self.state_mut();
         if state.epoch == epoch && !state.caching {
             want.keep(&page, &mut state);

@@ -89,7 +89,7 @@ impl<'a> Access<'a> {
             return Err(RowError::Miss);
         }
         loop {
-            let (epoch, page) = self.shared.load(&want).map_err(|error| row_error(&error))?;
+            let (epoch, page) = self.shared.load(&want, usize::MAX).map_err(|error| row_error(&error))?;
             let state = self.shared.state();
             if state.epoch == epoch {
                 return Ok(scan::merge(&state, range, &page, limit, keep));

@@ -9,7 +9,7 @@ use std::sync::{
 use allocation_counter::measure;
 use bytes::Bytes;
 use numax_crdt::{Batch, Hlc, Kind, NodeId, Op, Origin, Position, Put, Range, RowName};
-use numax_replica::{Ask, Core, CoreConfig, Draft, Durability, Place, Request};
+use numax_replica::{Ask, Core, CoreConfig, Draft, DraftError, Durability, Place, Request};
 use numax_store::{
     Between, Generations, KvBackend, KvError, KvRead, MemDisk, Table, WriteBatch, mem::MemBackend,
 };
@@ -44,7 +44,11 @@ impl KvRead for Counting {
         back: bool,
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, KvError> {
-        Ok(self.count(self.engine.scan(table, keys, back, limit)?))
+        let mut rows = self.engine.scan(table, keys, back, limit)?;
+        // Engines on disks stop at large rows.
+        let enough = (1..rows.len()).find(|count| numax_store::scan_goes_on(&rows[..*count], limit));
+        rows.truncate(enough.unwrap_or(usize::MAX));
+        Ok(self.count(rows))
     }
 }
 
@@ -250,4 +254,29 @@ fn the_cost_of_commits_and_flushes_does_not_grow_with_the_processes_that_have_wr
     println!("{few:?} {many:?}");
     // A vector of 400 has more than 20,000 bytes.
     assert!(few.iter().zip(many).all(|(few, many)| many <= few + few / 10), "{few:?} and {many:?}");
+}
+
+#[test]
+fn a_page_of_large_entries_loads_few_more_than_it_has() {
+    let (mut world, large) = (World::new(0), Bytes::from(vec![0; 900_000]));
+    for n in 0..100 {
+        world.run(&mut |draft| {
+            draft.map_set(&key("m"), &entry(n), large.clone()).unwrap();
+            draft.kv_set(&entry(n), large.clone()).unwrap();
+            draft.list_insert(&key("l"), &Place::Last, large.clone()).unwrap();
+        });
+    }
+    let pages: [fn(&mut Draft) -> Result<usize, DraftError>; 3] = [
+        |draft| Ok(draft.map_entries(&key("m"), &Range::default(), 1000)?.items.len()),
+        |draft| Ok(draft.kv_scan(&Range::default(), 1000)?.items.len()),
+        |draft| Ok(draft.list_entries(&key("l"), None, None, false, 1000)?.items.len()),
+    ];
+    for page in pages {
+        let mut draft = Draft::new(world.core.reader(), 1);
+        while let Err(DraftError::Miss(miss)) = page(&mut draft) {
+            draft.supply(miss.load().unwrap());
+        }
+        assert_eq!(page(&mut draft).unwrap(), 1);
+        assert!(draft.supplied_bytes() < 25 << 20, "{} bytes", draft.supplied_bytes());
+    }
 }

@@ -46,6 +46,12 @@ const LOG_LINE: usize = 256;
 /// read on the same threads.
 const LOOKUPS: usize = 4;
 
+/// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
+const LOADS: usize = 8;
+
+/// Bytes a second of the batches of a module that stores too much. Removals take room in the log, which needs time to be trimmed.
+const REMOVAL_BYTES_PER_SECOND: u64 = 1 << 20;
+
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
 
@@ -81,6 +87,7 @@ pub struct ModuleGrant {
 struct Lasting {
     log: Bucket,
     messages: Bucket,
+    removals: Bucket,
     committing: Semaphore,
     locks: Arc<Locks>,
     counters: Counters,
@@ -89,6 +96,7 @@ struct Lasting {
     held: Held,
     processors: Arc<Processors>,
     lookups: Arc<Semaphore>,
+    loads: Arc<Semaphore>,
 }
 
 /// What a module has done since it was started.
@@ -128,6 +136,8 @@ impl ModuleGrant {
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
+            removals: Bucket::new(REMOVAL_BYTES_PER_SECOND, now),
+            loads: Arc::new(Semaphore::new(LOADS)),
             committing: Semaphore::new(COMMITTING as usize),
             locks: Arc::default(),
             counters: Counters::default(),
@@ -175,6 +185,11 @@ impl ModuleGrant {
         Arc::ptr_eq(&self.module, &other.module)
     }
 
+    /// A number that its versions have, and no other module while it lives.
+    pub(crate) fn identity(&self) -> usize {
+        Arc::as_ptr(&self.module).addr()
+    }
+
     fn now(&self) -> Instant {
         self.deterministic.as_ref().map_or_else(Instant::now, |world| world.instant())
     }
@@ -213,9 +228,17 @@ impl ModuleGrant {
 
     /// Waits until a message of so many bytes may go to other nodes.
     pub(crate) async fn pace_message(&self, bytes: usize) {
-        while let Err(wait) = self.module.messages.take(bytes as u64, Instant::now()) {
-            tokio::time::sleep(wait).await;
-        }
+        self.module.messages.wait(bytes as u64).await;
+    }
+
+    /// Waits until a batch of so many bytes may be committed although the module stores too much.
+    pub(crate) async fn pace_removals(&self, bytes: usize) {
+        self.module.removals.wait(bytes as u64).await;
+    }
+
+    /// The places of its loads of rows.
+    pub(crate) fn loads(&self) -> &Arc<Semaphore> {
+        &self.module.loads
     }
 
     /// The turns of its name look-ups.
@@ -286,7 +309,7 @@ impl ModuleGrant {
         line
     }
 
-    /// Records a denial that comes before its subject is known.
+    /// Records a denial that comes before its subject is known, or that no policy decides.
     pub(crate) fn audit_denial(&self, capability: Capability) {
         self.audit.iter().for_each(|log| log.record(&self.name, capability, "", false));
     }

@@ -1,5 +1,4 @@
-//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else half of what is free on the datastore's
-//! disk. The other half is for the next checkpoint of its rows, and for its neighbours.
+//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else a part of what is free on the datastore's disk.
 //!
 //! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
 //! module's first write, and again whenever it has written a part of what was left.
@@ -28,6 +27,10 @@ const LEAST: u64 = 16;
 
 /// The rows of a module that has too much are not counted again for so many times as long as that took.
 const REST: u32 = 10;
+
+/// Without a quota a module leaves so many times its rows free. They can take twice their bytes in the engine, and the log and the
+/// next checkpoint need as much again.
+const LEFT_FREE: u64 = 6;
 
 /// Bytes of rows that may not have reached the engine's files yet.
 const UNFLUSHED: u64 = 256 << 20;
@@ -106,10 +109,10 @@ impl Storage {
 
     /// Gives a new allowance if there is room. Blocking.
     fn count(&self, reader: &Reader, free: Option<u64>) -> Result<(), SessionError> {
-        let limit = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(free.map(|free| free / 2));
+        let limit = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(free.map(|free| free / LEFT_FREE));
         // First, or a batch that is committed meanwhile could be in neither.
         let open = self.open.load(Ordering::Relaxed);
-        // Usually the rows of all modules together are far from half of the disk.
+        // Usually the rows of all modules together are far from the disk's limit.
         let is_near =
             |limit: &u64| self.max_mb.is_some() || reader.engine_bytes() + UNFLUSHED + open > *limit;
         let rows = limit.filter(is_near).map(|limit| reader.stored(&self.keys, limit)).transpose();
@@ -130,7 +133,7 @@ impl Storage {
         match self.max_mb {
             Some(max) => format!("storage_max_mb = {max}; remove something, or raise it"),
             None => format!(
-                "{} MiB, half of what is free on the datastore's disk; remove something, make room there, or set storage_max_mb",
+                "{} MiB, a sixth of what is free on the datastore's disk; remove something, make room there, or set storage_max_mb",
                 limit >> 20
             ),
         }

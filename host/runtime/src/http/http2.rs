@@ -32,6 +32,10 @@ const STREAMS: u32 = 100;
 /// Streams that a client may open without a pause. More than [`STREAMS`] only come if they are reset as fast.
 const BURST: u32 = 4 * STREAMS;
 
+/// Streams that h2 may keep of one connection. It keeps those that were cancelled while they waited for the connection's window
+/// until that opens, which a client need never do.
+const KEPT: usize = 10 * STREAMS as usize;
+
 /// Bytes of an answer that are handed to h2 at once: one frame. Streams take turns frame by frame, so with larger pieces
 /// none of a hundred would be gone before nearly all are.
 const PIECE: usize = 16 << 10;
@@ -103,6 +107,9 @@ fn poll_arrivals(
 ) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
     let mut arrivals = Vec::new();
     for _ in 0..BURST {
+        if h2.num_wired_streams() > KEPT {
+            break;
+        }
         let (request, mut respond) = match h2.poll_accept(cx)? {
             Poll::Ready(Some(stream)) => stream,
             Poll::Ready(None) => return Poll::Ready(None),

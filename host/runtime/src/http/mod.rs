@@ -14,6 +14,7 @@ mod files;
 mod heavy;
 mod hpack;
 mod http2;
+mod paced;
 mod pinned;
 mod protocol;
 mod received;

@@ -2,6 +2,7 @@
 
 use super::connections::{Connection, Side};
 use super::http2;
+use super::paced::{Pace, Paced};
 use super::request::Worker;
 use super::slow::TimedStream;
 use hyper::server::conn::http1;
@@ -11,10 +12,10 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Poll;
+use tokio::io::Join;
 use tokio::net::TcpStream;
+use tokio::net::tcp::WriteHalf;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -22,9 +23,9 @@ use tokio_util::sync::CancellationToken;
 /// Bytes of an answer that the system takes before the client has room for them.
 const UNSENT: u32 = 128 << 10;
 
-type Transport = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+type Socket<'a> = Join<Paced<'a>, WriteHalf<'a>>;
 
-type Stream = TimedStream<Transport>;
+type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
 
 /// Serves a connection until it ends, or another one needs its room.
 pub(super) async fn serve(
@@ -33,9 +34,14 @@ pub(super) async fn serve(
     connection: Connection,
     stop: CancellationToken,
 ) {
-    let connection = Arc::new(connection);
+    let (connection, pace) = (Arc::new(connection), Pace::default());
     let serving = async {
-        let opening = open(&worker, stream, &connection);
+        // Without it small answers wait for the client's acknowledgement; if it fails, they do.
+        let _ = stream.set_nodelay(true);
+        // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
+        let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
+        let mut stream = TcpStream::from_std(stream)?;
+        let opening = open(&worker, &mut stream, &pace);
         let opening = Box::pin(tokio::time::timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
@@ -52,44 +58,36 @@ pub(super) async fn serve(
             // What a module had to do with it was said where it happened.
             tracing::debug!(?error, "a connection ended");
         },
+        never = pace.fetch(&connection) => match never {},
         () = connection.closed() => {}
     }
 }
 
 /// Shakes hands, and finds out whether the client speaks HTTP/2: by ALPN, or without TLS by its first bytes.
-async fn open(
+async fn open<'a>(
     worker: &Worker,
-    stream: std::net::TcpStream,
-    connection: &Connection,
-) -> io::Result<(Transport, bool)> {
-    // Without it small answers wait for the client's acknowledgement; if it fails, they do.
-    let _ = stream.set_nodelay(true);
-    // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
-    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-    let stream = TcpStream::from_std(stream)?;
-    let Some(certificate) = &worker.certificate else {
-        let mut first = [0; 4];
+    stream: &'a mut TcpStream,
+    pace: &'a Pace,
+) -> io::Result<(Transport<'a>, bool)> {
+    let mut first = [0; 4];
+    if worker.certificate.is_none() {
         stream.peek(&mut first).await?;
-        return Ok((Either::Left(stream), &first == b"PRI "));
+    }
+    let (input, output) = stream.split();
+    let socket = tokio::io::join(Paced { input, pace }, output);
+    let Some(certificate) = &worker.certificate else {
+        pace.greeted();
+        return Ok((Either::Left(socket), &first == b"PRI "));
     };
-    let mut accept = certificate.acceptor().accept(stream);
-    let stream = loop {
-        // All that a server says in a handshake fits into its socket, so it waits only for the client's part.
-        if let Some(socket) = accept.get_ref() {
-            socket.readable().await?;
-        }
-        let step = poll_fn(|cx| Poll::Ready(Pin::new(&mut accept).poll(cx)));
-        if let Poll::Ready(stream) = connection.shake_hands(step).await {
-            break stream?;
-        }
-    };
+    let stream = certificate.acceptor().accept(socket).await?;
+    pace.greeted();
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     Ok((Either::Right(Box::new(stream)), is_http2))
 }
 
 async fn serve_http1(
     worker: &Arc<Worker>,
-    stream: Stream,
+    stream: TimedStream<Transport<'_>>,
     connection: &Arc<Connection>,
     stop: &CancellationToken,
 ) -> hyper::Result<()> {

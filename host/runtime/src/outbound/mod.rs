@@ -16,6 +16,7 @@ use crate::backend::Backend;
 use crate::grant::ModuleGrant;
 use crate::shares::{Open, Shares};
 use numax_os::ports::{self, Protocol};
+use numax_policy::Capability;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -56,6 +57,7 @@ impl Network {
         let own = ports::is_own(protocol, to);
         if own {
             self.grant.refuse("calls a port of its own node, which no policy can allow");
+            self.grant.audit_denial(Capability::Outbound);
         }
         own
     }

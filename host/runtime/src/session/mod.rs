@@ -168,6 +168,12 @@ impl Session {
     async fn append(&mut self) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
+        if let Some(storage) = grant.storage().filter(|storage| !storage.has_allowance())
+            && let Err(SessionError::Quota(_)) =
+                storage.renew(open.reader.clone(), self.backend.clone()).await
+        {
+            grant.pace_removals(open.draft.bytes()).await;
+        }
         let _room = grant.room_to_commit(open.draft.bytes()).await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
@@ -460,11 +466,12 @@ impl Session {
         RunError::CpuQuota { quota }
     }
 
-    /// Counts what the turn has written and published as the module's memory.
+    /// Counts what the turn has loaded, written and published as the module's memory.
     fn count_memory(&mut self) -> Result<(), SessionError> {
-        let written = self.open.as_ref().map_or(0, |open| open.draft.bytes()) + self.outbox_bytes();
+        let rows = self.open.as_ref().map_or(0, |open| open.draft.bytes() + open.draft.supplied_bytes());
+        let bytes = rows + self.outbox_bytes();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
-        if !self.memory.resize(texts + (written - written % SMALL_BATCH) as u64) {
+        if !self.memory.resize(texts + (bytes - bytes % SMALL_BATCH) as u64) {
             return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
         }
         Ok(())
@@ -494,6 +501,7 @@ impl Session {
 
     /// Gets what a step has lacked, or gives its error.
     async fn prepare_retry(&mut self, error: DraftError) -> Result<(), SessionError> {
+        let loads = self.grant.loads().clone();
         let draft = &mut self.open().await?.draft;
         match error {
             // Boxed, since every call holds this future and few come here.
@@ -501,8 +509,10 @@ impl Session {
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
-                let loaded = tokio::task::spawn_blocking(move || miss.load()).await;
-                draft.supply(loaded.map_err(|e| unavailable(&e))?.map_err(|e| unavailable(&e))?);
+                let place = loads.acquire_owned().await;
+                let loaded = tokio::task::spawn_blocking(move || (miss.load(), place)).await;
+                draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
+                self.count_memory()?;
             }
             // Not a commit point: what the turn holds itself stays held while it waits.
             DraftError::Busy(busy) => {

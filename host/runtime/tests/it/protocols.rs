@@ -116,6 +116,25 @@ async fn a_closed_window_is_a_slow_client_and_so_is_silence() {
 }
 
 #[tokio::test]
+async fn a_connection_ends_whose_cancelled_streams_pile_up_behind_its_window() {
+    let node = Node::new();
+    let server = serve_with(&node, vec![load(Guest::Web, "h2-cancelled", OPEN)], |_| {}).await;
+    let stream = TcpStream::connect(server.addr()).await.unwrap();
+    stream.set_nodelay(true).unwrap();
+    let (mut client, connection) = h2::client::handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    let _takes_the_window = ask(&client, "GET", "/bytes?100000", b"").await;
+    for _ in 0..5000 {
+        let request = Request::get("http://test/instance").body(()).unwrap();
+        let Ok((answer, _)) = client.send_request(request, true) else { return };
+        if soon("a head", answer).await.is_err() {
+            return;
+        }
+    }
+    panic!("the connection goes on");
+}
+
+#[tokio::test]
 async fn streams_count_against_their_modules_share_of_connections() {
     let node = Node::new();
     let module = load(Guest::Web, "h2-share", &format!("{OPEN}[http]\nroutes = ['/stall']"));

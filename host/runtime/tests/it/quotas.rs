@@ -143,11 +143,11 @@ async fn a_module_without_a_quota_leaves_room_on_the_disk_for_its_neighbour() {
     ];
     let server = serve_with(&node, modules, |_| {}).await;
     let store = async |field: usize| get(server.addr(), &format!("/store?{field}")).await;
-    node.free.store(1_900_000, Ordering::Relaxed);
+    node.free.store(6 * 950_000, Ordering::Relaxed);
     for field in 0..10 {
         assert_eq!(store(field).await.status(), 200);
     }
-    assert!(store(10).await.text().contains("half of what is free on the datastore's disk"));
+    assert!(store(10).await.text().contains("a sixth of what is free on the datastore's disk"));
     assert_eq!(get(server.addr(), "/visit").await.status(), 200);
     node.free.store(1 << 30, Ordering::Relaxed);
     soon("room", async { while store(10).await.status() != 200 {} }).await;

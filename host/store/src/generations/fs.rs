@@ -444,6 +444,10 @@ impl Generations for FsGenerations {
         Ok(Some(open_at(&self.dir, number, engine, None)?.engine))
     }
 
+    fn has_spare_room(&self) -> bool {
+        self.room.as_ref().is_none_or(|room| room.has_spare(self.current().disk_bytes()))
+    }
+
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError> {
         if let Some(room) = &self.room {
             // A copy that cannot fit would only take the room of new batches. It has no free pages, so it is smaller.

@@ -59,6 +59,11 @@ pub trait Generations: Send + Sync {
     /// Those of both engines: the last copy is there as it was.
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError>;
 
+    /// Whether the disk has room for two more checkpoints.
+    fn has_spare_room(&self) -> bool {
+        true
+    }
+
     /// Replaces damaged rows by the checkpoint, or by none: the log has the rest.
     ///
     /// # Errors

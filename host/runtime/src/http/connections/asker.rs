@@ -1,6 +1,7 @@
 //! Who gives way when a module has no room for a request.
 
 use super::client::Client;
+use super::searches::{Need, Search};
 use super::{BUSY, Connection, Connections, RETRY, State};
 use crate::grant::ModuleGrant;
 use crate::shares::{Shares, WHOLE};
@@ -40,9 +41,22 @@ impl Asker {
     /// Closes a request that has one of a module's instances and, where `memory` lacks, one whose answer has waited long in that.
     /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
     pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
-        let leftovers =
-            memory && self.all.close(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
-        self.close_request(grant, State::has_guest) || leftovers
+        self.search(Need::Instance { memory }, grant, || {
+            let leftovers = memory
+                && self.all.close(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
+            self.close_request(grant, State::has_guest) || leftovers
+        })
+    }
+
+    /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
+    pub(super) fn close_connection(&self, grant: &Arc<ModuleGrant>) -> bool {
+        self.search(Need::Connection, grant, || {
+            self.relieve_connections(grant) || self.close_request(grant, State::is_claimed)
+        })
+    }
+
+    fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
+        self.all.search(Search::new(need, Some(grant), self.client.size_by_requests()), find)
     }
 
     /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger
@@ -81,9 +95,12 @@ impl Asker {
     pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
         let part = |of: &ModuleGrant| shares.part(of);
         let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
-        let leftovers = shares.is_short_of_memory()
-            && self.all.close(|state| state.has_leftovers() && is_large(state), State::idle_since);
-        let closes = self.relieve(grant, part, State::has_guest, !shares.has_room(grant)) || leftovers;
+        let urgent = !shares.has_room(grant);
+        let closes = self.search(Need::Relief { urgent }, grant, || {
+            let leftovers = shares.is_short_of_memory()
+                && self.all.close(|state| state.has_leftovers() && is_large(state), State::idle_since);
+            self.relieve(grant, part, State::has_guest, urgent) || leftovers
+        });
         if closes {
             tokio::time::sleep(RETRY).await;
         }
@@ -91,7 +108,7 @@ impl Asker {
     }
 
     /// The same for connections, if the node is short of them and other modules have them.
-    pub(super) fn relieve_connections(&self, grant: &ModuleGrant) -> bool {
+    fn relieve_connections(&self, grant: &ModuleGrant) -> bool {
         let quiet = &self.all.quiet;
         let part = |of: &ModuleGrant| quiet.part(&of.held().connections);
         let is_larger = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) > 2 * part(grant));
@@ -118,7 +135,7 @@ impl Asker {
         };
         let (now, mut parts) = (self.all.now(), BTreeMap::new());
         for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
-            let module = state.grant().as_deref().map(|grant| std::ptr::from_ref(grant.held()).addr());
+            let module = state.grant().as_deref().map(ModuleGrant::identity);
             parts.insert(module, part(state));
         }
         // Parts are small, and times far from 2⁴⁸ ms.

@@ -13,8 +13,8 @@ use tokio::sync::Semaphore;
 /// Connections and streams that tell no client from another: a browser opens six.
 const FEW: usize = 8;
 
-/// Steps of TLS handshakes that one client has in a round of the workers. One can take milliseconds, and costs the client nothing.
-const HANDSHAKES: usize = 8;
+/// Connections of one client that get a portion of input in a round of the workers; see [`paced`](crate::http::paced).
+const PORTIONS: usize = 8;
 
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
@@ -28,8 +28,8 @@ pub(super) struct Client {
     pub(super) waiting: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
-    /// See [`HANDSHAKES`].
-    pub(super) handshakes: Semaphore,
+    /// See [`PORTIONS`].
+    pub(super) portions: Semaphore,
     /// The module that turns it away, and until when.
     held_back: Mutex<Option<(Arc<ModuleGrant>, Instant)>>,
 }
@@ -63,6 +63,11 @@ impl Client {
     /// Larger for one that has much more open.
     pub(super) fn size(&self) -> u32 {
         size(self.open.load(Ordering::Relaxed))
+    }
+
+    /// The same by its requests.
+    pub(super) fn size_by_requests(&self) -> u32 {
+        size(self.requests.load(Ordering::Relaxed))
     }
 
     /// The same if those in the lobby were open too.
@@ -109,7 +114,7 @@ impl Clients {
             sockets: 0.into(),
             requests: 0.into(),
             waiting: 0.into(),
-            handshakes: Semaphore::new(HANDSHAKES),
+            portions: Semaphore::new(PORTIONS),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         });

@@ -4,6 +4,7 @@
 mod asker;
 mod client;
 mod lobby;
+mod searches;
 
 use super::pinned::Spare;
 use crate::grant::ModuleGrant;
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use client::{Client, Clients};
 use http_body::{Body, Frame, SizeHint};
 pub(super) use lobby::Lobby;
+use searches::{Fruitless, Need, Search};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -43,6 +45,9 @@ const STALL: u64 = 200;
 /// For how long no other takes the room of a new socket, in milliseconds: its request may still be on its way.
 const NEW: u64 = 250;
 
+/// Connections among which a search costs little.
+const FEW_OPEN: usize = 256;
+
 /// All connections of a server.
 pub(super) struct Connections {
     room: Arc<Semaphore>,
@@ -57,6 +62,7 @@ pub(super) struct Connections {
     /// Those that are not busy, for modules to share.
     quiet: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
+    fruitless: Fruitless,
     next: AtomicU64,
     start: Instant,
 }
@@ -250,6 +256,7 @@ impl Connections {
             clients: Clients::new(limit.div_ceil(32)),
             quiet: Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX)),
             open: Mutex::default(),
+            fruitless: Fruitless::default(),
             next: AtomicU64::new(0),
             // So that something can have happened that long ago from the start.
             start: Instant::now().checked_sub(Duration::from_millis(SILENCE)).unwrap_or_else(Instant::now),
@@ -262,6 +269,12 @@ impl Connections {
 
     fn now(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(BUSY - 1)
+    }
+
+    /// Whether `find` finds somebody who gives way; see [`searches`].
+    fn search(&self, search: Search, find: impl FnOnce() -> bool) -> bool {
+        let are_few = self.open().len() <= FEW_OPEN;
+        if are_few { find() } else { self.fruitless.run(search, || self.now(), find) }
     }
 
     /// Whether a connection would be let in at once.
@@ -442,12 +455,10 @@ impl Connection {
         Asker::of(self)
     }
 
-    /// Takes a step of its handshake when few others of its client are doing so, and lets other tasks run before the next.
-    pub(super) async fn shake_hands<T>(&self, step: impl Future<Output = T>) -> T {
-        let _place = self.state.client.handshakes.acquire().await;
-        let done = step.await;
+    /// Lets all other tasks of the worker run, in a round that few other connections of its client wait for.
+    pub(super) async fn next_round(&self) {
+        let _place = self.state.client.portions.acquire().await;
         tokio::task::yield_now().await;
-        done
     }
 
     /// What it may borrow.
@@ -458,9 +469,11 @@ impl Connection {
     /// Closes something for one of its streams. False if nothing gives way.
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
-        self.all.close_stale(|_| true)
-            || self.all.evict_for(client, |_| true)
-            || self.all.close_stream(|state| !client.outweighs(&state.client))
+        self.all.search(Search::new(Need::Stream, None, client.size()), || {
+            self.all.close_stale(|_| true)
+                || self.all.evict_for(client, |_| true)
+                || self.all.close_stream(|state| !client.outweighs(&state.client))
+        })
     }
 
     /// Lets one of its streams in, if there is room.
@@ -548,8 +561,7 @@ impl Request {
             if (kept == 0 || has_room()) && all.quiet.take(&held.connections, state.weight()) {
                 break;
             }
-            let asker = self.connection.asker();
-            if !asker.relieve_connections(grant) && !asker.close_request(grant, State::is_claimed) {
+            if !self.connection.asker().close_connection(grant) {
                 return false;
             }
             held.connection_heirs.wait(RETRY).await;

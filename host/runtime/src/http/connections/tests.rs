@@ -271,16 +271,3 @@ async fn one_client_that_fills_many_modules_leaves_connections_for_another() {
     let last = grant();
     assert!(tokio::join!(biased; small.claim(&last, Duration::MAX), leave).0);
 }
-
-#[tokio::test]
-async fn handshakes_of_one_client_do_not_all_come_before_that_of_another() {
-    let (all, order, mut tasks) = (Connections::new(200), Arc::new(Mutex::new(Vec::new())), Vec::new());
-    for from in [&[HERE; 100][..], &[[127, 0, 0, 2].into()]].concat() {
-        tasks.push((all.admit(from).await, order.clone(), from));
-    }
-    let shake = async |(connection, order, from): (Connection, Arc<Mutex<Vec<IpAddr>>>, _)| {
-        connection.shake_hands(async { order.lock().unwrap().push(from) }).await;
-    };
-    tasks.into_iter().map(shake).collect::<tokio::task::JoinSet<_>>().join_all().await;
-    assert!(order.lock().unwrap().iter().position(|from| *from != HERE).unwrap() < 50);
-}

@@ -1,0 +1,132 @@
+//! Clients take turns at being read. What they send is work for a worker before it is any module's: a signature for a handshake,
+//! frames and chunks of a few bytes each, heads. One that keeps a thousand sockets full would have the worker for seconds in each
+//! round of its event loop.
+//!
+//! So a connection reads a little at will. For each further portion it waits for the next round, in which only a few connections of
+//! its client get one. A worker that has nothing else to do goes round at once.
+
+use super::connections::Connection;
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::io::Result;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
+use tokio::net::tcp::ReadHalf;
+
+/// Bytes that are read at will after the socket was empty: most requests.
+const LITTLE: usize = 4 << 10;
+
+/// Bytes for which a connection waits a round: milliseconds of the dearest frames.
+const PORTION: usize = 32 << 10;
+
+/// How much one connection may read.
+#[derive(Default)]
+pub(super) struct Pace {
+    left: AtomicUsize,
+    /// Until then it reads nothing at will.
+    greeted: AtomicBool,
+    /// There is more to read than is left.
+    wants: AtomicBool,
+}
+
+impl Pace {
+    /// It has no handshake of TLS to make, or has made it.
+    pub(super) fn greeted(&self) {
+        self.greeted.store(true, Relaxed);
+        self.left.store(LITTLE, Relaxed);
+    }
+
+    /// Fetches portions. To be polled by the task that reads, each time after that.
+    ///
+    /// A read does not wait for its portion itself: a server may stop asking for input, and would hold up its client's other connections.
+    pub(super) async fn fetch(&self, connection: &Connection) -> Infallible {
+        loop {
+            poll_fn(|_| if self.wants.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }).await;
+            connection.next_round().await;
+            self.wants.store(false, Relaxed);
+            self.left.store(PORTION, Relaxed);
+            poll_fn(|cx| {
+                cx.waker().wake_by_ref();
+                Poll::Ready(())
+            })
+            .await;
+        }
+    }
+}
+
+/// The input of a socket, at its pace.
+pub(super) struct Paced<'a> {
+    pub(super) input: ReadHalf<'a>,
+    pub(super) pace: &'a Pace,
+}
+
+impl AsyncRead for Paced<'_> {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
+        let Paced { input, pace } = self.get_mut();
+        if pace.wants.load(Relaxed) {
+            return Poll::Pending;
+        }
+        let left = pace.left.load(Relaxed);
+        let mut limited = input.take(left as u64);
+        let polled = match left {
+            0 => limited.get_ref().as_ref().poll_read_ready(cx),
+            _ => Pin::new(&mut limited).poll_read(cx, buf),
+        };
+        if polled.is_pending() {
+            pace.left.store(if pace.greeted.load(Relaxed) { LITTLE } else { 0 }, Relaxed);
+        }
+        ready!(polled)?;
+        pace.left.store(usize::try_from(limited.limit()).unwrap_or(0), Relaxed);
+        pace.wants.store(left == 0, Relaxed);
+        if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::connections::Connections;
+    use std::sync::Arc;
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio::task::JoinSet;
+
+    /// How many bytes one client with a hundred full sockets has been read when another one with as full a socket is done, and how many
+    /// there are.
+    async fn before_another(bytes: usize, greeted: bool) -> (usize, usize) {
+        let (listener, all) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Connections::new(200));
+        let (read, mut sockets) = (Arc::new(AtomicUsize::new(0)), Vec::new());
+        for number in 0..=100 {
+            let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            client.write_all(&vec![0; bytes]).await.unwrap();
+            let socket = listener.accept().await.unwrap().0;
+            socket.readable().await.unwrap();
+            sockets.push((socket, all.admit([10, 0, 0, number / 100].into()).await, number));
+        }
+        let mut tasks = JoinSet::new();
+        for (mut socket, connection, number) in sockets {
+            let read = read.clone();
+            tasks.spawn(async move {
+                let pace = Pace::default();
+                greeted.then(|| pace.greeted());
+                let (mut input, mut all) = (Paced { input: socket.split().0, pace: &pace }, vec![0; bytes]);
+                tokio::select! {
+                    biased;
+                    done = input.read_exact(&mut all) => (number, read.fetch_add(done.unwrap(), Relaxed)),
+                    never = pace.fetch(&connection) => match never {},
+                }
+            });
+        }
+        (tasks.join_all().await.into_iter().max().unwrap().1, 100 * bytes)
+    }
+
+    #[tokio::test]
+    async fn neither_floods_nor_handshakes_of_one_client_all_come_before_another() {
+        for (bytes, greeted) in [(4 * LITTLE, true), (200, false)] {
+            let (before, all) = before_another(bytes, greeted).await;
+            assert!(before < all / 2, "{before} of {all} bytes");
+        }
+    }
+}
