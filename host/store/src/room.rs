@@ -38,14 +38,6 @@ impl Default for Reserve {
     }
 }
 
-impl Reserve {
-    /// Its bytes on this disk.
-    #[must_use]
-    pub fn of(self, space: Space) -> u64 {
-        self.bytes.min(space.total / 16)
-    }
-}
-
 /// What a write is for: how far the disk may be filled with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Use {
@@ -81,10 +73,10 @@ impl Room {
         let room = Self { dir: dir.to_owned(), reserve, asked: Mutex::default() };
         let path = dir.join(BALLAST);
         match Space::of(dir) {
-            Ok(space) if space.free < room.reserve.of(space) => drop(fs::remove_file(&path)),
-            Ok(space) if !path.exists() && space.free / 2 > room.reserve.of(space) => {
+            Ok(space) if space.free < room.kept(space) => drop(fs::remove_file(&path)),
+            Ok(space) if !path.exists() && space.free / 2 > room.kept(space) => {
                 let made =
-                    File::create(&path).and_then(|file| files::reserve(&file, 0, room.reserve.of(space) / 4));
+                    File::create(&path).and_then(|file| files::reserve(&file, 0, room.kept(space) / 4));
                 if made.is_err() {
                     // Without one the datastore is not worse off than before.
                     let _ = fs::remove_file(&path);
@@ -102,8 +94,8 @@ impl Room {
     pub fn check(&self, what: Use, bytes: u64) -> Result<(), Low> {
         let Some(space) = self.space() else { return Ok(()) };
         let kept = match what {
-            Use::Batches => self.reserve.of(space),
-            Use::Rows => self.reserve.of(space) / 2,
+            Use::Batches => self.kept(space),
+            Use::Rows => self.kept(space) / 2,
         };
         let kept = kept.saturating_add(bytes.saturating_mul(2));
         if space.free < kept { Err(Low { free: space.free, kept }) } else { Ok(()) }
@@ -111,7 +103,11 @@ impl Room {
 
     /// Whether so many bytes may be set aside for later: then nobody else can have them.
     pub(crate) fn has_spare(&self, bytes: u64) -> bool {
-        self.space().is_none_or(|space| space.free / 2 > self.reserve.of(space).saturating_add(bytes))
+        self.space().is_none_or(|space| space.free / 2 > self.kept(space).saturating_add(bytes))
+    }
+
+    fn kept(&self, space: Space) -> u64 {
+        self.reserve.bytes.min(space.total / 16)
     }
 
     fn space(&self) -> Option<Space> {

@@ -172,6 +172,28 @@ fn a_module_keeps_the_routes_that_it_ran_with_whatever_becomes_of_its_policy() {
 }
 
 #[test]
+fn a_route_stays_with_its_module_when_another_one_that_wants_it_is_loaded_first() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    let policy = "capabilities.network.serve = true\nhttp.routes = ['/instance']";
+    for name in ["thief", "shop"] {
+        fs::copy(folder.path().join("web.wasm"), folder.path().join(name).with_extension("wasm")).unwrap();
+        fs::write(folder.path().join(name).with_extension("policy.toml"), policy).unwrap();
+    }
+    for (modules, status) in [(&["shop.wasm"][..], 200), (&["thief.wasm", "shop.wasm"], 503)] {
+        let args =
+            [&["run", "web.wasm", "--http", "127.0.0.1:0", "--http-first-body", "0B"], modules].concat();
+        let mut node = Running::start(folder.path(), &format!("node-{status}"), &args);
+        let (answer, _) = ask(&mut node, "POST /instance");
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
+        node.signal("TERM");
+        node.end();
+        // It is not loaded at all the next time.
+        fs::write(folder.path().join("shop.wasm"), "broken").unwrap();
+    }
+}
+
+#[test]
 fn a_log_that_nobody_reads_holds_up_no_request() {
     let folder = tempfile::tempdir().unwrap();
     guests(folder.path());

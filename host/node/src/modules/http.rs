@@ -22,9 +22,21 @@ pub(super) struct Http {
     /// Versions that answer, or will when their `init` has run.
     claims: Mutex<Vec<Weak<Module>>>,
     /// The routes of modules that do not run yet, by name.
-    awaited: Mutex<BTreeMap<String, Vec<KeyPattern>>>,
+    awaited: Mutex<BTreeMap<String, Awaited>>,
     /// Shared by those who are about to name theirs; nothing answers before they have.
     announcing: Arc<RwLock<()>>,
+}
+
+/// The routes that a module last ran with, and those of its policy.
+struct Awaited {
+    last: Vec<KeyPattern>,
+    meant: Vec<KeyPattern>,
+}
+
+impl Awaited {
+    fn keeps(&self, route: &KeyPattern) -> bool {
+        self.last.contains(route) && self.meant.contains(route)
+    }
 }
 
 impl Http {
@@ -42,8 +54,10 @@ impl Http {
         let (http, announcing) = (self.clone(), self.announcing.clone().try_read_owned());
         let last = LastRoutes::of(&self.datastore, &name);
         // What is wrong with the policy is said when the module is loaded.
-        let routes =
-            move || [last.read(), policy.as_deref().map(Policy::meant_routes).unwrap_or_default()].concat();
+        let routes = move || Awaited {
+            last: last.read(),
+            meant: policy.as_deref().map(Policy::meant_routes).unwrap_or_default(),
+        };
         async move {
             if let Ok(routes) = tokio::task::spawn_blocking(routes).await {
                 http.change_awaited(|all| all.insert(name, routes)).await;
@@ -67,7 +81,7 @@ impl Http {
         self.change_awaited(|all| all.remove(name)).await;
     }
 
-    async fn change_awaited<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Vec<KeyPattern>>) -> T) {
+    async fn change_awaited<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Awaited>) -> T) {
         let server = self.server.lock().await;
         change(&mut *self.awaited.lock().await);
         if let Some(server) = &*server {
@@ -76,13 +90,20 @@ impl Http {
     }
 
     async fn awaited(&self) -> Vec<KeyPattern> {
-        self.awaited.lock().await.values().flatten().cloned().collect()
+        self.awaited
+            .lock()
+            .await
+            .values()
+            .flat_map(|routes| routes.last.iter().chain(&routes.meant))
+            .cloned()
+            .collect()
     }
 
     /// Keeps other modules from a version's routes for as long as the answer is held.
     pub(super) async fn claim(&self, module: &Module) -> Result<Arc<Module>, StartError> {
         let claim = Arc::new(module.clone());
         if module.kind().http {
+            self.check_kept(module).await?;
             let mut claims = self.claims.lock().await;
             claims.retain(|other| other.strong_count() > 0);
             for other in claims.iter().filter_map(Weak::upgrade).filter(|other| other.name() != module.name())
@@ -92,6 +113,22 @@ impl Http {
             claims.push(Arc::downgrade(&claim));
         }
         Ok(claim)
+    }
+
+    /// A route stays with the module that last ran with it and still wants it, whichever is loaded first.
+    async fn check_kept(&self, module: &Module) -> Result<(), StartError> {
+        drop(self.announcing.write().await);
+        let (awaited, policy) = (self.awaited.lock().await, module.grant().policy());
+        let had = |route: &&KeyPattern| awaited.get(module.name()).is_some_and(|own| own.keeps(route));
+        for route in
+            policy.http().routes.iter().filter(|route| policy.allows(Capability::Serve, "") && !had(route))
+        {
+            if let Some((first, _)) = awaited.iter().find(|(_, other)| other.keeps(route)) {
+                let (route, first, second) = (route.to_string(), first.clone(), module.name().to_owned());
+                return Err(StartError::Route { route, first, second });
+            }
+        }
+        Ok(())
     }
 
     /// Lets a module answer, in the place of the one with its name.
