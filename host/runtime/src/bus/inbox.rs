@@ -3,7 +3,7 @@
 use super::Message;
 use numax_policy::TopicPattern;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use tokio::sync::Notify;
 
 /// Bytes that may wait: some sixty of the largest messages, or 25,000 small ones.
@@ -14,13 +14,14 @@ const OVERHEAD: usize = 128;
 
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
+    /// There may be a thousand, and all who publish compare theirs with them: none of those waits for another.
+    topics: RwLock<Vec<TopicPattern>>,
     inner: Mutex<Inner>,
     arrived: Notify,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
-    topics: Vec<TopicPattern>,
     waiting: VecDeque<Message>,
     bytes: usize,
     dropped: u64,
@@ -31,10 +32,6 @@ fn cost(message: &Message) -> usize {
 }
 
 impl Inner {
-    fn wants(&self, message: &Message) -> bool {
-        self.topics.iter().any(|topics| topics.matches(&message.topic))
-    }
-
     fn pop(&mut self) -> Option<Message> {
         self.waiting.pop_front().inspect(|message| self.bytes -= cost(message))
     }
@@ -45,21 +42,26 @@ impl Inbox {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn wants(&self, message: &Message) -> bool {
+        let topics = self.topics.read().unwrap_or_else(PoisonError::into_inner);
+        topics.iter().any(|topics| topics.matches(&message.topic))
+    }
+
     /// An instance is about to subscribe to some of these. An answer to what its `init` publishes may come before that has returned.
     pub(crate) fn open(&self, granted: &[TopicPattern]) {
-        let mut inner = self.inner();
-        inner.topics.retain(|topics| !granted.contains(topics));
-        inner.topics.extend_from_slice(granted);
+        let mut all = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|topics| !granted.contains(topics));
+        all.extend_from_slice(granted);
     }
 
     /// Only these topics are wanted, also of what waits.
     pub(crate) fn subscribe(&self, topics: &[TopicPattern]) {
-        self.inner().topics = topics.to_vec();
+        *self.topics.write().unwrap_or_else(PoisonError::into_inner) = topics.to_vec();
     }
 
     pub(super) fn offer(&self, message: &Message) {
-        let mut inner = self.inner();
-        if inner.wants(message) {
+        if self.wants(message) {
+            let mut inner = self.inner();
             inner.bytes += cost(message);
             inner.waiting.push_back(message.clone());
             while inner.bytes > CAPACITY && inner.pop().is_some() {
@@ -83,7 +85,7 @@ impl Inbox {
         let mut inner = self.inner();
         loop {
             let message = inner.pop()?;
-            if inner.wants(&message) {
+            if self.wants(&message) {
                 return Some((message, std::mem::take(&mut inner.dropped)));
             }
         }

@@ -13,7 +13,7 @@ use crate::backend::PeerView;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
@@ -42,7 +42,7 @@ pub struct Bus(Arc<Shared>);
 struct Shared {
     /// Receivers are woken by changes of state only.
     members: watch::Sender<Members>,
-    inboxes: Mutex<Vec<Weak<Inbox>>>,
+    inboxes: RwLock<Vec<Weak<Inbox>>>,
     outgoing: OnceLock<mpsc::Sender<Message>>,
     candidacies: Mutex<Vec<election::Mark>>,
     facts: watch::Sender<Bytes>,
@@ -96,7 +96,7 @@ impl Bus {
 
     /// Gives a message to the modules here that have subscribed to it. Never waits for one.
     pub fn deliver(&self, message: &Message) {
-        let inboxes = self.0.inboxes.lock().unwrap_or_else(PoisonError::into_inner);
+        let inboxes = self.0.inboxes.read().unwrap_or_else(PoisonError::into_inner);
         inboxes.iter().filter_map(Weak::upgrade).for_each(|inbox| inbox.offer(message));
     }
 
@@ -117,7 +117,7 @@ impl Bus {
     /// A new inbox, which is offered messages for as long as it lives.
     pub(crate) fn inbox(&self) -> Arc<Inbox> {
         let inbox = Arc::default();
-        let mut inboxes = self.0.inboxes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inboxes = self.0.inboxes.write().unwrap_or_else(PoisonError::into_inner);
         inboxes.retain(|other| other.strong_count() > 0);
         inboxes.push(Arc::downgrade(&inbox));
         inbox

@@ -195,8 +195,8 @@ impl Reactive {
         self.inbox.subscribe(&current.wanted.topics);
         let (mut until, grace) = (pin!(until), self.grace);
         let (told, last_call) = loop {
-            // A module that publishes to itself always has a next event.
-            tokio::task::coop::consume_budget().await;
+            // A module that publishes to itself always has a next event, and each may take nearly a tick.
+            tokio::task::yield_now().await;
             let event = tokio::select! {
                 biased;
                 told = &mut until => break (told, Ok(())),

@@ -82,6 +82,10 @@ impl Session {
                     self.grant.pace_message(OVERHEAD + message.topic.len() + message.payload.len()).await;
                 }
                 self.backend.bus().publish(message).await;
+                // Each is compared with all subscriptions of the node.
+                if self.cpu.is_overdue() {
+                    tokio::task::yield_now().await;
+                }
             }
         }
     }
