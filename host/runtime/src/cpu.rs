@@ -128,8 +128,8 @@ impl Processors {
     }
 
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
-    /// long calls keep all processors busy.
-    pub(crate) async fn first(&self) -> Option<SemaphorePermit<'_>> {
+    /// long calls keep all processors busy, and then for its `place` in the queue before.
+    pub(crate) async fn first(&self, place: impl Future) -> Option<SemaphorePermit<'_>> {
         if self.stalling.load(Ordering::Relaxed) == 0 || *self.distrusted() < Instant::now() {
             for calls in [&self.heavy, &self.stalling] {
                 // An error means that it is neither.
@@ -140,6 +140,7 @@ impl Processors {
         if self.long.load(Ordering::Relaxed) < self.count {
             return None;
         }
+        let _place = place.await;
         // An error would mean that the semaphore was closed, which nobody does.
         let slice = self.first.acquire().await.ok();
         // Other modules on this thread come first.
@@ -433,21 +434,21 @@ mod tests {
             .map(|_| Arc::new(CpuMeter::new(None, processors.clone(), Arc::default())))
             .collect();
         let calls: Vec<_> = meters.iter().map(|meter| metered(meter, std::future::ready(()))).collect();
-        assert!(processors.first().await.is_none());
+        assert!(processors.first(async {}).await.is_none());
         for meter in &meters {
             meter.tick().unwrap().await;
         }
         let mut slices = Vec::new();
         for _ in 0..processors.count {
-            slices.push(processors.first().await.unwrap());
+            slices.push(processors.first(async {}).await.unwrap());
         }
-        let mut one_more = std::pin::pin!(processors.first());
+        let mut one_more = std::pin::pin!(processors.first(async {}));
         let mut cx = Context::from_waker(std::task::Waker::noop());
         assert!(one_more.as_mut().poll(&mut cx).is_pending());
         drop(slices);
         assert!(one_more.await.is_some());
         drop(calls);
-        assert!(processors.first().await.is_none());
+        assert!(processors.first(async {}).await.is_none());
     }
 
     #[test]

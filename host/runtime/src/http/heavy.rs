@@ -4,6 +4,7 @@
 //! neighbours. On another thread the system interrupts it for them. The way there and back would double the cost of a short
 //! call, so only the calls of a module go there that has had a long one lately.
 
+use super::connections::Asker;
 use super::site::Site;
 use crate::error::RunError;
 use std::future::poll_fn;
@@ -45,12 +46,13 @@ impl Drop for HeavyThreads {
 pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     threads: Option<Arc<HeavyThreads>>,
     site: Arc<Site>,
-    call: impl FnOnce(Arc<Site>) -> F + Send + 'static,
+    asker: Asker,
+    call: impl FnOnce(Arc<Site>, Asker) -> F + Send + 'static,
 ) -> Result<(), RunError> {
     let of_call = site.clone();
     let mut call = Box::pin(async move {
-        let mut permit = of_call.module.grant().processors().first().await;
-        let mut call = pin!(call(of_call.clone()));
+        let mut permit = of_call.module.grant().processors().first(asker.queue()).await;
+        let mut call = pin!(call(of_call.clone(), asker));
         poll_fn(|cx| {
             let _first = permit.take();
             call.as_mut().poll(cx)

@@ -101,7 +101,7 @@ impl Worker {
         }
         let ((head, response), asker) = (oneshot::channel(), connection.connection().asker());
         let tls = self.certificate.is_some();
-        let run = Box::pin(schedule(self.heavy.clone(), site.clone(), move |site| {
+        let run = Box::pin(schedule(self.heavy.clone(), site.clone(), asker, move |site, asker| {
             site.run(request, tls, head, Some(asker))
         }));
         let mut answer = self.first_of(site, connection.connection(), run, response, target, bodiless).await;

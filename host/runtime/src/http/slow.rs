@@ -75,6 +75,10 @@ impl<B: Body<Data = bytes::Bytes, Error = HttpError> + Unpin> Body for TimedBody
         cx: &mut Context<'_>,
     ) -> Poll<Option<std::result::Result<Frame<B::Data>, HttpError>>> {
         let me = self.get_mut();
+        // hyper says no more behind the announced length once the answer has gone.
+        if me.body.is_end_stream() {
+            return Poll::Ready(None);
+        }
         let polled = Pin::new(&mut me.body).poll_frame(cx);
         let moved = match &polled {
             Poll::Ready(Some(Ok(frame))) => Some(frame.data_ref().map_or(0, bytes::Bytes::len)),

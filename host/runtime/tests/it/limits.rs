@@ -160,13 +160,18 @@ async fn clients_that_keep_guests_waiting_give_way_to_others() {
 
 #[tokio::test]
 async fn one_client_does_not_keep_another_from_a_module() {
+    one_client_fills_a_module(20).await;
+    one_client_fills_a_module(5).await;
+}
+
+async fn one_client_fills_a_module(instances: u32) {
     let node = Node::new();
-    let engine = new_engine(20);
+    let engine = new_engine(instances);
     let module = load_with(&engine, Guest::Web, "limits-greedy", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     // As many as one module may have. They wait for nobody, and are neither slow nor endless.
     let mut greedy = Vec::new();
-    for _ in 0..16 {
+    for _ in 0..instances * 4 / 5 {
         let mut client = Client::connect(server.addr()).await;
         client.request("GET", "/stall").await;
         assert_eq!(client.head().await.unwrap().status, 200);

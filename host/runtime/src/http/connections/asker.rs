@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
+use tokio::sync::SemaphorePermit;
 
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
@@ -29,6 +30,12 @@ pub(in crate::http) struct Asker {
 impl Asker {
     pub(super) fn of(Connection { all, state, .. }: &Connection) -> Asker {
         Asker { all: all.clone(), client: state.client.clone(), state: state.clone() }
+    }
+
+    /// Waits until few others of its client are in a module's queue for a processor, and is one of them while this is held.
+    pub(in crate::http) async fn queue(&self) -> Option<SemaphorePermit<'_>> {
+        // An error would mean that the semaphore was closed, which nobody does.
+        self.client.queued.acquire().await.ok()
     }
 
     /// Its request has an instance for as long as the answer is held.
@@ -65,8 +72,10 @@ impl Asker {
     pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: fn(&State) -> bool) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
         let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
-        let evict = |slack| {
-            let evicted = all.evict(|state| state.client.crowds(&self.client, slack) && its(state), |_| 0);
+        let requests =
+            usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
+        let evict = |is_large: &dyn Fn(&Client) -> bool| {
+            let evicted = all.evict(|state| is_large(&state.client) && its(state), |_| 0);
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
@@ -81,12 +90,12 @@ impl Asker {
         all.close(its, State::idle_since)
             // Many may be behind that address, and only this costs none of them a request.
             || all.close(|state| state.client.crowds(&self.client, 0) && its(state), State::endless_since)
-            || evict(burst(grant))
+            || evict(&|client| client.crowds(&self.client, burst(grant)))
             || all.close(
                 |state| !self.client.crowds(&state.client, burst(grant)) && its(state),
                 State::endless_since,
             )
-            || evict(0)
+            || evict(&|client| client.fills(&self.client, requests))
             || all.close(its_peers, State::stalled_since)
             || most_upload() && all.close(its_peers, State::uploads_for)
     }

@@ -30,6 +30,8 @@ pub(super) struct Client {
     pub(super) spare: Arc<Semaphore>,
     /// See [`PORTIONS`].
     pub(super) portions: Semaphore,
+    /// Its requests that may wait for a processor at a time; those of other clients stand behind no more.
+    pub(super) queued: Semaphore,
     /// The module that turns it away, and until when.
     held_back: Mutex<Option<(Arc<ModuleGrant>, Instant)>>,
 }
@@ -47,7 +49,16 @@ impl Client {
 
     /// The same for the room of a module, by their requests; so many more make no difference.
     pub(super) fn crowds(&self, other: &Client, slack: usize) -> bool {
-        self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + FEW + slack
+        self.has_more_requests(other, FEW + slack)
+    }
+
+    /// The same without slack, in a module that is full with so many requests. That may be fewer than a browser makes.
+    pub(super) fn fills(&self, other: &Client, requests: usize) -> bool {
+        self.has_more_requests(other, FEW.min(requests / 4))
+    }
+
+    fn has_more_requests(&self, other: &Client, margin: usize) -> bool {
+        self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + margin
     }
 
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
@@ -115,6 +126,7 @@ impl Clients {
             requests: 0.into(),
             waiting: 0.into(),
             portions: Semaphore::new(PORTIONS),
+            queued: Semaphore::new(FEW),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         });

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use client::{Client, Clients};
 use http_body::{Body, Frame, SizeHint};
 pub(super) use lobby::Lobby;
-use searches::{Fruitless, Need, Search};
+use searches::{Need, Search, Searches};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -62,7 +62,7 @@ pub(super) struct Connections {
     /// Those that are not busy, for modules to share.
     quiet: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
-    fruitless: Fruitless,
+    searches: Searches,
     next: AtomicU64,
     start: Instant,
 }
@@ -256,7 +256,7 @@ impl Connections {
             clients: Clients::new(limit.div_ceil(32)),
             quiet: Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX)),
             open: Mutex::default(),
-            fruitless: Fruitless::default(),
+            searches: Searches::default(),
             next: AtomicU64::new(0),
             // So that something can have happened that long ago from the start.
             start: Instant::now().checked_sub(Duration::from_millis(SILENCE)).unwrap_or_else(Instant::now),
@@ -274,7 +274,7 @@ impl Connections {
     /// Whether `find` finds somebody who gives way; see [`searches`].
     fn search(&self, search: Search, find: impl FnOnce() -> bool) -> bool {
         let are_few = self.open().len() <= FEW_OPEN;
-        if are_few { find() } else { self.fruitless.run(search, || self.now(), find) }
+        if are_few { find() } else { self.searches.run(search, Instant::now, find) }
     }
 
     /// Whether a connection would be let in at once.

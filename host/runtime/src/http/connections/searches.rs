@@ -1,12 +1,19 @@
-//! Searches for somebody who gives way. Each walks all connections several times under their lock, and clients choose how often:
-//! so one that has found nobody answers for those like it for a moment.
+//! Searches for somebody who gives way. Each walks all connections several times under their lock, and clients choose how often.
+//! So one that has found nobody answers for those like it for a moment, and those of large clients have a ration of time.
 
 use crate::grant::ModuleGrant;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
-/// For how long, in milliseconds.
-const REST: u64 = 20;
+/// For how long a search that has found nobody answers.
+const REST: Duration = Duration::from_millis(20);
+
+/// From this size on a client has one part in so many of the time for a kind of search, and so much in advance: a proxy's pages
+/// come in bursts.
+const LARGE: u32 = 4;
+const PARTS: u32 = 10;
+const ADVANCE: Duration = Duration::from_millis(500);
 
 /// What lacks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -32,22 +39,33 @@ impl Search {
     }
 }
 
-/// Those that have found nobody, and until when they count.
+/// Those of the last moments.
 #[derive(Default)]
-pub(super) struct Fruitless(Mutex<HashMap<Search, u64>>);
+pub(super) struct Searches(Mutex<HashMap<Search, Last>>);
 
-impl Fruitless {
-    /// Whether `find` finds somebody; false without asking it if it has just not.
-    pub(super) fn run(&self, search: Search, now: impl Fn() -> u64, find: impl FnOnce() -> bool) -> bool {
-        let all = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if all().get(&search).is_some_and(|until| now() < *until) {
+struct Last {
+    /// Until when nobody is found.
+    fruitless: Instant,
+    /// Until when the ration is spent.
+    spent: Instant,
+}
+
+impl Searches {
+    /// Whether `find` finds somebody; false without asking it if it has just not, or has taken too long.
+    pub(super) fn run(&self, search: Search, now: impl Fn() -> Instant, find: impl FnOnce() -> bool) -> bool {
+        let (all, began) = (|| self.0.lock().unwrap_or_else(PoisonError::into_inner), now());
+        if all().get(&search).is_some_and(|last| began < last.fruitless || began + ADVANCE < last.spent) {
             return false;
         }
-        let found = find();
+        let (found, mut all, now) = (find(), all(), now());
+        all.retain(|_, last| now < last.fruitless.max(last.spent));
+        let last = all.entry(search).or_insert(Last { fruitless: now, spent: now });
         if !found {
-            let (mut all, now) = (all(), now());
-            all.retain(|_, until| now < *until);
-            all.insert(search, now + REST);
+            last.fruitless = now + REST;
+        }
+        if search.size >= LARGE {
+            // No more than a rest: the system may have run something else meanwhile.
+            last.spent = last.spent.max(now) + PARTS * REST.min(now - began);
         }
         found
     }
@@ -56,13 +74,25 @@ impl Fruitless {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
 
     #[test]
-    fn a_large_client_s_failure_answers_neither_for_a_small_one_nor_for_long() {
-        let (fruitless, [large, small]) =
-            (Fruitless::default(), [5, 0].map(|size| Search::new(Need::Stream, None, size)));
-        assert!(!fruitless.run(large, || 0, || false));
-        assert!(!fruitless.run(large, || 1, || unreachable!()));
-        assert!(fruitless.run(small, || 1, || true) && fruitless.run(large, || REST, || true));
+    fn a_large_client_searches_neither_again_at_once_nor_all_the_time() {
+        let (searches, now) = (Searches::default(), Cell::new(Instant::now()));
+        let run = |size, found| {
+            searches.run(
+                Search::new(Need::Stream, None, size),
+                || now.get(),
+                || {
+                    now.set(now.get() + Duration::from_millis(1));
+                    found
+                },
+            )
+        };
+        assert_eq!([run(LARGE, false), run(LARGE, true), run(0, true)], [false, false, true]);
+        now.set(now.get() + REST);
+        let found = [LARGE, 0].map(|size| (0..1000).filter(|_| run(size, true)).count());
+        assert!(matches!(found, [50..60, 1000]), "{found:?}");
+        assert!(run(LARGE, true));
     }
 }
