@@ -148,10 +148,8 @@ impl Backend for Node {
         self.datastore.open_for_module().await.map(|open| open.node)
     }
 
-    fn free_space(&self) -> Option<u64> {
-        // Below its reserve the datastore refuses writes itself, and those of small modules are not to blame.
-        let space = numax_os::files::Space::of(self.datastore()).ok()?;
-        Some(space.free.max(numax_store::Reserve::default().of(space)))
+    fn disk_bytes(&self) -> Option<u64> {
+        numax_os::files::Space::of(self.datastore()).ok().map(|space| space.total)
     }
 
     fn bus(&self) -> &Bus {

@@ -61,6 +61,11 @@ impl Reader {
         self.shared.engine().disk_bytes()
     }
 
+    /// Whether the log grows into the room of the checkpoint that it waits for. Writers had better go slowly then.
+    pub fn is_crowded(&self) -> bool {
+        self.shared.is_crowded()
+    }
+
     /// Whether [`Reader::vector`] covers a batch.
     pub fn has(&self, batch: numax_crdt::Dot) -> bool {
         self.shared.advertised().covers(batch)

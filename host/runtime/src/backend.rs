@@ -23,8 +23,8 @@ pub trait Backend: Send + Sync + 'static {
     /// As for [`Backend::replica`].
     async fn node_id(&self) -> Result<NodeId, String>;
 
-    /// Bytes that are free on the datastore's disk, if that is known. Blocking.
-    fn free_space(&self) -> Option<u64> {
+    /// The size of the datastore's disk, if that is known. Blocking.
+    fn disk_bytes(&self) -> Option<u64> {
         None
     }
 

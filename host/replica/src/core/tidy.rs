@@ -135,15 +135,17 @@ impl Core {
             tracing::warn!(%error, "a state transfer cannot be started");
         }
         let bytes = self.log.bytes();
+        // A log that has taken the room of the next checkpoint could never be trimmed again. It gets half of what that leaves, and
+        // the rest is for what is written during the checkpoint.
+        let is_segmented = bytes > self.config.segment_bytes;
+        let room = if is_segmented { self.generations.room_for_log(bytes) } else { u64::MAX };
+        let is_crowded = bytes.saturating_sub(self.config.segment_bytes) > room / 2;
+        self.now.shared.set_crowded(is_crowded);
         let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
-        if self.is_broken() || is_short && self.can_rebuild() {
+        if self.is_broken() || is_short && !is_crowded && self.can_rebuild() {
             return None;
         }
-        // A longer log saves checkpoints, but one that takes the room of the next can never be trimmed again.
-        let budget = match self.generations.has_spare_room() {
-            true => self.config.op_log_budget.max(self.now.shared.engine().disk_bytes()),
-            false => self.config.op_log_budget,
-        };
+        let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
         if let Some(incoming) = &mut self.incoming {
             // A transfer needs the batches that came since it began. One that does not progress must not fill the
             // disk, unless it replaces lost rows, which need the log anyway.
@@ -164,6 +166,7 @@ impl Core {
                 self.saved.rests = 0;
             }
         }
+        let budget = budget.min(room / 2);
         let until = self.flushed.durable.min(self.saved.position.unwrap_or(0));
         if let Err(error) = self.log.trim(until, budget, self.config.has_bug(Planted::BareTrim)) {
             tracing::warn!(%error, "the log cannot be trimmed");

@@ -41,6 +41,8 @@ pub(crate) struct Shared {
     generation: AtomicU64,
     /// The operator knows that a row is damaged.
     damage_is_known: AtomicBool,
+    /// See [`Reader::is_crowded`](crate::Reader::is_crowded).
+    crowded: AtomicBool,
     /// Texts that are being edited.
     pub(crate) texts: Arc<crate::texts::Texts>,
 }
@@ -74,6 +76,7 @@ impl Shared {
             taken_back: AtomicU64::new(0),
             generation: AtomicU64::new(0),
             damage_is_known: AtomicBool::new(false),
+            crowded: AtomicBool::new(false),
             texts: Arc::default(),
         }
     }
@@ -175,6 +178,14 @@ impl Shared {
                  else helps (said of the first damaged row only)"
             );
         }
+    }
+
+    pub(crate) fn set_crowded(&self, crowded: bool) {
+        self.crowded.store(crowded, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.crowded.load(Ordering::Relaxed)
     }
 
     /// Whether no damaged row was met before.

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use numax_crdt::VersionVector;
-use numax_replica::{CoreConfig, Durability, LogError};
-use numax_store::{ALL_KEYS, Generations, KvBackend, KvRead, Survives, Table, WriteBatch, copy_rows};
+use numax_replica::{Core, CoreConfig, Durability, LogError};
+use numax_store::{
+    ALL_KEYS, Generations, KvBackend, KvError, KvRead, MemGenerations, Survives, Table, WriteBatch, copy_rows,
+};
 
 use crate::common::{NOW, Node, bytes, config, exchange, key};
 
@@ -66,7 +68,7 @@ fn rows_that_are_lost_are_made_anew_from_the_saved_copy_and_the_log() {
     rows.start_over().unwrap();
     let rows: Arc<dyn Generations> = Arc::new(rows);
     let disk = Arc::new(node.disk.crash(Survives::SyncedOnly));
-    let core = numax_replica::Core::open(node.config.clone(), disk, rows, NOW).unwrap();
+    let core = Core::open(node.config.clone(), disk, rows, NOW).unwrap();
     assert_eq!(core.state_hash().unwrap(), hash);
 }
 
@@ -161,7 +163,7 @@ fn a_checkpoint_that_failed_is_not_tried_again_at_once() {
         node.core.flush(true).unwrap();
     }
     let source = std::io::ErrorKind::StorageFull.into();
-    node.core.finish_save(Err(numax_store::KvError::Io { what: "writing".into(), source }));
+    node.core.finish_save(Err(KvError::Io { what: "writing".into(), source }));
     assert!(node.core.tidy(NOW + 1_000).is_none());
     assert!(node.core.tidy(NOW + 3_600_000).is_some());
 }
@@ -188,8 +190,61 @@ fn few_large_rows_are_rebuilt_in_bounded_memory() {
     for n in 0..42 {
         node.commit(|draft| draft.register_set(&key(&format!("{n}")), vec![n; 10_000].into()).unwrap());
     }
-    let rebuilt =
-        Node::open(node.config.clone(), node.disk.snapshot(), numax_store::MemGenerations::new()).unwrap();
+    let rebuilt = Node::open(node.config.clone(), node.disk.snapshot(), MemGenerations::new()).unwrap();
     assert!(rebuilt.core.unflushed_rows() <= 6, "{} rows are in memory", rebuilt.core.unflushed_rows());
     assert_eq!(rebuilt.hash(), node.hash());
+}
+
+/// Rows on a disk that has room for so much of a log.
+struct Tight(MemGenerations, u64);
+
+impl Generations for Tight {
+    fn current(&self) -> Arc<dyn KvBackend> {
+        self.0.current()
+    }
+
+    fn next(&self) -> Result<Option<Arc<dyn KvBackend>>, KvError> {
+        self.0.next()
+    }
+
+    fn begin(&self) -> Result<Arc<dyn KvBackend>, KvError> {
+        self.0.begin()
+    }
+
+    fn switch(&self) -> Result<Arc<dyn KvBackend>, KvError> {
+        self.0.switch()
+    }
+
+    fn discard(&self) -> Result<(), KvError> {
+        self.0.discard()
+    }
+
+    fn saved(&self) -> Result<Option<Arc<dyn KvRead>>, KvError> {
+        self.0.saved()
+    }
+
+    fn save(&self, view: &dyn KvRead) -> Result<(), KvError> {
+        self.0.save(view)
+    }
+
+    fn room_for_log(&self, _: u64) -> u64 {
+        self.1
+    }
+}
+
+#[test]
+fn a_log_within_its_budget_leaves_room_for_the_checkpoint_and_says_when_it_is_short() {
+    let mut node = Node::with(CoreConfig { segment_bytes: 2_000, ..config(1, Durability::Fsync) });
+    let rows = Arc::new(Tight(node.rows.clone(), 20_000));
+    node.core = Core::open(node.config.clone(), Arc::new(node.disk.clone()), rows, NOW).unwrap();
+    write(&mut node, 500);
+    assert!(log_bytes(&node) < 16_000, "{} bytes", log_bytes(&node));
+    node.commit(|draft| draft.register_set(&key("large"), vec![0; 20_000].into()).unwrap());
+    node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    node.core.flush(true).unwrap();
+    let checkpoint = node.core.tidy(NOW).unwrap();
+    assert!(node.core.reader().is_crowded());
+    node.core.finish_save(checkpoint.run());
+    write(&mut node, 1);
+    assert!(!node.core.reader().is_crowded());
 }

@@ -49,8 +49,8 @@ const LOOKUPS: usize = 4;
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
 const LOADS: usize = 8;
 
-/// Bytes a second of the batches of a module that stores too much. Removals take room in the log, which needs time to be trimmed.
-const REMOVAL_BYTES_PER_SECOND: u64 = 1 << 20;
+/// Bytes a second of one module's batches while the log is short of room. It is trimmed only after a checkpoint, which takes time.
+const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
@@ -87,7 +87,7 @@ pub struct ModuleGrant {
 struct Lasting {
     log: Bucket,
     messages: Bucket,
-    removals: Bucket,
+    crowded: Bucket,
     committing: Semaphore,
     locks: Arc<Locks>,
     counters: Counters,
@@ -136,7 +136,7 @@ impl ModuleGrant {
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
-            removals: Bucket::new(REMOVAL_BYTES_PER_SECOND, now),
+            crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now),
             loads: Arc::new(Semaphore::new(LOADS)),
             committing: Semaphore::new(COMMITTING as usize),
             locks: Arc::default(),
@@ -219,8 +219,11 @@ impl ModuleGrant {
         &self.module.processors
     }
 
-    /// Waits until a batch of so many bytes may go to the committer.
-    pub(crate) async fn room_to_commit(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
+    /// Waits until a batch of so many bytes may go to the committer, whose log may be `crowded`.
+    pub(crate) async fn room_to_commit(&self, bytes: usize, crowded: bool) -> Option<SemaphorePermit<'_>> {
+        if crowded {
+            self.module.crowded.wait(bytes as u64).await;
+        }
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(COMMITTING);
         // An error would mean that the semaphore was closed, which nobody does.
         self.module.committing.acquire_many(bytes).await.ok()
@@ -229,11 +232,6 @@ impl ModuleGrant {
     /// Waits until a message of so many bytes may go to other nodes.
     pub(crate) async fn pace_message(&self, bytes: usize) {
         self.module.messages.wait(bytes as u64).await;
-    }
-
-    /// Waits until a batch of so many bytes may be committed although the module stores too much.
-    pub(crate) async fn pace_removals(&self, bytes: usize) {
-        self.module.removals.wait(bytes as u64).await;
     }
 
     /// The places of its loads of rows.
@@ -433,16 +431,21 @@ mod tests {
         let is_ready = |wait: std::pin::Pin<&mut dyn Future<Output = ()>>| {
             wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
         };
-        let commits =
-            |grant: &ModuleGrant| is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1).await) }));
+        let commits = |grant: &ModuleGrant| {
+            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, false).await) }))
+        };
         let sends = |grant: &ModuleGrant| is_ready(std::pin::pin!(grant.pace_message(1)));
         let [flooding, neighbour] =
             [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
-        let large = flooding.room_to_commit(4 << 20).await;
+        let large = flooding.room_to_commit(4 << 20, false).await;
         assert!(!commits(&flooding));
         assert!(commits(&neighbour));
         drop(large);
         assert!(commits(&flooding));
+        drop(flooding.room_to_commit(1 << 30, true).await);
+        for (grant, goes) in [(&flooding, false), (&neighbour, true)] {
+            assert_eq!(is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, true).await) })), goes);
+        }
         flooding.pace_message(1 << 30).await;
         assert!(!sends(&flooding));
         assert!(sends(&neighbour));

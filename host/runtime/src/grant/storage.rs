@@ -1,4 +1,4 @@
-//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else a part of what is free on the datastore's disk.
+//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else a tenth of the datastore's disk.
 //!
 //! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
 //! module's first write, and again whenever it has written a part of what was left.
@@ -28,15 +28,12 @@ const LEAST: u64 = 16;
 /// The rows of a module that has too much are not counted again for so many times as long as that took.
 const REST: u32 = 10;
 
-/// Without a quota a module leaves so many times its rows free. They can take twice their bytes in the engine, and the log and the
-/// next checkpoint need as much again.
-const LEFT_FREE: u64 = 6;
+/// The part of the disk that a module has without a quota. Rows can take twice their bytes in the engine, and two checkpoints and the log
+/// as much again each. Were it a part of what is free, a neighbour could lower it.
+const DISK: u64 = 10;
 
 /// Bytes of rows that may not have reached the engine's files yet.
 const UNFLUSHED: u64 = 256 << 20;
-
-/// Bytes after which the disk is asked again while no rows are counted: others fill it too.
-const UNCOUNTED: u64 = 16 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Storage {
@@ -98,7 +95,7 @@ impl Storage {
         // It goes on when the call is dropped, so it has the lock and leaves its result.
         let counting = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
-            let counted = storage.count(&reader, backend.free_space().filter(|_| !storage.deterministic));
+            let counted = storage.count(&reader, backend.disk_bytes().filter(|_| !storage.deterministic));
             if let (Err(SessionError::Quota(limit)), false) = (&counted, storage.deterministic) {
                 *full = Some((Instant::now() + REST * began.elapsed(), limit.clone()));
             }
@@ -108,23 +105,21 @@ impl Storage {
     }
 
     /// Gives a new allowance if there is room. Blocking.
-    fn count(&self, reader: &Reader, free: Option<u64>) -> Result<(), SessionError> {
-        let limit = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(free.map(|free| free / LEFT_FREE));
+    fn count(&self, reader: &Reader, disk: Option<u64>) -> Result<(), SessionError> {
+        let known = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / DISK));
+        let limit = known.unwrap_or(u64::MAX);
         // First, or a batch that is committed meanwhile could be in neither.
         let open = self.open.load(Ordering::Relaxed);
         // Usually the rows of all modules together are far from the disk's limit.
-        let is_near =
-            |limit: &u64| self.max_mb.is_some() || reader.engine_bytes() + UNFLUSHED + open > *limit;
-        let rows = limit.filter(is_near).map(|limit| reader.stored(&self.keys, limit)).transpose();
+        let all = self.max_mb.is_none().then(|| reader.engine_bytes() + UNFLUSHED).filter(|all| *all < limit);
+        let rows = all.map_or_else(|| reader.stored(&self.keys, limit), Ok);
         let rows = rows.map_err(|error| SessionError::Unavailable(error.to_string()))?;
-        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [rows, limit];
-        let allowance = match rows.map(|rows| rows.saturating_add(open)).zip(limit) {
-            None => UNCOUNTED,
-            Some((stored, limit)) if stored >= limit => return Err(SessionError::Quota(self.refusal(limit))),
-            // Several modules may take of the same free space.
-            Some((_, limit)) if self.max_mb.is_none() => limit.div_ceil(LEAST),
-            Some((stored, limit)) => ((limit - stored) / PART).max(limit / LEAST),
-        };
+        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [all.is_none().then_some(rows), known];
+        let stored = rows.saturating_add(open);
+        if stored >= limit {
+            return Err(SessionError::Quota(self.refusal(limit)));
+        }
+        let allowance = ((limit - stored) / PART).max(limit / LEAST);
         self.allowance.store(allowance, Ordering::Relaxed);
         Ok(())
     }
@@ -133,7 +128,7 @@ impl Storage {
         match self.max_mb {
             Some(max) => format!("storage_max_mb = {max}; remove something, or raise it"),
             None => format!(
-                "{} MiB, a sixth of what is free on the datastore's disk; remove something, make room there, or set storage_max_mb",
+                "{} MiB, a tenth of the datastore's disk; remove something, or set storage_max_mb",
                 limit >> 20
             ),
         }

@@ -168,13 +168,7 @@ impl Session {
     async fn append(&mut self) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
-        if let Some(storage) = grant.storage().filter(|storage| !storage.has_allowance())
-            && let Err(SessionError::Quota(_)) =
-                storage.renew(open.reader.clone(), self.backend.clone()).await
-        {
-            grant.pace_removals(open.draft.bytes()).await;
-        }
-        let _room = grant.room_to_commit(open.draft.bytes()).await;
+        let _room = grant.room_to_commit(open.draft.bytes(), open.reader.is_crowded()).await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -228,10 +222,10 @@ impl Session {
     ) -> Result<bool, RunError> {
         let grant = self.grant.clone();
         let bytes = map.as_bytes().len() + field.len() + value.len();
-        let _room = grant.room_to_commit(bytes).await;
+        let Some(open) = &mut self.open else { return Ok(false) };
+        let _room = grant.room_to_commit(bytes, open.reader.is_crowded()).await;
         let mut stored = grant.storage().map(OpenBatch::new);
         stored.iter_mut().for_each(|stored| stored.resize(bytes));
-        let Some(open) = &mut self.open else { return Ok(false) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
         let compared =

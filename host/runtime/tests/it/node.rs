@@ -90,8 +90,8 @@ pub struct Node {
     /// What its hardware does wrong.
     pub faults: Faults,
     pub bus: Bus,
-    /// Bytes that are free on its disk.
-    pub free: Arc<AtomicU64>,
+    /// The size of its disk.
+    pub disk: Arc<AtomicU64>,
     feed: Receiver<Arc<Applied>>,
     /// What counters had reached, to show increments and not totals.
     totals: BTreeMap<(Key, bool), u64>,
@@ -111,7 +111,7 @@ impl Backend for TestBackend {
         Ok(self.0.node())
     }
 
-    fn free_space(&self) -> Option<u64> {
+    fn disk_bytes(&self) -> Option<u64> {
         Some(self.2.load(Ordering::Relaxed))
     }
 
@@ -188,12 +188,12 @@ impl Node {
         };
         let (feed, bus) = (replica.applied(), Bus::default());
         bus.set_peer(neighbour);
-        let free = Arc::new(AtomicU64::new(1 << 40));
-        Node { feed, replica, faults: faults.clone(), bus, free, totals: BTreeMap::new(), fences: 0 }
+        let disk = Arc::new(AtomicU64::new(1 << 40));
+        Node { feed, replica, faults: faults.clone(), bus, disk, totals: BTreeMap::new(), fences: 0 }
     }
 
     pub fn backend(&self) -> Arc<dyn Backend> {
-        Arc::new(TestBackend(self.replica.clone(), self.bus.clone(), self.free.clone()))
+        Arc::new(TestBackend(self.replica.clone(), self.bus.clone(), self.disk.clone()))
     }
 
     /// A draft of the test's own, to read and to write with.

@@ -112,7 +112,7 @@ async fn a_module_stores_no_more_than_its_quota_and_may_remove_to_go_on() {
     let server = serve_with(&node, vec![module.clone()], |_| {}).await;
     let status = async |path: String| get(server.addr(), &path).await.status();
     // The quota takes the place of the disk's limit.
-    node.free.store(0, Ordering::Relaxed);
+    node.disk.store(0, Ordering::Relaxed);
     // Only what stands under its keys counts, whoever has written it.
     for (map, bytes) in [("m", 500_000), ("more", 1_000_000)] {
         node.write(|draft| draft.map_set(&key(map), b"", vec![0; bytes].into()).unwrap()).await;
@@ -143,13 +143,13 @@ async fn a_module_without_a_quota_leaves_room_on_the_disk_for_its_neighbour() {
     ];
     let server = serve_with(&node, modules, |_| {}).await;
     let store = async |field: usize| get(server.addr(), &format!("/store?{field}")).await;
-    node.free.store(6 * 950_000, Ordering::Relaxed);
+    node.disk.store(10 * 950_000, Ordering::Relaxed);
     for field in 0..10 {
         assert_eq!(store(field).await.status(), 200);
     }
-    assert!(store(10).await.text().contains("a sixth of what is free on the datastore's disk"));
+    assert!(store(10).await.text().contains("a tenth of the datastore's disk"));
     assert_eq!(get(server.addr(), "/visit").await.status(), 200);
-    node.free.store(1 << 30, Ordering::Relaxed);
+    node.disk.store(1 << 30, Ordering::Relaxed);
     soon("room", async { while store(10).await.status() != 200 {} }).await;
 }
 

@@ -444,14 +444,16 @@ impl Generations for FsGenerations {
         Ok(Some(open_at(&self.dir, number, engine, None)?.engine))
     }
 
-    fn has_spare_room(&self) -> bool {
-        self.room.as_ref().is_none_or(|room| room.has_spare(self.current().disk_bytes()))
+    fn room_for_log(&self, bytes: u64) -> u64 {
+        let spare = self.room.as_ref().and_then(|room| room.spare());
+        spare
+            .map_or(u64::MAX, |spare| spare.saturating_add(bytes).saturating_sub(self.current().disk_bytes()))
     }
 
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError> {
         if let Some(room) = &self.room {
             // A copy that cannot fit would only take the room of new batches. It has no free pages, so it is smaller.
-            let fits = room.check(Use::Batches, self.current().disk_bytes() / 4);
+            let fits = room.check(Use::Rows, self.current().disk_bytes() / 4);
             fits.map_err(|low| KvError::Low { low, path: self.dir.display().to_string() })?;
         }
         let (number, copy) = self.fill(self.engine, &|engine| copy_rows(view, engine))?;

@@ -59,9 +59,9 @@ pub trait Generations: Send + Sync {
     /// Those of both engines: the last copy is there as it was.
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError>;
 
-    /// Whether the disk has room for two more checkpoints.
-    fn has_spare_room(&self) -> bool {
-        true
+    /// Bytes that a log of so many may have in all, if the next checkpoint is to fit beside it.
+    fn room_for_log(&self, _bytes: u64) -> u64 {
+        u64::MAX
     }
 
     /// Replaces damaged rows by the checkpoint, or by none: the log has the rest.
