@@ -189,7 +189,7 @@ fn a_route_stays_with_its_module_when_another_one_that_wants_it_is_loaded_first(
         node.signal("TERM");
         node.end();
         // It is not loaded at all the next time.
-        fs::write(folder.path().join("shop.wasm"), "broken").unwrap();
+        fs::write(folder.path().join("shop.policy.toml"), "http.routes = 7").unwrap();
     }
 }
 

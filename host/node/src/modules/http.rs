@@ -34,8 +34,9 @@ struct Awaited {
 }
 
 impl Awaited {
+    /// A policy that is broken or refused means no routes, and gives none up.
     fn keeps(&self, route: &KeyPattern) -> bool {
-        self.last.contains(route) && self.meant.contains(route)
+        self.last.contains(route) && (self.meant.is_empty() || self.meant.contains(route))
     }
 }
 

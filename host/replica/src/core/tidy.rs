@@ -33,6 +33,8 @@ pub(super) struct Saved {
     position: Option<u64>,
     looked: bool,
     saving: bool,
+    /// None would fit on the disk, and the operator was told.
+    has_no_room: bool,
     /// No copy begins before this time.
     rests: u64,
     /// Ends a copy that is being made.
@@ -141,8 +143,13 @@ impl Core {
         let room = if is_segmented { self.generations.room_for_log(bytes) } else { u64::MAX };
         let is_crowded = bytes.saturating_sub(self.config.segment_bytes) > room / 2;
         self.now.shared.set_crowded(is_crowded);
+        if !self.saved.saving && !std::mem::replace(&mut self.saved.has_no_room, room == 0) && room == 0 {
+            tracing::warn!(
+                "the disk has no room for a checkpoint, so modules write slowly; free as much as the rows take"
+            );
+        }
         let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
-        if self.is_broken() || is_short && !is_crowded && self.can_rebuild() {
+        if self.is_broken() || is_short && (!is_crowded || room == 0) && self.can_rebuild() {
             return None;
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());

@@ -46,7 +46,7 @@ pub type WriterId = u64;
 const STEP: usize = 256;
 const LEAST_STEP: usize = 4;
 
-/// Bytes of supplied rows at which the rest of a turn reads in smaller steps.
+/// Bytes of supplied rows at which a read goes on in smaller steps.
 const LARGE: usize = 4 << 20;
 
 /// The open batch of one turn.
@@ -128,8 +128,9 @@ impl Draft {
         self.supplied_bytes += loaded.pages.iter().map(|(_, (_, page))| page.bytes()).sum::<usize>();
         self.supplied.extend(loaded.pages);
         if self.supplied_bytes >= LARGE && self.step > LEAST_STEP {
-            self.step /= 8;
+            let step = self.step / 8;
             self.keep_pages_below(0);
+            self.step = step;
         }
     }
 
@@ -141,6 +142,7 @@ impl Draft {
     /// Forgets the rows that it was supplied with, unless they take less than so many bytes; they are missed again when they
     /// are needed. Not between the attempts of one read, which would never end.
     pub fn keep_pages_below(&mut self, bytes: usize) {
+        self.step = STEP;
         if self.supplied_bytes >= bytes {
             self.supplied.clear();
             self.supplied_bytes = 0;
@@ -177,7 +179,6 @@ impl Draft {
         self.drop_texts();
         self.local.clear();
         self.usage = Usage::default();
-        self.step = STEP;
         self.keep_pages_below(0);
     }
 
