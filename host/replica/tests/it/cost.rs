@@ -266,7 +266,8 @@ fn a_page_of_large_entries_loads_few_more_than_it_has() {
             draft.list_insert(&key("l"), &Place::Last, large.clone()).unwrap();
         });
     }
-    let pages: [fn(&mut Draft) -> Result<usize, DraftError>; 3] = [
+    type Listing = fn(&mut Draft) -> Result<usize, DraftError>;
+    let pages: [Listing; 3] = [
         |draft| Ok(draft.map_entries(&key("m"), &Range::default(), 1000)?.items.len()),
         |draft| Ok(draft.kv_scan(&Range::default(), 1000)?.items.len()),
         |draft| Ok(draft.list_entries(&key("l"), None, None, false, 1000)?.items.len()),
