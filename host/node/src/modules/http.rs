@@ -31,12 +31,13 @@ pub(super) struct Http {
 struct Awaited {
     last: Vec<KeyPattern>,
     meant: Vec<KeyPattern>,
+    /// A policy that is broken or refused gives up no route.
+    is_valid: bool,
 }
 
 impl Awaited {
-    /// A policy that is broken or refused means no routes, and gives none up.
     fn keeps(&self, route: &KeyPattern) -> bool {
-        self.last.contains(route) && (self.meant.is_empty() || self.meant.contains(route))
+        self.last.contains(route) && (!self.is_valid || self.meant.contains(route))
     }
 }
 
@@ -58,6 +59,7 @@ impl Http {
         let routes = move || Awaited {
             last: last.read(),
             meant: policy.as_deref().map(Policy::meant_routes).unwrap_or_default(),
+            is_valid: policy.is_some_and(|path| Policy::load_regular(&path).is_ok()),
         };
         async move {
             if let Ok(routes) = tokio::task::spawn_blocking(routes).await {
