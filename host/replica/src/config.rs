@@ -60,8 +60,8 @@ pub struct CoreConfig {
     pub pending_bytes: usize,
     /// Bytes of log that the engine may lag behind. Beyond, commits wait: it bounds memory and the time to open.
     pub max_lag_bytes: u64,
-    /// Bytes of log that are kept, or as many as the rows take if that is more. Peers that need older batches get a
-    /// state transfer.
+    /// Bytes of log that are kept, or as many as the rows take if that is more; fewer where the next checkpoint needs the
+    /// room. Peers that need older batches get a state transfer.
     pub op_log_budget: u64,
     /// The longest time that committed rows stay out of the engine.
     pub flush_interval: Duration,

@@ -123,7 +123,8 @@ impl Draft {
         if self.system { Ok(()) } else { allowed(key.as_bytes()) }
     }
 
-    /// Gives the draft the rows of a [`Miss`]. They are used until the batch is taken or rolled back.
+    /// Gives the draft the rows of a [`Miss`]. They are used until the batch is taken or rolled back; if they are large, they are
+    /// dropped at once, and the read misses fewer the next time.
     pub fn supply(&mut self, loaded: Loaded) {
         self.supplied_bytes += loaded.pages.iter().map(|(_, (_, page))| page.bytes()).sum::<usize>();
         self.supplied.extend(loaded.pages);
@@ -139,8 +140,8 @@ impl Draft {
         self.supplied_bytes
     }
 
-    /// Forgets the rows that it was supplied with, unless they take less than so many bytes; they are missed again when they
-    /// are needed. Not between the attempts of one read, which would never end.
+    /// Ends a read: the next takes whole steps again. Forgets the rows that it was supplied with, unless they take less than so many
+    /// bytes; they are missed again when they are needed. Not between the attempts of one read, which would never end.
     pub fn keep_pages_below(&mut self, bytes: usize) {
         self.step = STEP;
         if self.supplied_bytes >= bytes {
