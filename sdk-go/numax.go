@@ -38,7 +38,8 @@
 //
 // What a handler writes is one batch: all of it, here and on every other node, or none of it. An error that it returns takes it
 // back, and so does any answer of 500 or more, whoever made it; other answers keep it. A turn writes at most 10,000 operations
-// and 4 MiB. Waiting for the outside ends it, and commits. [numax.dev/sdk/turn] locks, commits and takes back by hand.
+// and 4 MiB, and changes or removes at most 64 MiB of stored values. Waiting for the outside ends it, and commits.
+// [numax.dev/sdk/turn] locks, commits and takes back by hand.
 //
 // # Errors
 //

@@ -23,7 +23,8 @@
  * reads as 0, undefined or empty. Who removes takes away what this node has seen; what others write at the same time stays.
  *
  * **Limits.** A key, a field's name, an element and a topic have at most 8 KiB, a value 1 MiB. Keys that begin with `__nx/` are
- * reserved. A turn writes at most 10,000 operations and 4 MiB. Strings are Unicode text: half of a surrogate pair is refused.
+ * reserved. A turn writes at most 10,000 operations and 4 MiB, and changes or removes at most 64 MiB of stored values.
+ * Strings are Unicode text: half of a surrogate pair is refused.
  *
  * **Errors.** An argument of a wrong type is a TypeError, everything else a {@link NumaxError}. Reading fails with `denied`, `invalid`
  * and `unavailable`, writing with `quota` as well. A call that failed has changed nothing, and what the turn wrote before stays.

@@ -16,7 +16,8 @@ pub mod numax {
         /// write at the same time stays.
         ///
         /// **Limits**: a key, a field's name, a set's element and a topic have at most 8 KiB, a value 1 MiB. A key that begins with
-        /// `__nx/` is reserved. A turn writes at most 10,000 operations and 4 MiB. What passes a limit is `invalid`.
+        /// `__nx/` is reserved. A turn writes at most 10,000 operations and 4 MiB, and changes or removes at most 64 MiB of stored
+        /// values. What passes a limit is `invalid`.
         ///
         /// **Errors**: reading fails with `denied`, `invalid` and `unavailable`, writing with `quota` as well; what more is to be
         /// said stands with the function. A call that failed has changed nothing, and what the turn wrote before it stays.

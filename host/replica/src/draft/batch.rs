@@ -47,6 +47,8 @@ pub(crate) enum What {
 pub(crate) struct RowWrite {
     pub takes: Takes,
     pub put: Option<Bytes>,
+    /// Bytes of the committed row, if it holds a value of the guest's.
+    pub replaces: usize,
 }
 
 /// Which writes of a row are removed.
@@ -69,7 +71,7 @@ impl LocalBatch {
             ops.push(LocalOp { kind, key, what: What::Count { up, down } });
         }
         for ((kind, key), writes) in std::mem::take(&mut draft.values) {
-            for (name, RowWrite { takes, put }) in writes {
+            for (name, RowWrite { takes, put, .. }) in writes {
                 ops.push(LocalOp { kind, key: key.clone(), what: What::Row { name, takes, put } });
             }
         }

@@ -52,7 +52,7 @@ impl Draft {
         allowed(key.as_bytes())?;
         within("value", &value, MAX_VALUE)?;
         let id = self.new_place(key, place, None)?;
-        let insertion = RowWrite { takes: Takes::Seen(Vec::new()), put: Some(value) };
+        let insertion = RowWrite { takes: Takes::Seen(Vec::new()), put: Some(value), replaces: 0 };
         self.row_write(KIND, key, id.bytes(), insertion)?;
         Ok(id)
     }
@@ -68,7 +68,7 @@ impl Draft {
         // The commit will read where it stands now.
         self.stands(key, id)?;
         let new = self.new_place(key, place, Some(id))?;
-        let write = RowWrite { takes: Takes::All, put: Some(new.bytes().clone()) };
+        let write = RowWrite { takes: Takes::All, put: Some(new.bytes().clone()), replaces: 0 };
         self.row_write(KIND, key, &lists::place_row(id), write)?;
         self.moved.entry(key.clone()).or_default().insert(id.clone());
         Ok(())
@@ -92,8 +92,10 @@ impl Draft {
             return Err(not_found(key, id));
         }
         // One that the turn has inserted stays an insertion.
-        let takes = self.writes(KIND, key).get(id.bytes()).map_or(Takes::All, |own| own.takes.clone());
-        self.row_write(KIND, key, id.bytes(), RowWrite { takes, put: Some(value) })
+        match self.writes(KIND, key).get(id.bytes()).cloned() {
+            Some(own) => self.row_write(KIND, key, id.bytes(), RowWrite { put: Some(value), ..own }),
+            None => self.row_set(KIND, key, id.bytes(), value),
+        }
     }
 
     /// Removes an element; that it is not there is no error.
@@ -103,7 +105,7 @@ impl Draft {
     pub fn list_remove(&mut self, key: &Key, id: &Position) -> Result<(), DraftError> {
         // Both are read before either is written.
         let place = lists::place_row(id);
-        self.row_seen(KIND, key, &place)?;
+        self.row_removal(KIND, key, &place)?;
         self.row_remove(KIND, key, id.bytes())?;
         self.row_remove(KIND, key, &place)?;
         if let Some(moved) = self.moved.get_mut(key) {

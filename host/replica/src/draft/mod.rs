@@ -165,6 +165,11 @@ impl Draft {
         self.usage.bytes()
     }
 
+    /// The committer's work on it, in such bytes: the rows that it replaces count too.
+    pub fn weight(&self) -> usize {
+        self.usage.weight()
+    }
+
     /// The batch as it is, to be committed; the draft is empty then.
     pub fn take(&mut self) -> LocalBatch {
         let batch = LocalBatch::new(self);

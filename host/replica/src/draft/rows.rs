@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use numax_crdt::{
-    ApplyError, Dot, Key, Kind, Range, Rows,
-    family::{entries, lists},
+    ApplyError, Key, Kind, Range, Rows,
+    family::{entries, lists, named},
 };
 
 use super::{Cost, Draft, DraftError, Page, RowWrite, Takes, Writes, both, each, page};
@@ -11,6 +11,11 @@ use super::{Cost, Draft, DraftError, Page, RowWrite, Takes, Writes, both, each, 
 /// How many entries a value has: in the row that the commit will write with each entry.
 fn size(rows: &dyn Rows, kind: Kind) -> Result<u64, ApplyError> {
     if kind == Kind::Register { Ok(0) } else { entries::size(rows, kind) }
+}
+
+/// Bytes of a row; none if it is not there.
+fn row_bytes(rows: &dyn Rows, kind: Kind, name: &[u8]) -> Result<usize, ApplyError> {
+    Ok(rows.get(&named(kind, name))?.map_or(0, |row| row.len()))
 }
 
 impl Draft {
@@ -43,8 +48,9 @@ impl Draft {
         value: Bytes,
     ) -> Result<(), DraftError> {
         self.may_name(key)?;
-        self.committed(kind, key, |rows| both(entries::contains(rows, kind, name), size(rows, kind)))?;
-        self.row_write(kind, key, name, RowWrite { takes: Takes::All, put: Some(value) })
+        let (replaces, _) =
+            self.committed(kind, key, |rows| both(row_bytes(rows, kind, name), size(rows, kind)))?;
+        self.row_write(kind, key, name, RowWrite { takes: Takes::All, put: Some(value), replaces })
     }
 
     /// Writes where there is nothing, so that any other write wins over it.
@@ -59,32 +65,34 @@ impl Draft {
             return Ok(());
         }
         // What the turn has removed is still there.
-        let removed = self.writes(kind, key).get(name).map(|own| own.takes.clone());
-        let takes = removed.unwrap_or(Takes::Default);
-        self.row_write(kind, key, name, RowWrite { takes, put: Some(value) })
+        let removed = self.writes(kind, key).get(name).map(|own| (own.takes.clone(), own.replaces));
+        let (takes, replaces) = removed.unwrap_or((Takes::Default, 0));
+        self.row_write(kind, key, name, RowWrite { takes, put: Some(value), replaces })
     }
 
     /// Removes what is seen; that there is nothing is no error.
     pub(super) fn row_remove(&mut self, kind: Kind, key: &Key, name: &[u8]) -> Result<(), DraftError> {
-        let dots = self.row_seen(kind, key, name)?;
-        if dots.is_empty() {
+        let removal = self.row_removal(kind, key, name)?;
+        if removal.takes == Takes::Seen(Vec::new()) {
             // Only this turn has seen the write: dropping it is enough.
             return self.row_forget(kind, key, name);
         }
-        self.row_write(kind, key, name, RowWrite { takes: Takes::Seen(dots), put: None })
+        self.row_write(kind, key, name, removal)
     }
 
-    /// The committed writes that the turn has seen under a name until now, sorted.
-    pub(super) fn row_seen(&self, kind: Kind, key: &Key, name: &[u8]) -> Result<Vec<Dot>, DraftError> {
+    /// What removes the committed writes that the turn has seen under a name until now.
+    pub(super) fn row_removal(&self, kind: Kind, key: &Key, name: &[u8]) -> Result<RowWrite, DraftError> {
         self.may_name(key)?;
-        let (mut dots, _) =
-            self.committed(kind, key, |rows| both(entries::dots(rows, kind, name), size(rows, kind)))?;
+        let (mut dots, replaces) = self.committed(kind, key, |rows| {
+            let (dots, _) = both(entries::dots(rows, kind, name), size(rows, kind))?;
+            Ok((dots, row_bytes(rows, kind, name)?))
+        })?;
         if let Some(RowWrite { takes: Takes::Seen(before), .. }) = self.writes(kind, key).get(name) {
             dots.extend(before);
         }
         dots.sort_unstable();
         dots.dedup();
-        Ok(dots)
+        Ok(RowWrite { takes: Takes::Seen(dots), put: None, replaces })
     }
 
     /// Up to `limit` entries of a range.

@@ -2,7 +2,7 @@
 
 use numax_crdt::{
     Op,
-    limits::{MAX_BATCH_BYTES, MAX_BATCH_DOTS, MAX_BATCH_OPS, MAX_FIELD, MAX_KEY, MAX_VALUE},
+    limits::{CROWDED_ROW, MAX_BATCH_BYTES, MAX_BATCH_DOTS, MAX_BATCH_OPS, MAX_FIELD, MAX_KEY, MAX_VALUE},
 };
 
 use super::{DraftError, RowWrite, Takes};
@@ -13,14 +13,22 @@ pub(super) struct Cost {
     ops: usize,
     bytes: usize,
     dots: usize,
+    /// Bytes of the committed rows that the committer reads for it.
+    replaces: usize,
 }
+
+/// How many bytes of rows count as one of a batch: a removal takes few, and all writers wait while its row is read.
+const REPLACED_PER_BYTE: usize = 16;
+
+/// Bytes of rows that a turn may overwrite or remove, and of texts that it may edit.
+const MAX_REPLACED: usize = REPLACED_PER_BYTE * MAX_BATCH_BYTES;
 
 /// What a counter's totals take.
 const TOTALS: usize = 20;
 
 impl Cost {
     fn op(key: &[u8], row: usize, dots: usize, value: usize) -> Self {
-        Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots }
+        Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0 }
     }
 
     /// A counter's operation.
@@ -37,6 +45,12 @@ impl Cost {
             Takes::Default => 0,
         };
         Self::op(key, name.len(), dots, write.put.as_ref().map_or(0, bytes::Bytes::len))
+            .replacing(write.replaces)
+    }
+
+    /// The same where so many bytes are stored. The largest row can still be written.
+    pub(super) fn replacing(self, bytes: usize) -> Self {
+        Self { replaces: bytes.min(CROWDED_ROW), ..self }
     }
 
     /// The edits of a text, of so many bytes.
@@ -65,6 +79,7 @@ impl Cost {
             ops: self.ops.saturating_add(other.ops),
             bytes: self.bytes.saturating_add(other.bytes),
             dots: self.dots.saturating_add(other.dots),
+            replaces: self.replaces.saturating_add(other.replaces),
         }
     }
 }
@@ -83,12 +98,14 @@ impl Usage {
             ops: self.0.ops.saturating_sub(old.ops),
             bytes: self.0.bytes.saturating_sub(old.bytes),
             dots: self.0.dots.saturating_sub(old.dots),
+            replaces: self.0.replaces.saturating_sub(old.replaces),
         }
         .plus(new);
         let limits = [
             (sum.ops, MAX_BATCH_OPS, "operations"),
             (sum.bytes, MAX_BATCH_BYTES, "bytes"),
             (sum.dots, MAX_BATCH_DOTS, "writes that its removals take out"),
+            (sum.replaces, MAX_REPLACED, "bytes of stored values that it changes or removes"),
         ];
         // What shrinks a batch is always allowed.
         if let Some((size, limit, what)) = limits.into_iter().find(|(size, limit, _)| size > limit)
@@ -111,6 +128,7 @@ impl Usage {
         self.0.ops + 2 > MAX_BATCH_OPS
             || self.0.bytes + two_writes > MAX_BATCH_BYTES
             || self.0.dots > MAX_BATCH_DOTS / 2
+            || self.0.replaces > MAX_REPLACED / 2
     }
 
     pub(super) fn ops(&self) -> usize {
@@ -119,5 +137,9 @@ impl Usage {
 
     pub(super) fn bytes(&self) -> usize {
         self.0.bytes
+    }
+
+    pub(super) fn weight(&self) -> usize {
+        self.0.bytes + self.0.replaces / REPLACED_PER_BYTE
     }
 }

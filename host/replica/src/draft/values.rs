@@ -10,7 +10,7 @@ use numax_crdt::{
     rows::past,
 };
 
-use super::{Draft, DraftError, Page, RowWrite, Takes, allowed, page, within};
+use super::{Draft, DraftError, Page, RowWrite, allowed, page, within};
 use crate::rows::name;
 
 impl Draft {
@@ -121,8 +121,8 @@ impl Draft {
     /// See [`DraftError`].
     pub fn set_add(&mut self, key: &Key, element: Bytes) -> Result<(), DraftError> {
         within("element", &element, MAX_VALUE)?;
-        let takes = Takes::Seen(self.row_seen(Kind::Set, key, &element)?);
-        self.row_write(Kind::Set, key, &element, RowWrite { takes, put: Some(Bytes::new()) })
+        let removal = self.row_removal(Kind::Set, key, &element)?;
+        self.row_write(Kind::Set, key, &element, RowWrite { put: Some(Bytes::new()), ..removal })
     }
 
     /// Removes an element as far as it is seen; that it is not there is no error.

@@ -72,3 +72,21 @@ fn a_key_is_taken_up_to_its_limit_by_every_family() {
     });
     assert_eq!(node.draft().list_size(&longest).unwrap(), 1);
 }
+
+#[test]
+fn a_turn_replaces_so_many_bytes_and_weighs_by_them() {
+    let (mut node, map) = (Node::new(1), key("m"));
+    for field in 0..70 {
+        node.commit(|draft| draft.map_set(&map, &[field], vec![0; 1_000_000].into()).unwrap());
+    }
+    let removal: fn(&mut Draft, &Key, &[u8]) -> _ = Draft::map_remove;
+    for write in [removal, |draft, map, field| draft.map_set(map, field, Bytes::new())] {
+        let mut draft = node.draft();
+        for field in (0..67).chain(0..67) {
+            write(&mut draft, &map, &[field]).unwrap();
+        }
+        let text = refusal(write(&mut draft, &map, &[67]), "one more");
+        assert!(text.contains("that it changes or removes, the limit is 67108864"), "{text}");
+        assert!(draft.bytes() < 10_000 && draft.weight() > 4_000_000 && draft.is_nearly_full());
+    }
+}
