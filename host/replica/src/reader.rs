@@ -61,7 +61,8 @@ impl Reader {
         self.shared.engine().disk_bytes()
     }
 
-    /// Whether the log grows into the room of the checkpoint that it waits for. Writers had better go slowly then.
+    /// Whether the log is on its way to stopping all writers: it grows into the room of the next checkpoint, or far ahead of the
+    /// engine. Those who write much had better go slowly then.
     pub fn is_crowded(&self) -> bool {
         self.shared.is_crowded()
     }

@@ -173,6 +173,9 @@ pub enum KvError {
         /// The engine's directory.
         path: String,
     },
+    /// See [`Generations::save`](crate::Generations::save).
+    #[error("the disk has no room for a checkpoint; free as much as the rows take")]
+    NoCheckpoint,
     /// The operating system refused, or the disk is full in spite of what is kept free.
     #[error("{what} failed: {source}; check the disk and the permissions of the datastore directory")]
     Io {

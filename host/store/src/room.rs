@@ -106,9 +106,9 @@ impl Room {
         self.space().is_none_or(|space| space.free / 2 > self.kept(space).saturating_add(bytes))
     }
 
-    /// Bytes that are free beyond the reserve, if the system tells.
+    /// Bytes that are free beyond the reserve at this moment, if the system tells.
     pub(crate) fn spare(&self) -> Option<u64> {
-        self.space().map(|space| space.free.saturating_sub(self.kept(space)))
+        Space::of(&self.dir).ok().map(|space| space.free.saturating_sub(self.kept(space)))
     }
 
     fn kept(&self, space: Space) -> u64 {

@@ -224,6 +224,7 @@ impl Machine {
             }
             Event::Hurry => (self.unflushed, self.urgent) = (true, true),
         }
+        self.core.note_crowding();
         self.plan(now, &mut effects);
         effects.leaving = self.leaving();
         effects

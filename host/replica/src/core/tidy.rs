@@ -3,6 +3,9 @@
 //! The log is kept up to its budget, whatever peers have. Before segments are removed the node copies its rows, as a
 //! checkpoint: from it and the log after it rows can be rebuilt. Rows that never were in the log, those of a state
 //! transfer or a snapshot, get one at once.
+//!
+//! Where not even one copy fits on the disk, the rows are only verified. A log that waited for room would take the last of it, and
+//! nothing could be written or removed ever again.
 
 use std::sync::{
     Arc, Mutex, PoisonError,
@@ -33,8 +36,12 @@ pub(super) struct Saved {
     position: Option<u64>,
     looked: bool,
     saving: bool,
-    /// None would fit on the disk, and the operator was told.
-    has_no_room: bool,
+    /// The log position of the rows that are being copied, while they count.
+    begun: Option<u64>,
+    /// That of rows which were verified, and of which no copy has fitted.
+    verified: Option<u64>,
+    /// The log grows into the room of the next one.
+    is_crowded: bool,
     /// No copy begins before this time.
     rests: u64,
     /// Ends a copy that is being made.
@@ -45,6 +52,7 @@ impl Saved {
     /// After a state transfer: its rows are neither in the checkpoint nor in the log.
     pub(super) fn forget(&mut self) {
         (self.position, self.looked, self.rests) = (None, true, 0);
+        (self.begun, self.verified) = (None, None);
     }
 
     /// Rows for a long read, which must not keep the datastore from closing.
@@ -139,17 +147,12 @@ impl Core {
         let bytes = self.log.bytes();
         // A log that has taken the room of the next checkpoint could never be trimmed again. It gets half of what that leaves, and
         // the rest is for what is written during the checkpoint.
-        let is_segmented = bytes > self.config.segment_bytes;
-        let room = if is_segmented { self.generations.room_for_log(bytes) } else { u64::MAX };
-        let is_crowded = bytes.saturating_sub(self.config.segment_bytes) > room / 2;
-        self.now.shared.set_crowded(is_crowded);
-        if !self.saved.saving && !std::mem::replace(&mut self.saved.has_no_room, room == 0) && room == 0 {
-            tracing::warn!(
-                "the disk has no room for a checkpoint, so modules write slowly; free as much as the rows take"
-            );
-        }
+        let is_plain = bytes <= self.config.segment_bytes && self.saved.verified.is_none();
+        let room = if is_plain { u64::MAX } else { self.generations.room_for_log(bytes) };
+        self.saved.is_crowded = bytes.saturating_sub(self.config.segment_bytes) > room / 2;
+        self.note_crowding();
         let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
-        if self.is_broken() || is_short && (!is_crowded || room == 0) && self.can_rebuild() {
+        if self.is_broken() || is_short && !self.saved.is_crowded && !self.lacks_checkpoint(room) {
             return None;
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
@@ -174,27 +177,36 @@ impl Core {
             }
         }
         let budget = budget.min(room / 2);
-        let until = self.flushed.durable.min(self.saved.position.unwrap_or(0));
+        let until = self.flushed.durable.min(self.saved.position.max(self.saved.verified).unwrap_or(0));
         if let Err(error) = self.log.trim(until, budget, self.config.has_bug(Planted::BareTrim)) {
             tracing::warn!(%error, "the log cannot be trimmed");
             return None;
         }
         let is_enough = self.log.bytes() <= budget.saturating_add(self.config.segment_bytes)
-            || self.saved.position >= Some(self.log.end());
-        if is_enough && self.can_rebuild() || self.saved.saving || now_ms < self.saved.rests {
+            || self.saved.position.max(self.saved.verified) >= Some(self.log.end());
+        if is_enough && !self.lacks_checkpoint(room) || self.saved.saving || now_ms < self.saved.rests {
             return None;
         }
         let rows = self.now.shared.engine().view();
         let rows = rows.inspect_err(|error| tracing::warn!(%error, "the rows cannot be copied")).ok()?;
         (self.saved.saving, self.saved.rests) = (true, now_ms.saturating_add(RETRY_MS));
+        self.saved.begun = Some(self.flushed.included);
         let rows = self.saved.until_closed(rows);
         let checked = (!self.config.has_bug(Planted::Unchecked)).then(|| self.giving.checked.clone());
         Some(SaveJob { generations: self.generations.clone(), rows, checked })
     }
 
-    /// Whether a checkpoint is known, or the log has everything.
-    fn can_rebuild(&self) -> bool {
-        self.saved.position.is_some() || self.log.first() == 0 && self.now.unlogged.is_empty()
+    /// Whether rows cannot be rebuilt, and a checkpoint may fit where the log has so much room.
+    fn lacks_checkpoint(&self, room: u64) -> bool {
+        let has_everything = self.log.first() == 0 && self.now.unlogged.is_empty();
+        self.saved.position.is_none() && !has_everything && (room > 0 || self.saved.verified.is_none())
+    }
+
+    /// Sets [`Reader::is_crowded`](crate::Reader::is_crowded).
+    pub(super) fn note_crowding(&self) {
+        self.now
+            .shared
+            .set_crowded(self.saved.is_crowded || self.lag_bytes() > self.config.max_lag_bytes / 2);
     }
 
     /// Records the outcome of a copy.
@@ -202,9 +214,17 @@ impl Core {
         self.saved.saving = false;
         match result {
             // The rows may have been replaced meanwhile: check again whether the log continues from the checkpoint.
-            Ok(()) => self.saved.looked = false,
+            Ok(()) => (self.saved.looked, self.saved.verified) = (false, None),
             Err(KvError::Closed) => {}
+            Err(error @ KvError::NoCheckpoint) => {
+                tracing::warn!(
+                    "{error}. Until then modules write slowly, and damaged rows can come only from peers"
+                );
+                (self.saved.position, self.saved.verified) = (None, self.saved.begun);
+            }
             Err(error) => {
+                // The last one may have made room for it.
+                self.saved.position = saved(&*self.generations, &self.now.unlogged).unwrap_or_default();
                 tracing::warn!(%error, "no checkpoint of the rows can be made, and the log is not trimmed without one")
             }
         }

@@ -197,3 +197,31 @@ fn closed_segments_take_no_more_room_than_they_need() {
     assert!(before.saturating_sub(free()) < 8 * MIB, "{before} bytes were free, now {}", free());
     run(replica.shutdown()).unwrap();
 }
+
+#[test]
+fn rows_of_which_no_copy_fits_are_written_on_and_get_one_when_it_does() {
+    let Some(disk) = SmallDisk::new(256) else { return };
+    let dir = disk.path().join("data");
+    let has_checkpoint = || std::fs::read_to_string(dir.join("rows/CURRENT")).unwrap().contains("saved");
+    let (mut written, rows) = (0, 1_500);
+    // A node rests after a checkpoint that did not fit, but not after its start.
+    let mut run_node = |writes: u32, until: &dyn Fn() -> bool| {
+        let replica = Replica::open(config(&dir, Engine::default())).unwrap();
+        for n in written..written + writes {
+            soon(|| write(&replica, n % rows));
+        }
+        written += writes;
+        soon(|| until().then_some(()).ok_or("it is not tidy"));
+        assert_eq!(draft(&replica).counter_value(&key("n")).unwrap(), u64::from(written));
+        run(replica.shutdown()).unwrap();
+    };
+    run_node(rows, &|| true);
+    let segments = || std::fs::read_dir(dir.join("log")).unwrap().count();
+    assert!(segments() > 10);
+    disk.fill(24 * MIB);
+    run_node(1, &|| segments() < 4);
+    assert!(!has_checkpoint());
+    run_node(200, &|| true);
+    disk.free();
+    run_node(1, &has_checkpoint);
+}

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use numax_crdt::VersionVector;
-use numax_replica::{Core, CoreConfig, Durability, LogError};
+use numax_replica::{
+    Core, CoreConfig, Durability, LogError,
+    core::machine::{Event, Machine},
+};
 use numax_store::{
     ALL_KEYS, Generations, KvBackend, KvError, KvRead, MemGenerations, Survives, Table, WriteBatch, copy_rows,
 };
@@ -247,4 +250,16 @@ fn a_log_within_its_budget_leaves_room_for_the_checkpoint_and_says_when_it_is_sh
     node.core.finish_save(checkpoint.run());
     write(&mut node, 1);
     assert!(!node.core.reader().is_crowded());
+}
+
+#[test]
+fn writers_are_told_to_go_slowly_before_all_have_to_wait_for_the_engine() {
+    let mut node = Node::with(CoreConfig { max_lag_bytes: 50_000, ..config(1, Durability::Fsync) });
+    node.commit(|draft| draft.register_set(&key("large"), vec![0; 30_000].into()).unwrap());
+    let mut machine = Machine::new(node.core);
+    machine.step(0, Event::Hurry);
+    assert!(machine.core.reader().is_crowded() && !machine.is_full());
+    machine.core.flush(true).unwrap();
+    machine.step(0, Event::Hurry);
+    assert!(!machine.core.reader().is_crowded());
 }

@@ -49,8 +49,10 @@ const LOOKUPS: usize = 4;
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
 const LOADS: usize = 8;
 
-/// Bytes a second of one module's batches while the log is short of room. It is trimmed only after a checkpoint, which takes time.
+/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), and how often one that
+/// waits looks whether it still is.
 const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
+const CROWDED_PAUSE: Duration = Duration::from_millis(20);
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
@@ -219,14 +221,22 @@ impl ModuleGrant {
         &self.module.processors
     }
 
-    /// Waits until a batch of so many bytes may go to the committer, whose log may be `crowded`.
-    pub(crate) async fn room_to_commit(&self, bytes: usize, crowded: bool) -> Option<SemaphorePermit<'_>> {
-        if crowded {
-            self.module.crowded.wait(bytes as u64).await;
-        }
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(COMMITTING);
+    /// Waits until a batch of so many bytes, and of that [weight](numax_replica::Draft::weight), may go to the committer.
+    pub(crate) async fn room_to_commit(
+        &self,
+        bytes: usize,
+        weight: usize,
+        is_crowded: impl Fn() -> bool,
+    ) -> Option<SemaphorePermit<'_>> {
+        let weight = u32::try_from(weight).unwrap_or(u32::MAX).min(COMMITTING);
         // An error would mean that the semaphore was closed, which nobody does.
-        self.module.committing.acquire_many(bytes).await.ok()
+        let room = self.module.committing.acquire_many(weight).await.ok();
+        while is_crowded()
+            && let Err(wait) = self.module.crowded.take(bytes as u64, Instant::now())
+        {
+            tokio::time::sleep(wait.min(CROWDED_PAUSE)).await;
+        }
+        room
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
@@ -432,20 +442,25 @@ mod tests {
             wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
         };
         let commits = |grant: &ModuleGrant| {
-            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, false).await) }))
+            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, 1, || false).await) }))
         };
         let sends = |grant: &ModuleGrant| is_ready(std::pin::pin!(grant.pace_message(1)));
         let [flooding, neighbour] =
             [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
-        let large = flooding.room_to_commit(4 << 20, false).await;
+        let large = flooding.room_to_commit(1, 4 << 20, || false).await;
         assert!(!commits(&flooding));
         assert!(commits(&neighbour));
         drop(large);
         assert!(commits(&flooding));
-        drop(flooding.room_to_commit(1 << 30, true).await);
+        drop(flooding.room_to_commit(1 << 30, 1, || true).await);
         for (grant, goes) in [(&flooding, false), (&neighbour, true)] {
-            assert_eq!(is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, true).await) })), goes);
+            assert_eq!(
+                is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, 1, || true).await) })),
+                goes
+            );
         }
+        let until = Instant::now() + CROWDED_PAUSE;
+        drop(flooding.room_to_commit(1, 1, || Instant::now() < until).await);
         flooding.pace_message(1 << 30).await;
         assert!(!sends(&flooding));
         assert!(sends(&neighbour));

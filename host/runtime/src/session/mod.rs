@@ -168,7 +168,9 @@ impl Session {
     async fn append(&mut self) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
-        let _room = grant.room_to_commit(open.draft.bytes(), open.reader.is_crowded()).await;
+        let reader = &open.reader;
+        let _room =
+            grant.room_to_commit(open.draft.bytes(), open.draft.weight(), || reader.is_crowded()).await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -223,7 +225,8 @@ impl Session {
         let grant = self.grant.clone();
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let Some(open) = &mut self.open else { return Ok(false) };
-        let _room = grant.room_to_commit(bytes, open.reader.is_crowded()).await;
+        let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
+        let _room = grant.room_to_commit(bytes, weight, || reader.is_crowded()).await;
         let mut stored = grant.storage().map(OpenBatch::new);
         stored.iter_mut().for_each(|stored| stored.resize(bytes));
         // Rows that were loaded for the turn are out of date after this.

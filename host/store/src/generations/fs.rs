@@ -13,10 +13,10 @@ use numax_os::files::Names;
 use super::Generations;
 use crate::{
     engine::{Engine, Home, open_in, sync_dir},
-    kv::{KvBackend, KvError, KvRead},
+    kv::{KvBackend, KvError, KvRead, Table},
     mem::MemBackend,
-    room::{Room, Use},
-    rows::copy_rows,
+    room::Room,
+    rows::{copy_rows, for_each_row},
 };
 
 const CURRENT: &str = "CURRENT";
@@ -359,6 +359,18 @@ impl FsGenerations {
         Ok(())
     }
 
+    /// Makes this the checkpoint, and removes the last one.
+    fn name_saved(&self, saved: Option<(u64, Engine)>) -> Result<(), KvError> {
+        let mut state = self.lock();
+        let last = state.named.saved;
+        self.name(&mut state, |named| named.saved = saved)?;
+        drop(state);
+        if let Some((last, _)) = last {
+            Home::new(&self.dir.join(last.to_string())).abandon();
+        }
+        Ok(())
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -451,27 +463,47 @@ impl Generations for FsGenerations {
     }
 
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError> {
-        if let Some(room) = &self.room {
-            // A copy that cannot fit would only take the room of new batches. It has no free pages, so it is smaller.
-            let fits = room.check(Use::Rows, self.current().disk_bytes() / 4);
-            fits.map_err(|low| KvError::Low { low, path: self.dir.display().to_string() })?;
+        // A copy that cannot fit would only take the room of new batches.
+        let fits =
+            |bytes| self.room.as_ref().and_then(|room| room.spare()).is_none_or(|spare| bytes <= spare);
+        let files = self.current().disk_bytes();
+        if !fits(files) {
+            // It has no free pages, so it can be far smaller.
+            let bytes = files.min(bytes_of_copy(view)?);
+            if !fits(bytes) {
+                self.name_saved(None)?;
+            }
+            if !fits(bytes) {
+                return Err(KvError::NoCheckpoint);
+            }
         }
-        let (number, copy) = self.fill(self.engine, &|engine| copy_rows(view, engine))?;
-        let mut state = self.lock();
-        let last = state.named.saved;
-        self.name(&mut state, |named| named.saved = Some((number, self.engine)))?;
-        drop(copy);
-        if let Some((last, _)) = last {
-            Home::new(&self.dir.join(last.to_string())).abandon();
+        match self.fill(self.engine, &|engine| copy_rows(view, engine)) {
+            Ok((number, _copy)) => self.name_saved(Some((number, self.engine))),
+            Err(KvError::Low { .. }) => {
+                bytes_of_copy(view)?;
+                self.name_saved(None).and(Err(KvError::NoCheckpoint))
+            }
+            Err(error) => Err(error),
         }
-        Ok(())
     }
+}
+
+/// Reads all rows, and gives about how many bytes an engine takes for them at most.
+fn bytes_of_copy(view: &dyn KvRead) -> Result<u64, KvError> {
+    let mut bytes = 0;
+    for table in Table::ALL {
+        for_each_row(view, table, |key, value| {
+            bytes += 2 * (key.len() + value.len() + 16) as u64;
+            Ok::<_, KvError>(())
+        })?;
+    }
+    Ok(bytes)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kv::{Table, WriteBatch};
+    use crate::kv::WriteBatch;
     use std::cell::Cell;
 
     thread_local! {

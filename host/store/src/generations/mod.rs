@@ -53,10 +53,10 @@ pub trait Generations: Send + Sync {
     fn saved(&self) -> Result<Option<Arc<dyn KvRead>>, KvError>;
 
     /// Copies all rows of a view as the new checkpoint, synced: from it and the log after it damaged rows can be
-    /// rebuilt. Takes long.
+    /// rebuilt. Takes long. Where the disk has no room for two, the last one goes first, once all rows have been read.
     ///
     /// # Errors
-    /// Those of both engines: the last copy is there as it was.
+    /// Those of both engines. [`KvError::NoCheckpoint`]: all rows were read, not even one copy fits, and there is none now.
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError>;
 
     /// Bytes that a log of so many may have in all, if the next checkpoint is to fit beside it.
