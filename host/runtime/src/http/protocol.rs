@@ -1,10 +1,11 @@
 //! One connection: TLS if the server has a certificate, then HTTP/1 or HTTP/2.
 
-use super::connections::{Connection, Side};
+use super::connections::{Connection, Side, Silence};
 use super::http2;
 use super::paced::{Pace, Paced};
 use super::request::Worker;
 use super::slow::TimedStream;
+use http::{Request, Version};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -13,6 +14,8 @@ use std::error::Error;
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::io::Join;
 use tokio::net::TcpStream;
 use tokio::net::tcp::WriteHalf;
@@ -27,6 +30,23 @@ type Socket<'a> = Join<Paced<'a>, WriteHalf<'a>>;
 
 type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
 
+/// A socket that is reset if it is dropped in the middle of an answer of HTTP/1.0, which ends where its connection does: nginx speaks
+/// that unless told otherwise, and would cache the beginning as the whole.
+struct Abortive<'a> {
+    stream: TcpStream,
+    silence: Silence,
+    is_http_10: &'a AtomicBool,
+}
+
+impl Drop for Abortive<'_> {
+    fn drop(&mut self) {
+        if self.is_http_10.load(Ordering::Relaxed) && self.silence.is_asked() {
+            // It fails if the client has gone already.
+            let _ = socket2::SockRef::from(&self.stream).set_linger(Some(Duration::ZERO));
+        }
+    }
+}
+
 /// Serves a connection until it ends, or another one needs its room.
 pub(super) async fn serve(
     worker: Arc<Worker>,
@@ -35,20 +55,22 @@ pub(super) async fn serve(
     stop: CancellationToken,
 ) {
     let (connection, pace) = (Arc::new(connection), Pace::default());
+    let is_http_10 = AtomicBool::new(false);
     let serving = async {
         // Without it small answers wait for the client's acknowledgement; if it fails, they do.
         let _ = stream.set_nodelay(true);
         // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
         let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-        let mut stream = TcpStream::from_std(stream)?;
-        let opening = open(&worker, &mut stream, &pace);
+        let (stream, silence) = (TcpStream::from_std(stream)?, connection.silence(Side::Answer));
+        let mut socket = Abortive { stream, silence, is_http_10: &is_http_10 };
+        let opening = open(&worker, &mut socket.stream, &pace);
         let opening = Box::pin(tokio::time::timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
         match is_http2 {
             true => Box::pin(http2::serve(&worker, stream, &connection, &stop)).await?,
-            false => serve_http1(&worker, stream, &connection, &stop).await?,
+            false => serve_http1(&worker, stream, &connection, &is_http_10, &stop).await?,
         }
         Ok::<(), Box<dyn Error + Send + Sync>>(())
     };
@@ -89,6 +111,7 @@ async fn serve_http1(
     worker: &Arc<Worker>,
     stream: TimedStream<Transport<'_>>,
     connection: &Arc<Connection>,
+    is_http_10: &AtomicBool,
     stop: &CancellationToken,
 ) -> hyper::Result<()> {
     let mut builder = http1::Builder::new();
@@ -98,7 +121,8 @@ async fn serve_http1(
         .max_headers(worker.config.max_headers)
         .max_buf_size(worker.config.max_head);
     let (worker, asked) = (worker.clone(), connection.clone());
-    let service = service_fn(move |request| {
+    let service = service_fn(move |request: Request<_>| {
+        is_http_10.store(request.version() == Version::HTTP_10, Ordering::Relaxed);
         let (worker, busy) = (worker.clone(), asked.begin());
         async move {
             busy.give_way().await;

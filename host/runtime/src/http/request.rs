@@ -32,6 +32,9 @@ use wasmtime_wasi_http::WasiBody;
 /// The type of a stream of events, whose client asks again when it ends.
 const EVENTS: &[u8] = b"text/event-stream";
 
+/// When a request looks once more for a place among its module's connections.
+const SECOND_TRY: Duration = Duration::from_millis(250);
+
 /// Everything that one worker needs to answer requests.
 pub(super) struct Worker {
     pub(super) routes: Arc<Routes>,
@@ -77,14 +80,14 @@ impl Worker {
         request: Request<impl Incoming>,
         connection: &connections::Request,
     ) -> Response<WasiBody> {
-        let (grant, limit) = (site.module.grant(), self.config.timeout);
+        let grant = site.module.grant();
         if let Some(refusal) = forbidden(grant).or_else(|| self.refuse(&request)) {
             return refusal;
         }
         if let Some(folder) = site.module.files()
             && let Some(file) = files::answer(folder, &request).await
         {
-            return if connection.claim(grant, limit).await { file } else { self.full(grant) };
+            return if self.claim(grant, connection).await { file } else { self.full(grant) };
         }
         let (target, bodiless) = (request.uri().clone(), *request.method() == Method::HEAD);
         let (parts, body) = request.into_parts();
@@ -96,7 +99,7 @@ impl Worker {
             Some(named) => !batch::arrives(&**site.runtime.backend(), named).await,
             None => false,
         };
-        if !connection.claim(grant, limit).await {
+        if !self.claim(grant, connection).await {
             return self.full(grant);
         }
         let ((head, response), asker) = (oneshot::channel(), connection.connection().asker());
@@ -109,6 +112,15 @@ impl Worker {
             batch::forget(answer.headers_mut());
         }
         answer
+    }
+
+    /// Takes a place among a module's connections. Those that found none, if told so at once, would ask again at once and keep the
+    /// worker from the rest.
+    async fn claim(&self, grant: &Arc<ModuleGrant>, connection: &connections::Request) -> bool {
+        connection.claim(grant, self.config.timeout).await || {
+            Box::pin(sleep(SECOND_TRY)).await;
+            connection.claim(grant, self.config.timeout).await
+        }
     }
 
     /// The module has all connections that it may have.

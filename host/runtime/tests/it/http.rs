@@ -8,6 +8,7 @@ use crate::server::{Server, serve, serve_with};
 use numax_runtime::StartError;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 async fn web(node: &Node, name: &str) -> Server {
     serve(node, load(Guest::Web, name, OPEN)).await
@@ -382,6 +383,18 @@ async fn http_1_0_needs_no_host() {
     let mut client = Client::connect(server.addr()).await;
     client.send("GET /instance HTTP/1.1\r\n\r\n").await;
     assert_eq!(client.answer().await.unwrap().status(), 400);
+}
+
+#[tokio::test]
+async fn an_answer_of_http_1_0_that_breaks_off_does_not_look_whole() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Turns, "http-1-0-cut", OPEN)).await;
+    for (path, end) in [("/seq", None), ("/trap", Some(std::io::ErrorKind::ConnectionReset))] {
+        let mut client = tokio::net::TcpStream::connect(server.addr()).await.unwrap();
+        client.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();
+        let read = soon("its end", client.read_to_end(&mut Vec::new())).await;
+        assert_eq!(read.err().map(|error| error.kind()), end, "{path}");
+    }
 }
 
 #[tokio::test]

@@ -1,14 +1,20 @@
+use super::state::STALL;
 use super::*;
+use crate::grant::ModuleGrant;
+use std::task::{Context, Poll};
 
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
+fn grant() -> Arc<ModuleGrant> {
+    Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None))
+}
 
 #[tokio::test]
 async fn what_has_not_been_sent_keeps_a_connection_open() {
     let all = Connections::new(1);
     let connection = Arc::new(all.admit(HERE).await);
     let request = connection.begin();
-    let policy = numax_policy::Policy::default_denied();
-    assert!(request.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
+    assert!(request.claim(&grant(), Duration::MAX).await);
     drop(request);
     all.close_idle();
     let mut closed = std::pin::pin!(connection.closed());
@@ -42,8 +48,7 @@ async fn the_one_that_has_been_idle_longest_makes_room() {
     let all = Connections::new(2);
     let first = Arc::new(all.admit(HERE).await);
     let busy = first.begin();
-    let policy = numax_policy::Policy::default_denied();
-    assert!(busy.claim(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), Duration::MAX).await);
+    assert!(busy.claim(&grant(), Duration::MAX).await);
     let second = Arc::new(all.admit(HERE).await);
     let third = tokio::spawn({
         let all = all.clone();
@@ -86,7 +91,7 @@ async fn an_upload_that_moves_outlasts_streams_that_came_later() {
 async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests() {
     let all = Connections::new(10);
     let carrier = all.admit(HERE).await;
-    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let grant = grant();
     let [upload, stream] =
         [all.admit(HERE).await, carrier.room_for_stream().unwrap()].map(|it| Arc::new(it).begin());
     for request in [&upload, &stream] {
@@ -118,8 +123,7 @@ async fn a_large_client_does_not_end_the_streams_of_a_small_one() {
     }
     while all.has_room() {
         let request = Arc::new(all.admit(HERE).await).begin();
-        let grant = ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None);
-        assert!(request.claim(&Arc::new(grant), Duration::MAX).await);
+        assert!(request.claim(&grant(), Duration::MAX).await);
         large.push(request);
     }
     assert!(!large[0].connection().close_for_stream() && !upload.state.closing.load(Ordering::Relaxed));
@@ -129,7 +133,7 @@ async fn a_large_client_does_not_end_the_streams_of_a_small_one() {
 #[tokio::test]
 async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
     let all = Connections::new(100);
-    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let grant = grant();
     let mut large = Vec::new();
     for _ in 0..10 {
         large.push(Arc::new(all.admit(HERE).await).begin());
@@ -144,7 +148,7 @@ async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
 #[tokio::test]
 async fn a_browser_loses_no_connection_to_newcomers_for_having_streams() {
     let all = Connections::new(100);
-    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let grant = grant();
     let (browser, mut requests) = (all.admit(HERE).await, Vec::new());
     for _ in 0..20 {
         requests.push(Arc::new(browser.room_for_stream().unwrap()).begin());
@@ -194,7 +198,7 @@ async fn a_crowd_of_small_clients_waits_beyond_the_lobby() {
 #[tokio::test]
 async fn requests_without_an_instance_do_not_shield_those_with_one() {
     let all = Connections::new(100);
-    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let grant = grant();
     let mut requests = Vec::new();
     for _ in 0..3 {
         requests.push(Arc::new(all.admit(HERE).await).begin());
@@ -217,7 +221,7 @@ async fn requests_without_an_instance_do_not_shield_those_with_one() {
 #[tokio::test]
 async fn no_request_is_cut_for_a_newcomer_while_most_connections_are_idle() {
     let all = Connections::new(31);
-    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let grant = grant();
     let (mut office, mut idle) = (Vec::new(), Vec::new());
     for _ in 0..10 {
         office.push(Arc::new(all.admit(HERE).await).begin());
@@ -236,7 +240,7 @@ async fn no_request_is_cut_for_a_newcomer_while_most_connections_are_idle() {
 #[tokio::test]
 async fn an_idle_connection_of_a_large_client_stays_if_its_request_comes_first() {
     let (all, mut office) = (Connections::new(100), Vec::new());
-    let grant = Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+    let grant = grant();
     for _ in 0..20 {
         office.push(Arc::new(all.admit(HERE).await));
     }
@@ -250,8 +254,6 @@ async fn an_idle_connection_of_a_large_client_stays_if_its_request_comes_first()
 #[tokio::test]
 async fn one_client_that_fills_many_modules_leaves_connections_for_another() {
     let (all, mut large) = (Connections::new(1000), Vec::new());
-    let grant =
-        || Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
     let small = Arc::new(all.admit([127, 0, 0, 2].into()).await).begin();
     let first = grant();
     for grant in [first.clone(), grant(), grant(), grant(), grant(), grant()] {
@@ -270,4 +272,19 @@ async fn one_client_that_fills_many_modules_leaves_connections_for_another() {
     };
     let last = grant();
     assert!(tokio::join!(biased; small.claim(&last, Duration::MAX), leave).0);
+}
+
+#[tokio::test]
+async fn room_that_a_stream_has_made_is_not_taken_by_the_next_that_comes() {
+    let all = Connections::new(40);
+    let (small, large) = (all.admit([127, 0, 0, 2].into()).await, all.admit(HERE).await);
+    let mut streams: Vec<_> = std::iter::from_fn(|| large.room_for_stream()).collect();
+    large.state.idle.store(BUSY, Ordering::Relaxed);
+    let _own = small.room_for_stream().unwrap();
+    let come_back = async {
+        streams.retain(|stream| !stream.state.closing.load(Ordering::Relaxed));
+        large.room_for_stream()
+    };
+    let (admitted, back) = tokio::join!(biased; small.admit_stream(), come_back);
+    assert!(admitted.is_some() && back.is_none());
 }

@@ -1,0 +1,124 @@
+//! A request's place in its module's share of the connections.
+
+use super::state::{BUSY, SILENCE};
+use super::{Connection, RETRY};
+use crate::grant::ModuleGrant;
+use bytes::Bytes;
+use http_body::{Body, Frame, SizeHint};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use wasmtime_wasi_http::{Error, WasiBody};
+
+/// A request. Its connection is idle until it is there as far as a module needs it: one that only begins costs nobody his
+/// room.
+pub(in crate::http) struct Request {
+    pub(super) connection: Arc<Connection>,
+}
+
+impl Request {
+    /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, a request
+    /// of a far larger module makes room, or one of its own. False if none can.
+    pub(in crate::http) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
+        let Connection { all, state, .. } = &*self.connection;
+        if state.client.is_held_back(grant) {
+            return false;
+        }
+        // Room that other requests have made is theirs, at a stream's weight each.
+        let held = grant.held();
+        let mut kept = 2 * held.connection_heirs.count();
+        loop {
+            let kept = std::mem::take(&mut kept);
+            let has_room =
+                || all.quiet.has_room(held.connections.load(Ordering::Relaxed), kept + state.weight());
+            if (kept == 0 || has_room()) && all.quiet.take(&held.connections, state.weight()) {
+                break;
+            }
+            if !self.connection.asker().close_connection(grant) {
+                return false;
+            }
+            held.connection_heirs.wait(RETRY).await;
+        }
+        let time = u64::try_from(time.as_millis()).unwrap_or(BUSY);
+        let now = all.now();
+        state.claimed.store(now, Ordering::Relaxed);
+        state.endless.store(now.saturating_add(time), Ordering::Relaxed);
+        state.idle.store(BUSY, Ordering::Relaxed);
+        *state.grant() = Some(grant.clone());
+        state.client.requests.fetch_add(1, Ordering::Relaxed);
+        if let Some(carrier) = &state.carrier {
+            carrier.carried.fetch_add(1, Ordering::Relaxed);
+        }
+        true
+    }
+
+    /// Lets others go first if this connection has had an answer already: its client may have sent thousands in advance.
+    pub(in crate::http) async fn give_way(&self) {
+        let answered = &self.connection.state.answered;
+        if answered.load(Ordering::Relaxed) {
+            tokio::task::yield_now().await;
+        }
+        answered.store(true, Ordering::Relaxed);
+    }
+
+    /// The answer is a stream of events.
+    pub(in crate::http) fn has_events(&self) {
+        // Its client connects again by itself, so it gives way at any age.
+        let since = self.connection.all.now().saturating_sub(SILENCE);
+        self.connection.state.endless.store(since, Ordering::Relaxed);
+    }
+
+    pub(in crate::http) fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
+    /// The body of the answer, which ends the request.
+    pub(in crate::http) fn answer(self, body: WasiBody) -> Answer {
+        Answer { body, _request: self }
+    }
+}
+
+impl Drop for Request {
+    fn drop(&mut self) {
+        let Connection { all, state, .. } = &*self.connection;
+        if let Some(grant) = state.grant().take() {
+            state.client.requests.fetch_sub(1, Ordering::Relaxed);
+            all.quiet.give_back(&grant.held().connections, state.weight());
+            if let Some(carrier) = &state.carrier {
+                carrier.idle.store(all.now(), Ordering::Relaxed);
+                carrier.carried.fetch_sub(1, Ordering::Relaxed);
+            }
+        }
+        state.claimed.store(BUSY, Ordering::Relaxed);
+        state.endless.store(BUSY, Ordering::Relaxed);
+        state.over.store(true, Ordering::Relaxed);
+    }
+}
+
+/// See [`Request::answer`].
+pub(in crate::http) struct Answer {
+    body: WasiBody,
+    _request: Request,
+}
+
+impl Body for Answer {
+    type Data = Bytes;
+    type Error = Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        Pin::new(&mut self.body).poll_frame(cx)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

@@ -1,0 +1,132 @@
+//! What is known of an open connection or stream: enough to judge whether it gives way.
+
+use super::client::Client;
+use crate::grant::ModuleGrant;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::{Notify, Semaphore};
+
+/// Stands for the time since when a connection is idle while it is not.
+pub(super) const BUSY: u64 = u64::MAX;
+
+/// How long a request may have waited for its client, or have been endless, in milliseconds, before it gives way
+/// to those that need its room.
+pub(super) const SILENCE: u64 = 2000;
+
+/// The same for a stream that takes nothing of its answer while its module has no room: it costs its client a dozen bytes.
+pub(super) const STALL: u64 = 200;
+
+pub(super) struct State {
+    pub(super) client: Arc<Client>,
+    /// Milliseconds from the server's start to its own.
+    pub(super) opened: u64,
+    /// Milliseconds from the server's start to when it became idle, or [`BUSY`].
+    pub(super) idle: AtomicU64,
+    /// The same for when it began to wait for its client: for more of his request, and for him to take more of his answer.
+    pub(super) waits: [AtomicU64; 2],
+    /// The same for when its answer counts as endless: a stream of events at once, any other after its time.
+    pub(super) endless: AtomicU64,
+    /// The same for when a module took its request.
+    pub(super) claimed: AtomicU64,
+    /// It has a request whose answer has not all been sent.
+    pub(super) asked: AtomicBool,
+    /// Its answer is over, but for what has not been sent yet.
+    pub(super) over: AtomicBool,
+    /// It has been given an answer in this poll of its task.
+    pub(super) answered: AtomicBool,
+    /// Whose request it has.
+    pub(super) grant: Mutex<Option<Arc<ModuleGrant>>>,
+    /// Guests that run for it.
+    pub(super) guests: AtomicUsize,
+    /// A guest has had its request, so what waits of the answer counts as the module's memory.
+    pub(super) had_guest: AtomicBool,
+    /// Of a stream, its connection.
+    pub(super) carrier: Option<Arc<State>>,
+    /// It has some of the room that all compete for.
+    pub(super) has_room: bool,
+    /// Its own room, which one of its streams may have when there is no other.
+    pub(super) own: Arc<Semaphore>,
+    /// Its streams that count in a module's share. Only those keep it from being idle.
+    pub(super) carried: AtomicU64,
+    /// Bytes of answers that it has sent as a stream, or its streams have.
+    pub(super) sent: AtomicUsize,
+    /// It was told to close, so the next who needs room chooses another.
+    pub(super) closing: AtomicBool,
+    /// It has to, whatever it is doing: its client has too much.
+    pub(super) evicted: AtomicBool,
+    pub(super) close: Notify,
+}
+
+impl State {
+    /// Since when nothing has happened that would keep it open; [`BUSY`] if something does.
+    pub(super) fn idle_since(&self, now: u64) -> u64 {
+        let silent = self.waits.iter().map(|since| long(since, SILENCE, now)).min().unwrap_or(BUSY);
+        match self.carried.load(Ordering::Relaxed) {
+            0 => self.idle.load(Ordering::Relaxed).min(silent),
+            _ => silent,
+        }
+    }
+
+    /// Connections that its request keeps busy.
+    pub(super) fn weight(&self) -> u64 {
+        1 + u64::from(self.carrier.is_some())
+    }
+
+    /// Since when its answer has been endless.
+    pub(super) fn endless_since(&self, now: u64) -> u64 {
+        long(&self.endless, SILENCE, now)
+    }
+
+    /// Since when it is a stream that has taken nothing at all of its answer.
+    pub(super) fn stalled_since(&self, now: u64) -> u64 {
+        let [_, answer] = &self.waits;
+        let is_stalled = self.carrier.is_some() && self.sent.load(Ordering::Relaxed) == 0;
+        if is_stalled { long(answer, STALL, now) } else { BUSY }
+    }
+
+    /// Whether it counts in a module's share of the connections. A guest that goes on after its answer does not.
+    pub(super) fn is_claimed(&self) -> bool {
+        self.claimed.load(Ordering::Relaxed) != BUSY
+    }
+
+    /// Whether a guest has its request, and waits for more of the body.
+    pub(super) fn uploads(&self) -> bool {
+        let [request, _] = &self.waits;
+        request.load(Ordering::Relaxed) != BUSY && self.is_claimed()
+    }
+
+    /// For how long it has uploaded, if that is long; else [`BUSY`]. So the youngest goes first, and the others get to their end.
+    pub(super) fn uploads_for(&self, now: u64) -> u64 {
+        let since = long(&self.claimed, SILENCE, now);
+        if self.uploads() && since != BUSY { now.saturating_sub(since) } else { BUSY }
+    }
+
+    /// Whether it ends for a client, whatever it is doing.
+    pub(super) fn gives_way_to(&self, client: &Client) -> bool {
+        self.client.outweighs(client)
+            && (self.carried.load(Ordering::Relaxed) == 0 || self.client.has_far_more_sockets(client))
+    }
+
+    pub(super) fn has_guest(&self) -> bool {
+        self.guests.load(Ordering::Relaxed) > 0
+    }
+
+    /// Whether its guest has ended, and may have left an answer that takes memory.
+    pub(super) fn has_leftovers(&self) -> bool {
+        !self.has_guest() && self.had_guest.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_of(&self, grant: &Arc<ModuleGrant>) -> bool {
+        self.grant().as_ref().is_some_and(|of| of.is_of(grant))
+    }
+
+    pub(super) fn grant(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {
+        self.grant.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Since when, if that is so long ago; else [`BUSY`].
+fn long(since: &AtomicU64, time: u64, now: u64) -> u64 {
+    let since = since.load(Ordering::Relaxed);
+    if since.saturating_add(time) <= now { since } else { BUSY }
+}
