@@ -173,7 +173,7 @@ pub enum KvError {
         /// The engine's directory.
         path: String,
     },
-    /// See [`Generations::save`](crate::Generations::save).
+    /// See [`Generations::save_instead`](crate::Generations::save_instead).
     #[error("the disk has no room for a checkpoint; free as much as the rows take")]
     NoCheckpoint,
     /// The operating system refused, or the disk is full in spite of what is kept free.

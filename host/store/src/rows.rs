@@ -9,10 +9,8 @@ use crate::kv::{KvBackend, KvError, KvRead, Table, WriteBatch, scan_goes_on};
 
 /// Rows read at once.
 const STEP: usize = 1024;
-/// Bytes that are written in one batch.
+/// Bytes that are written in one batch, and synced: until then engines keep what they have replaced, and want twice as much room.
 const BATCH_BYTES: usize = 4 << 20;
-/// Bytes after which they are synced: until then engines keep what they have replaced.
-const SYNC_BYTES: usize = 256 << 20;
 
 /// Rows and a digest of each table. Equal for engines that hold the same rows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,13 +54,12 @@ pub struct Filler<'a> {
     engine: &'a dyn KvBackend,
     batch: WriteBatch,
     bytes: usize,
-    unsynced: usize,
 }
 
 impl<'a> Filler<'a> {
     /// Of this engine.
     pub fn new(engine: &'a dyn KvBackend) -> Self {
-        Self { engine, batch: WriteBatch::new(), bytes: 0, unsynced: 0 }
+        Self { engine, batch: WriteBatch::new(), bytes: 0 }
     }
 
     /// Takes a row, and writes those that have gathered.
@@ -73,11 +70,8 @@ impl<'a> Filler<'a> {
         self.bytes += key.len() + value.len();
         self.batch.put(table, key, value);
         if self.bytes >= BATCH_BYTES {
-            self.unsynced += std::mem::take(&mut self.bytes);
+            self.bytes = 0;
             self.engine.commit(std::mem::take(&mut self.batch))?;
-        }
-        if self.unsynced >= SYNC_BYTES {
-            self.unsynced = 0;
             self.engine.sync()?;
         }
         Ok(())

@@ -248,6 +248,8 @@ impl Machine {
         effects.job = self.core.tidy(now).map(Job::Save);
         self.unflushed =
             self.core.lag_bytes() > 0 || self.core.unflushed_rows() > 0 || self.core.waits_for_engine();
+        let look = self.core.saved.next_look(now).and_then(|at| self.flush.by(at));
+        effects.times.extend(look.map(|at| (Task::Flush, at)));
     }
 
     fn is_unsynced(&self) -> bool {

@@ -4,8 +4,8 @@
 //! checkpoint: from it and the log after it rows can be rebuilt. Rows that never were in the log, those of a state
 //! transfer or a snapshot, get one at once.
 //!
-//! Where not even one copy fits on the disk, the rows are only verified. A log that waited for room would take the last of it, and
-//! nothing could be written or removed ever again.
+//! Where a second try finds no room for the copy either, the last checkpoint goes first; and where not even one fits, the rows are only
+//! verified. A log that waited for room would take the last of it, and nothing could be written or removed ever again.
 
 use std::sync::{
     Arc, Mutex, PoisonError,
@@ -40,6 +40,8 @@ pub(super) struct Saved {
     begun: Option<u64>,
     /// That of rows which were verified, and of which no copy has fitted.
     verified: Option<u64>,
+    /// The last one has not fitted, and is still wanted.
+    is_overdue: bool,
     /// The log grows into the room of the next one.
     is_crowded: bool,
     /// No copy begins before this time.
@@ -53,6 +55,11 @@ impl Saved {
     pub(super) fn forget(&mut self) {
         (self.position, self.looked, self.rests) = (None, true, 0);
         (self.begun, self.verified) = (None, None);
+    }
+
+    /// When to look again whether a checkpoint fits, also if nothing is written.
+    pub(super) fn next_look(&self, now_ms: u64) -> Option<u64> {
+        (self.is_overdue || self.verified.is_some()).then_some(now_ms.saturating_add(RETRY_MS))
     }
 
     /// Rows for a long read, which must not keep the datastore from closing.
@@ -100,6 +107,8 @@ pub struct SaveJob {
     rows: Arc<dyn KvRead>,
     /// Where to report lost rows; none for a planted bug.
     checked: Option<Arc<Mutex<Checked>>>,
+    /// The last checkpoint may make room for it.
+    instead: bool,
 }
 
 impl SaveJob {
@@ -113,10 +122,14 @@ impl SaveJob {
             // Restored rows that were not flushed yet: opening a copy of them would restart the log.
             return Err(KvError::Closed);
         }
-        let Some(checked) = &self.checked else { return self.generations.save(&*self.rows) };
+        let save = || match self.instead {
+            true => self.generations.save_instead(&*self.rows),
+            false => self.generations.save(&*self.rows),
+        };
+        let Some(checked) = &self.checked else { return save() };
         let saved = sum::of_all(&*self.rows).and_then(|sum| match sum == notes.sum {
             // This reads node-local rows too, which are in no checksum.
-            true => self.generations.save(&*self.rows),
+            true => save(),
             false => Err(KvError::Corrupt { detail: ROWS_LOST.to_string() }),
         });
         if matches!(saved, Err(KvError::Corrupt { .. })) {
@@ -145,14 +158,12 @@ impl Core {
             tracing::warn!(%error, "a state transfer cannot be started");
         }
         let bytes = self.log.bytes();
-        // A log that has taken the room of the next checkpoint could never be trimmed again. It gets half of what that leaves, and
-        // the rest is for what is written during the checkpoint.
-        let is_plain = bytes <= self.config.segment_bytes && self.saved.verified.is_none();
-        let room = if is_plain { u64::MAX } else { self.generations.room_for_log(bytes) };
+        let (room, copy_fits) = self.room();
         self.saved.is_crowded = bytes.saturating_sub(self.config.segment_bytes) > room / 2;
         self.note_crowding();
         let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
-        if self.is_broken() || is_short && !self.saved.is_crowded && !self.lacks_checkpoint(room) {
+        if self.is_broken() || is_short && !self.saved.is_crowded && !self.lacks_checkpoint(copy_fits) {
+            self.saved.is_overdue = false;
             return None;
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
@@ -184,7 +195,9 @@ impl Core {
         }
         let is_enough = self.log.bytes() <= budget.saturating_add(self.config.segment_bytes)
             || self.saved.position.max(self.saved.verified) >= Some(self.log.end());
-        if is_enough && !self.lacks_checkpoint(room) || self.saved.saving || now_ms < self.saved.rests {
+        let is_wanted = !is_enough || self.lacks_checkpoint(copy_fits);
+        self.saved.is_overdue &= is_wanted;
+        if !is_wanted || self.saved.saving || now_ms < self.saved.rests {
             return None;
         }
         let rows = self.now.shared.engine().view();
@@ -193,13 +206,25 @@ impl Core {
         self.saved.begun = Some(self.flushed.included);
         let rows = self.saved.until_closed(rows);
         let checked = (!self.config.has_bug(Planted::Unchecked)).then(|| self.giving.checked.clone());
-        Some(SaveJob { generations: self.generations.clone(), rows, checked })
+        let instead = self.saved.is_overdue || self.saved.verified.is_some();
+        Some(SaveJob { generations: self.generations.clone(), rows, checked, instead })
     }
 
-    /// Whether rows cannot be rebuilt, and a checkpoint may fit where the log has so much room.
-    fn lacks_checkpoint(&self, room: u64) -> bool {
+    /// Bytes that the disk has for the log, of which it keeps half: the rest is for what is written during a checkpoint. And whether a
+    /// copy of the rows fits now. The log leaves that its room, unless it would have so little that rows were copied all the time.
+    fn room(&self) -> (u64, bool) {
+        if self.log.bytes() <= self.config.segment_bytes && self.saved.verified.is_none() {
+            return (u64::MAX, true);
+        }
+        let (spare, rows) = (self.generations.spare(), self.now.shared.engine().disk_bytes());
+        let all = spare.saturating_add(self.log.bytes());
+        (all.saturating_sub(rows).max(all / 4), rows <= spare)
+    }
+
+    /// Whether rows cannot be rebuilt, and it is worth a try.
+    fn lacks_checkpoint(&self, copy_fits: bool) -> bool {
         let has_everything = self.log.first() == 0 && self.now.unlogged.is_empty();
-        self.saved.position.is_none() && !has_everything && (room > 0 || self.saved.verified.is_none())
+        self.saved.position.is_none() && !has_everything && (copy_fits || self.saved.verified.is_none())
     }
 
     /// Sets [`Reader::is_crowded`](crate::Reader::is_crowded).
@@ -212,14 +237,13 @@ impl Core {
     /// Records the outcome of a copy.
     pub fn finish_save(&mut self, result: Result<(), KvError>) {
         self.saved.saving = false;
+        self.saved.is_overdue = matches!(result, Err(KvError::Low { .. }));
         match result {
             // The rows may have been replaced meanwhile: check again whether the log continues from the checkpoint.
             Ok(()) => (self.saved.looked, self.saved.verified) = (false, None),
             Err(KvError::Closed) => {}
             Err(error @ KvError::NoCheckpoint) => {
-                tracing::warn!(
-                    "{error}. Until then modules write slowly, and damaged rows can come only from peers"
-                );
+                tracing::warn!("{error}. Until then damaged rows can come only from peers or a snapshot");
                 (self.saved.position, self.saved.verified) = (None, self.saved.begun);
             }
             Err(error) => {

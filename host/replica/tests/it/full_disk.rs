@@ -1,16 +1,19 @@
 //! A datastore on a disk that is really full: it is read and sent from, takes no writes, loses nothing, and goes on by
 //! itself once there is space.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
-use numax_replica::{CommitError, Draft, Engine, Health, OpenError, Replica, ReplicaConfig, Trouble};
-use numax_store::{FaultPlan, Survives};
+use numax_replica::{
+    CommitError, Core, Draft, Engine, Health, OpenError, Replica, ReplicaConfig, Request, Response, Trouble,
+    core::machine::{Event, Machine, Task},
+};
+use numax_store::{FaultPlan, FsDisk, FsGenerations, Reserve, Room, Survives};
 use tempfile::TempDir;
 
 use crate::{
-    common::{Node, key},
+    common::{NOW, Node, key},
     small_disk::SmallDisk,
 };
 
@@ -198,30 +201,82 @@ fn closed_segments_take_no_more_room_than_they_need() {
     run(replica.shutdown()).unwrap();
 }
 
-#[test]
-fn rows_of_which_no_copy_fits_are_written_on_and_get_one_when_it_does() {
-    let Some(disk) = SmallDisk::new(256) else { return };
-    let dir = disk.path().join("data");
-    let has_checkpoint = || std::fs::read_to_string(dir.join("rows/CURRENT")).unwrap().contains("saved");
-    let (mut written, rows) = (0, 1_500);
-    // A node rests after a checkpoint that did not fit, but not after its start.
-    let mut run_node = |writes: u32, until: &dyn Fn() -> bool| {
-        let replica = Replica::open(config(&dir, Engine::default())).unwrap();
-        for n in written..written + writes {
-            soon(|| write(&replica, n % rows));
+/// A machine on a real disk, under a clock of the test's.
+struct Stepped {
+    machine: Machine,
+    now: u64,
+    due: Vec<(Task, u64)>,
+    disk: SmallDisk,
+    /// Another program leaves room for writes, and none for a copy of the rows.
+    is_tight: bool,
+}
+
+impl Stepped {
+    fn step(&mut self, event: Event) -> Vec<Result<Response, CommitError>> {
+        let effects = self.machine.step(self.now, event);
+        self.due.extend(effects.times);
+        if let Some(job) = effects.job {
+            self.step(Event::Done(job.run()));
         }
-        written += writes;
-        soon(|| until().then_some(()).ok_or("it is not tidy"));
-        assert_eq!(draft(&replica).counter_value(&key("n")).unwrap(), u64::from(written));
-        run(replica.shutdown()).unwrap();
-    };
-    run_node(rows, &|| true);
+        effects.results
+    }
+
+    /// Lets time pass, in which only what the machine has planned happens.
+    fn pass(&mut self, seconds: u64) {
+        self.disk.free();
+        if self.is_tight {
+            self.disk.fill(30 * MIB);
+        }
+        let end = self.now + 1000 * seconds;
+        while let Some(next) = (0..self.due.len()).min_by_key(|at| self.due[*at].1)
+            && self.due[next].1 <= end
+        {
+            let (task, at) = self.due.swap_remove(next);
+            self.now = self.now.max(at);
+            self.step(Event::Begin(task));
+        }
+        self.now = end;
+    }
+
+    fn write(&mut self, rows: u32) {
+        for n in 0..rows {
+            let mut draft = Draft::new(self.machine.core.reader(), 1);
+            draft.load_inline(true);
+            draft.register_set(&key(&format!("r{n}")), value(n)).unwrap();
+            let requests = vec![Request::Commit(draft.take())];
+            self.step(Event::Requests { requests, unix_ms: NOW }).remove(0).unwrap();
+            if n % 100 == 0 {
+                self.pass(1);
+            }
+        }
+        self.pass(3);
+    }
+}
+
+#[test]
+fn a_checkpoint_gives_way_only_to_a_lasting_lack_of_room_and_is_back_when_that_ends() {
+    let Some(disk) = SmallDisk::new(256) else { return };
+    let dir = &disk.path().to_owned();
+    let room = Arc::new(Room::watch(dir, Reserve::default()));
+    let rows = FsGenerations::open(&dir.join("rows"), Engine::default(), Some(room.clone())).unwrap();
+    let (log, config) = (FsDisk::within(dir, room).unwrap(), config(dir, Engine::default()).core);
+    let core = Core::open(config, Arc::new(log), Arc::new(rows), NOW).unwrap();
+    let mut node = Stepped { machine: Machine::new(core), now: 0, due: Vec::new(), disk, is_tight: false };
+    let has_checkpoint = || std::fs::read_to_string(dir.join("rows/CURRENT")).unwrap().contains("saved");
     let segments = || std::fs::read_dir(dir.join("log")).unwrap().count();
-    assert!(segments() > 10);
-    disk.fill(24 * MIB);
-    run_node(1, &|| segments() < 4);
-    assert!(!has_checkpoint());
-    run_node(200, &|| true);
-    disk.free();
-    run_node(1, &has_checkpoint);
+    node.write(800);
+    node.is_tight = true;
+    node.write(100);
+    assert!(segments() > 8, "nothing is given up at once");
+    node.pass(200);
+    assert!(!has_checkpoint() && segments() < 5, "{} segments", segments());
+    for _ in 0..2 {
+        node.is_tight = false;
+        node.pass(200);
+        node.is_tight = true;
+        node.write(600);
+        assert!(has_checkpoint() && segments() >= 5, "{} segments", segments());
+    }
+    node.pass(200);
+    assert!(has_checkpoint() && segments() < 5, "the last one makes room for the next");
 }

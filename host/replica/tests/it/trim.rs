@@ -198,7 +198,7 @@ fn few_large_rows_are_rebuilt_in_bounded_memory() {
     assert_eq!(rebuilt.hash(), node.hash());
 }
 
-/// Rows on a disk that has room for so much of a log.
+/// Rows on a disk that has so many bytes to spare.
 struct Tight(MemGenerations, u64);
 
 impl Generations for Tight {
@@ -230,7 +230,7 @@ impl Generations for Tight {
         self.0.save(view)
     }
 
-    fn room_for_log(&self, _: u64) -> u64 {
+    fn spare(&self) -> u64 {
         self.1
     }
 }
@@ -238,7 +238,7 @@ impl Generations for Tight {
 #[test]
 fn a_log_within_its_budget_leaves_room_for_the_checkpoint_and_says_when_it_is_short() {
     let mut node = Node::with(CoreConfig { segment_bytes: 2_000, ..config(1, Durability::Fsync) });
-    let rows = Arc::new(Tight(node.rows.clone(), 20_000));
+    let rows = Arc::new(Tight(node.rows.clone(), 8_000));
     node.core = Core::open(node.config.clone(), Arc::new(node.disk.clone()), rows, NOW).unwrap();
     write(&mut node, 500);
     assert!(log_bytes(&node) < 16_000, "{} bytes", log_bytes(&node));

@@ -15,7 +15,7 @@ use crate::{
     engine::{Engine, Home, open_in, sync_dir},
     kv::{KvBackend, KvError, KvRead, Table},
     mem::MemBackend,
-    room::Room,
+    room::{Low, Room},
     rows::{copy_rows, for_each_row},
 };
 
@@ -456,35 +456,34 @@ impl Generations for FsGenerations {
         Ok(Some(open_at(&self.dir, number, engine, None)?.engine))
     }
 
-    fn room_for_log(&self, bytes: u64) -> u64 {
-        let spare = self.room.as_ref().and_then(|room| room.spare());
-        spare
-            .map_or(u64::MAX, |spare| spare.saturating_add(bytes).saturating_sub(self.current().disk_bytes()))
+    fn spare(&self) -> u64 {
+        self.room.as_ref().and_then(|room| room.spare()).unwrap_or(u64::MAX)
     }
 
     fn save(&self, view: &dyn KvRead) -> Result<(), KvError> {
-        // A copy that cannot fit would only take the room of new batches.
-        let fits =
-            |bytes| self.room.as_ref().and_then(|room| room.spare()).is_none_or(|spare| bytes <= spare);
-        let files = self.current().disk_bytes();
-        if !fits(files) {
-            // It has no free pages, so it can be far smaller.
-            let bytes = files.min(bytes_of_copy(view)?);
-            if !fits(bytes) {
-                self.name_saved(None)?;
-            }
-            if !fits(bytes) {
-                return Err(KvError::NoCheckpoint);
-            }
+        // A copy that cannot fit would only take the room of new batches. It has no free pages, so it can be far smaller.
+        let mut kept = self.current().disk_bytes();
+        if kept > self.spare() {
+            kept = kept.min(bytes_of_copy(view)?);
         }
-        match self.fill(self.engine, &|engine| copy_rows(view, engine)) {
-            Ok((number, _copy)) => self.name_saved(Some((number, self.engine))),
-            Err(KvError::Low { .. }) => {
-                bytes_of_copy(view)?;
-                self.name_saved(None).and(Err(KvError::NoCheckpoint))
-            }
-            Err(error) => Err(error),
+        let free = self.spare();
+        if kept > free {
+            return Err(KvError::Low { low: Low { free, kept }, path: self.dir.display().to_string() });
         }
+        let (number, _copy) = self.fill(self.engine, &|engine| copy_rows(view, engine))?;
+        self.name_saved(Some((number, self.engine)))
+    }
+
+    fn save_instead(&self, view: &dyn KvRead) -> Result<(), KvError> {
+        match self.save(view) {
+            Err(KvError::Low { .. }) => bytes_of_copy(view)?,
+            saved => return saved,
+        };
+        if self.lock().named.saved.is_none() {
+            return Err(KvError::NoCheckpoint);
+        }
+        self.name_saved(None)?;
+        self.save_instead(view)
     }
 }
 

@@ -53,14 +53,22 @@ pub trait Generations: Send + Sync {
     fn saved(&self) -> Result<Option<Arc<dyn KvRead>>, KvError>;
 
     /// Copies all rows of a view as the new checkpoint, synced: from it and the log after it damaged rows can be
-    /// rebuilt. Takes long. Where the disk has no room for two, the last one goes first, once all rows have been read.
+    /// rebuilt. Takes long.
+    ///
+    /// # Errors
+    /// Those of both engines, [`KvError::Low`] if it does not fit: the last copy is there as it was.
+    fn save(&self, view: &dyn KvRead) -> Result<(), KvError>;
+
+    /// The same, but if it does not fit beside the last one, that goes first, once all rows have been read.
     ///
     /// # Errors
     /// Those of both engines. [`KvError::NoCheckpoint`]: all rows were read, not even one copy fits, and there is none now.
-    fn save(&self, view: &dyn KvRead) -> Result<(), KvError>;
+    fn save_instead(&self, view: &dyn KvRead) -> Result<(), KvError> {
+        self.save(view)
+    }
 
-    /// Bytes that a log of so many may have in all, if the next checkpoint is to fit beside it.
-    fn room_for_log(&self, _bytes: u64) -> u64 {
+    /// Bytes of the disk that are free beyond its reserve.
+    fn spare(&self) -> u64 {
         u64::MAX
     }
 

@@ -303,14 +303,14 @@ impl Connection {
         self.all.enter(self.state.client.clone(), Some(room), Some(self.state.clone()))
     }
 
-    /// The same, also if room can be made soon. Only a stream that has made some queues for it: thousands would stand before the next
-    /// connection, and without the queue whoever has lost the room would be back first.
+    /// The same for a stream for which something [was closed](Self::close_for_stream). Only these queue for room: thousands would stand
+    /// before the next connection, and without the queue whoever has lost the room would be back first.
     pub(super) async fn admit_stream(&self) -> Option<Connection> {
-        for _ in 0..ATTEMPTS {
+        for attempt in 0..ATTEMPTS {
             if let Some(room) = self.room_for_stream() {
                 return Some(room);
             }
-            if !self.close_for_stream() {
+            if attempt > 0 && !self.close_for_stream() {
                 break;
             }
             if let Ok(Ok(room)) = tokio::time::timeout(LEAVING, self.all.room.clone().acquire_owned()).await {

@@ -281,6 +281,7 @@ async fn room_that_a_stream_has_made_is_not_taken_by_the_next_that_comes() {
     let mut streams: Vec<_> = std::iter::from_fn(|| large.room_for_stream()).collect();
     large.state.idle.store(BUSY, Ordering::Relaxed);
     let _own = small.room_for_stream().unwrap();
+    assert!(small.close_for_stream());
     let come_back = async {
         streams.retain(|stream| !stream.state.closing.load(Ordering::Relaxed));
         large.room_for_stream()
