@@ -1,6 +1,6 @@
 //! The state of a text as a set of items and deletions, in normal form.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Clocks, Item, merge,
@@ -37,7 +37,7 @@ impl State {
                 state.items.insert(client, items);
             }
         }
-        state.drop_deleted(None);
+        state.drop_deleted(state.deletes.keys().copied().collect());
         state
     }
 
@@ -48,23 +48,21 @@ impl State {
 
     /// Adds everything that `other` knows: the union, whatever the order.
     pub fn merge(&mut self, other: Self) {
-        let clients: Vec<u64> = other.items.keys().chain(other.deletes.keys()).copied().collect();
+        let clients = other.items.keys().chain(other.deletes.keys()).copied().collect();
         ranges::add(&mut self.deletes, other.deletes);
         for (client, items) in other.items {
             let own = self.items.entry(client).or_default();
             let old = std::mem::take(own);
             *own = merge::union(client, old, items);
         }
-        self.drop_deleted(Some(&clients));
+        self.drop_deleted(clients);
     }
 
-    /// Forgets the content of deleted units, of some clients or all.
-    fn drop_deleted(&mut self, clients: Option<&[u64]>) {
-        for (client, items) in &mut self.items {
-            if clients.is_none_or(|clients| clients.contains(client))
-                && let Some(deleted) = self.deletes.get(client)
-            {
-                *items = merge::without(*client, std::mem::take(items), deleted);
+    /// Forgets the content of these clients' deleted units.
+    fn drop_deleted(&mut self, clients: BTreeSet<u64>) {
+        for client in clients {
+            if let (Some(items), Some(deleted)) = (self.items.get_mut(&client), self.deletes.get(&client)) {
+                *items = merge::without(client, std::mem::take(items), deleted);
             }
         }
     }
