@@ -82,6 +82,16 @@ pub struct Ingested {
     pub malformed: usize,
 }
 
+impl std::ops::AddAssign for Ingested {
+    fn add_assign(&mut self, more: Self) {
+        self.applied += more.applied;
+        self.duplicates += more.duplicates;
+        self.pending += more.pending;
+        self.rejected += more.rejected;
+        self.malformed += more.malformed;
+    }
+}
+
 /// Batches of a node's log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogPage {

@@ -95,7 +95,7 @@ pub struct Quotas {
     pub ops_per_sec: Option<u64>,
     /// Bytes of written keys and values a second, over all instances of the module on this node.
     pub bytes_written_per_sec: Option<u64>,
-    /// MiB under the keys that the module may write, whoever has written them. Without it, a tenth of the datastore's disk.
+    /// MiB under the keys that the module may write, whoever has written them. Without it, up to a tenth of the datastore's disk.
     pub storage_max_mb: Option<u64>,
 }
 

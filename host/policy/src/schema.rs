@@ -81,7 +81,7 @@ pub fn schema() -> Value {
         ("bytes_written_per_sec", number("Bytes written a second, over all instances on a node")),
         (
             "storage_max_mb",
-            number("MiB under the keys that the module may write; without it a tenth of the disk"),
+            number("MiB under the keys that the module may write; without it up to a tenth of the disk"),
         ),
     ];
     let root = [

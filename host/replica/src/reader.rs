@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use numax_crdt::{NodeId, Origin, VersionVector};
+use numax_crdt::{NodeId, Origin, Range, VersionVector};
 
 use crate::rows::{
+    name,
     shared::Shared,
     stored::{Keys, stored},
 };
@@ -48,12 +49,23 @@ impl Reader {
         self.shared.advertised().clone()
     }
 
-    /// Bytes of the rows under these keys, with their names; they are counted until there are `enough`. Blocks.
+    /// Bytes of the rows under these keys, with their names, of which long ones [count more](numax_store::footprint); they are counted until there are `enough`. Blocks.
     ///
     /// # Errors
     /// When storage cannot be read.
     pub fn stored(&self, keys: &[Keys], enough: u64) -> Result<u64, numax_store::KvError> {
-        stored(&self.shared, keys, enough)
+        stored(&self.shared, keys.iter().flat_map(Keys::ranges).collect(), enough)
+    }
+
+    /// The same of all rows.
+    ///
+    /// # Errors
+    /// When storage cannot be read.
+    pub fn stored_in_all(&self, enough: u64) -> Result<u64, numax_store::KvError> {
+        let range = |from, to| Range { from, to: Some(to), back: false };
+        let tables =
+            vec![range(name::first_row(), name::end_of_rows()), range(name::end_of_rows(), name::end())];
+        stored(&self.shared, tables, enough)
     }
 
     /// Bytes of the engine's files, which have all rows but the latest. Blocks.

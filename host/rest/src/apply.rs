@@ -33,12 +33,15 @@ impl Applier {
 
     fn apply(&mut self, core: &mut Core) -> Result<(), OpenError> {
         self.bytes = 0;
-        let batches = std::mem::take(&mut self.waiting);
-        let outcome = core.run_group(vec![Request::Peer(Ask::Ingest(batches))], now_ms());
-        for result in outcome.results {
-            if let Response::Told(Told::Ingested(done)) =
-                result.map_err(|error| failed("applying the log", &error))?
-            {
+        while !self.waiting.is_empty() {
+            let batches = std::mem::take(&mut self.waiting);
+            for result in core.run_group(vec![Request::Peer(Ask::Ingest(batches))], now_ms()).results {
+                let done;
+                (done, self.waiting) = match result.map_err(|error| failed("applying the log", &error))? {
+                    Response::Told(Told::Ingested(done)) => (done, Vec::new()),
+                    Response::Partly(done, rest) => (done, rest),
+                    _ => continue,
+                };
                 self.applied += done.applied as u64;
                 self.duplicates += done.duplicates as u64;
             }

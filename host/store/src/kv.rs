@@ -77,6 +77,16 @@ impl WriteBatch {
         self.writes.iter().map(size).sum()
     }
 
+    /// The [`footprint`] of all rows.
+    pub(crate) fn footprint(&self) -> usize {
+        self.writes
+            .iter()
+            .map(|(_, key, value)| {
+                value.as_ref().map_or(key.len(), |value| footprint(key.len(), value.len()))
+            })
+            .sum()
+    }
+
     /// Whether every row is within [`MAX_ROW`]. Engines call this first.
     ///
     /// # Errors
@@ -92,6 +102,14 @@ impl WriteBatch {
 /// Bytes of a write's key and value.
 fn size((_, key, value): &(Table, Bytes, Option<Bytes>)) -> usize {
     key.len() + value.as_ref().map_or(0, Bytes::len)
+}
+
+/// What a row counts as on a disk, of which an engine may take twice as much. A long key stands in the inner pages of a tree too,
+/// and few of them fit one.
+#[must_use]
+pub fn footprint(key: usize, value: usize) -> usize {
+    const LONG_KEY: usize = 512;
+    value + if key > LONG_KEY { 4 * key } else { key }
 }
 
 /// Bytes of values after which a scan may stop: a thousand rows can be a gibibyte.

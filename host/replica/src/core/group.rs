@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use numax_crdt::{Ask, Dot, HlcClock, Key, Kind, Told};
+use numax_crdt::{Ask, Dot, HlcClock, Ingested, Key, Kind, Told};
 
 use super::{CommitTicket, Core};
 use crate::{
@@ -15,6 +15,9 @@ use crate::{
     planted::Planted,
     texts::Holds,
 };
+
+/// Bytes of rows after which a group reads no more than it was told it would: all writers wait for it, and it holds them in memory.
+pub(super) const GROUP_READS: usize = 16 << 20;
 
 /// Something for the committer to do.
 #[derive(Debug, Clone)]
@@ -49,6 +52,8 @@ pub enum Response {
     Compared(bool, CommitTicket),
     /// The answer to the protocol.
     Told(Told),
+    /// Batches of a peer have changed so much that these are left for another group.
+    Partly(Ingested, Vec<Bytes>),
 }
 
 /// The outcome of a group.
@@ -70,6 +75,8 @@ pub(super) struct Group {
     pub holds: Vec<Holds>,
     /// Around the records with node-local writes.
     pub local: Option<(u64, u64)>,
+    /// Bytes of rows that were read for batches of peers.
+    pub read_for_peers: usize,
 }
 
 /// A group before a request.
@@ -105,8 +112,14 @@ impl Core {
                 return failed(self.refused(error.into()));
             }
         };
-        let mut group =
-            Group { frames, applied: Vec::new(), places: Vec::new(), holds: Vec::new(), local: None };
+        let mut group = Group {
+            frames,
+            applied: Vec::new(),
+            places: Vec::new(),
+            holds: Vec::new(),
+            local: None,
+            read_for_peers: 0,
+        };
         self.thin_out(&mut group, now_ms);
         let mut results = Vec::with_capacity(count);
         // State transfers are not in the log: their steps follow the group.
@@ -120,9 +133,7 @@ impl Core {
                         .and_then(|write| self.compare_and_set(&mut group, write, expected.as_ref(), now_ms))
                         .map(|(held, ticket)| Response::Compared(held, ticket))
                 }
-                Request::Peer(Ask::Ingest(batches)) => {
-                    Ok(Response::Told(Told::Ingested(self.ingest_all(&mut group, batches, now_ms))))
-                }
+                Request::Peer(Ask::Ingest(batches)) => Ok(self.ingest_all(&mut group, batches, now_ms)),
                 Request::Peer(ask) => {
                     steps.push((results.len(), ask));
                     results.push(Err(CommitError::Closed));

@@ -5,7 +5,10 @@ use std::{collections::VecDeque, sync::Arc};
 use bytes::Bytes;
 use numax_crdt::{Batch, BatchHeader, Dot, Ingested, Kind, Op, RowName, family::entries};
 
-use super::{Core, group::Group};
+use super::{
+    Core, Response, Told,
+    group::{GROUP_READS, Group},
+};
 use crate::{
     applied::{Applied, Changes},
     error::CoreError,
@@ -15,18 +18,24 @@ use crate::{
 };
 
 impl Core {
-    /// Applies what can be applied of some encoded batches.
-    pub(super) fn ingest_all(&mut self, group: &mut Group, batches: Vec<Bytes>, now_ms: u64) -> Ingested {
-        let mut out = Ingested::default();
-        for bytes in batches {
+    /// Applies what can be applied of some encoded batches, until the group has read enough.
+    pub(super) fn ingest_all(&mut self, group: &mut Group, batches: Vec<Bytes>, now_ms: u64) -> Response {
+        let (mut out, mut rest) = (Ingested::default(), VecDeque::from(batches));
+        while group.read_for_peers < GROUP_READS
+            && let Some(bytes) = rest.pop_front()
+        {
             match BatchHeader::peek(&bytes) {
-                Ok(header) => self.ingest_one(group, header, bytes, now_ms, &mut out),
+                Ok(header) => {
+                    let released = self.ingest_one(group, header, bytes, now_ms, &mut out);
+                    released.into_iter().rev().for_each(|(_, bytes)| rest.push_front(bytes));
+                }
                 Err(error) => malformed(&mut out, &error.into()),
             }
         }
-        out
+        if rest.is_empty() { Response::Told(Told::Ingested(out)) } else { Response::Partly(out, rest.into()) }
     }
 
+    /// Gives the batches that have waited for this one, and for which the group has no time left.
     fn ingest_one(
         &mut self,
         group: &mut Group,
@@ -34,7 +43,7 @@ impl Core {
         bytes: Bytes,
         now_ms: u64,
         out: &mut Ingested,
-    ) {
+    ) -> VecDeque<(Dot, Bytes)> {
         let dot = header.dot();
         let is_own = dot.origin.node == self.config.node && self.origin() == Some(dot.origin);
         let known = self.knows().covers(dot);
@@ -43,11 +52,11 @@ impl Core {
         }
         if self.config.has_bug(Planted::Quarantine) && self.doubled.contains(&dot.origin) {
             out.rejected += 1;
-            return;
+            return VecDeque::new();
         }
         if known && (is_own || !self.config.has_bug(Planted::DoubleApply)) {
             out.duplicates += 1;
-            return;
+            return VecDeque::new();
         }
         // A copy, so that a batch that stays in memory does not keep the frame it came in alive.
         let bytes = Bytes::copy_from_slice(&bytes);
@@ -58,13 +67,17 @@ impl Core {
                 true => out.pending += 1,
                 false => out.rejected += 1,
             }
-            return;
+            return VecDeque::new();
         }
         // A batch may release others, which may release more; each is applied before those that wait for it.
         let (mut first, mut ready) = (Some((dot, bytes)), VecDeque::new());
-        while let Some((dot, bytes)) = first.take().or_else(|| ready.pop_front()) {
-            let before = self.before(group);
-            match self.apply_remote(group, bytes, now_ms) {
+        while group.read_for_peers < GROUP_READS
+            && let Some((dot, bytes)) = first.take().or_else(|| ready.pop_front())
+        {
+            let (before, read) = (self.before(group), self.now.staging.read_bytes());
+            let applied = self.apply_remote(group, bytes, now_ms);
+            group.read_for_peers += self.now.staging.read_bytes() - read;
+            match applied {
                 Ok(()) => out.applied += 1,
                 Err(error) => {
                     self.undo(group, before);
@@ -83,6 +96,7 @@ impl Core {
                 ready.extend(woken.into_iter().map(|(header, bytes)| (header.dot(), bytes)));
             }
         }
+        ready
     }
 
     /// Takes note if a batch has failed on a damaged row. All that builds on it waits until the rows are replaced.

@@ -9,7 +9,10 @@ use numax_crdt::{
     row,
 };
 
-use super::{CommitTicket, Core, group::Group};
+use super::{
+    CommitTicket, Core,
+    group::{GROUP_READS, Group},
+};
 use crate::{
     applied::{Applied, Changes},
     draft::{LocalBatch, LocalOp, Takes, What},
@@ -31,7 +34,12 @@ impl Core {
         let hlc = if batch.ops.is_empty() { Hlc::ZERO } else { self.tick(now_ms) };
         // All operations are resolved before any is staged, so that none sees another.
         let mut ops = Vec::with_capacity(batch.ops.len());
+        let allowed = GROUP_READS.max(self.now.staging.read_bytes() + batch.reads());
         for op in batch.ops {
+            if self.now.staging.read_bytes() > allowed {
+                let why = "values that the turn changes have grown by far since it wrote them; try again";
+                return Err(CoreError::Refused(CommitError::Unavailable(why.to_string())));
+            }
             ops.extend(self.resolve(origin, hlc, op)?);
         }
         if ops.is_empty() {
@@ -161,10 +169,12 @@ impl Core {
                     // No position is given twice.
                     rows.expect_nothing(&named(kind, &name));
                 }
+                // Now, so that the commit learns how much it reads before it applies anything.
+                let is_there = rows.get(&named(kind, &name))?.is_some();
                 let late = self.config.has_bug(Planted::LateRemoval) && put.is_none();
                 let (takes, at) = match takes {
                     Takes::Seen(dots) if !late => (dots, Hlc::ZERO),
-                    Takes::Default if rows.get(&named(kind, &name))?.is_some() => return Ok(None),
+                    Takes::Default if is_there => return Ok(None),
                     Takes::Default if self.config.has_bug(Planted::Hasty) => (Vec::new(), hlc),
                     Takes::Default => (Vec::new(), Hlc::ZERO),
                     Takes::All | Takes::Seen(_) => {

@@ -21,6 +21,7 @@ pub struct LocalBatch {
     /// The texts that it edits, until it is visible.
     pub(crate) holds: Holds,
     bytes: usize,
+    replaces: usize,
 }
 
 /// One operation of a turn.
@@ -79,7 +80,14 @@ impl LocalBatch {
             |(key, update, writer)| LocalOp { kind: Kind::Doc, key, what: What::Text { update, writer } };
         ops.extend(texts.into_iter().map(text));
         let local = std::mem::take(&mut draft.local).into_iter().collect();
-        Self { writer: draft.writer, ops, local, holds, bytes: draft.usage.bytes() }
+        Self {
+            writer: draft.writer,
+            ops,
+            local,
+            holds,
+            bytes: draft.usage.bytes(),
+            replaces: draft.usage.replaces(),
+        }
     }
 
     /// One row of a register or a map that was compared before.
@@ -108,7 +116,7 @@ impl LocalBatch {
 
     fn row(writer: WriterId, kind: Kind, key: Key, what: What) -> Self {
         let ops = vec![LocalOp { kind, key, what }];
-        Self { writer, ops, local: Vec::new(), holds: Holds::default(), bytes: 0 }
+        Self { writer, ops, local: Vec::new(), holds: Holds::default(), bytes: 0, replaces: 0 }
     }
 
     /// Whether there is nothing to commit.
@@ -119,6 +127,12 @@ impl LocalBatch {
     /// How many writes it holds, replicated and node-local ones.
     pub fn len(&self) -> usize {
         self.ops.len() + self.local.len()
+    }
+
+    /// Bytes of rows that its commit may read: those that the turn has seen, and some more that others may have written since.
+    pub(crate) fn reads(&self) -> usize {
+        const GROWTH: usize = 64 << 10;
+        self.replaces + self.bytes + GROWTH
     }
 
     /// An upper bound of its bytes in the log.

@@ -165,6 +165,11 @@ impl Draft {
         self.usage.bytes()
     }
 
+    /// About how much it adds to what [is stored](Reader::stored), at most.
+    pub fn stored(&self) -> usize {
+        self.usage.stored()
+    }
+
     /// The committer's work on it, in such bytes: the rows that it replaces count too.
     pub fn weight(&self) -> usize {
         self.usage.weight()

@@ -4,6 +4,7 @@ use numax_crdt::{
     Op,
     limits::{CROWDED_ROW, MAX_BATCH_BYTES, MAX_BATCH_DOTS, MAX_BATCH_OPS, MAX_FIELD, MAX_KEY, MAX_VALUE},
 };
+use numax_store::footprint;
 
 use super::{DraftError, RowWrite, Takes};
 
@@ -15,6 +16,8 @@ pub(super) struct Cost {
     dots: usize,
     /// Bytes of the committed rows that the committer reads for it.
     replaces: usize,
+    /// What long names may take in the engine beyond their bytes.
+    names: usize,
 }
 
 /// How many bytes of rows count as one of a batch: a removal takes few, and all writers wait while its row is read.
@@ -28,7 +31,10 @@ const TOTALS: usize = 20;
 
 impl Cost {
     fn op(key: &[u8], row: usize, dots: usize, value: usize) -> Self {
-        Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0 }
+        // A key may be escaped to twice its bytes, and stands in its value's head too.
+        let name = 2 * key.len() + row;
+        let names = 2 * (footprint(name, 0) - name);
+        Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0, names }
     }
 
     /// A counter's operation.
@@ -65,7 +71,7 @@ impl Cost {
 
     /// The same within an operation that is counted already.
     pub(super) fn without_op(self) -> Self {
-        Self { ops: 0, ..self }
+        Self { ops: 0, names: 0, ..self }
     }
 
     /// A write to the node-local store.
@@ -80,6 +86,7 @@ impl Cost {
             bytes: self.bytes.saturating_add(other.bytes),
             dots: self.dots.saturating_add(other.dots),
             replaces: self.replaces.saturating_add(other.replaces),
+            names: self.names.saturating_add(other.names),
         }
     }
 }
@@ -99,6 +106,7 @@ impl Usage {
             bytes: self.0.bytes.saturating_sub(old.bytes),
             dots: self.0.dots.saturating_sub(old.dots),
             replaces: self.0.replaces.saturating_sub(old.replaces),
+            names: self.0.names.saturating_sub(old.names),
         }
         .plus(new);
         let limits = [
@@ -137,6 +145,14 @@ impl Usage {
 
     pub(super) fn bytes(&self) -> usize {
         self.0.bytes
+    }
+
+    pub(super) fn replaces(&self) -> usize {
+        self.0.replaces
+    }
+
+    pub(super) fn stored(&self) -> usize {
+        self.0.bytes + self.0.names
     }
 
     pub(super) fn weight(&self) -> usize {

@@ -254,7 +254,7 @@ impl Replica {
     /// Applies encoded batches that came from a peer: each exactly once, in causal order.
     ///
     /// # Errors
-    /// See [`CommitError`]; none of them was applied then.
+    /// See [`CommitError`]; some may have been applied.
     pub async fn ingest(&self, batches: Vec<Bytes>) -> Result<Ingested, CommitError> {
         match self.ask(Ask::Ingest(batches)).await? {
             Told::Ingested(ingested) => Ok(ingested),

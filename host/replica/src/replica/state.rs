@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::{Replica, keeper, unexpected};
 use crate::{
-    core::{Ask, Health, Read, Request, Response, Told, TransferState, machine::Event},
+    core::{Ask, Health, Ingested, Read, Request, Response, Told, TransferState, machine::Event},
     error::CommitError,
     rows::state_view::StateView,
 };
@@ -44,8 +44,8 @@ impl Replica {
     /// Does what the protocol asks for.
     ///
     /// # Errors
-    /// Why nothing was done.
-    pub async fn ask(&self, ask: Ask) -> Result<Told, CommitError> {
+    /// Why it was not done. Of batches some may have been applied.
+    pub async fn ask(&self, mut ask: Ask) -> Result<Told, CommitError> {
         let bytes = match &ask {
             Ask::Ingest(batches) => batches.iter().map(Bytes::len).sum(),
             Ask::TakePage(page) => page.len(),
@@ -67,9 +67,20 @@ impl Replica {
             });
             let _ = check.await;
         }
-        match self.inner.queue.submit(Request::Peer(ask), bytes).await? {
-            Response::Told(told) => Ok(told),
-            other => Err(unexpected(&other)),
+        let mut done = Ingested::default();
+        loop {
+            match self.inner.queue.submit(Request::Peer(ask), bytes).await? {
+                Response::Partly(part, rest) => {
+                    done += part;
+                    ask = Ask::Ingest(rest);
+                }
+                Response::Told(Told::Ingested(part)) => {
+                    done += part;
+                    return Ok(Told::Ingested(done));
+                }
+                Response::Told(told) => return Ok(told),
+                other => return Err(unexpected(&other)),
+            }
         }
     }
 

@@ -46,6 +46,8 @@ struct Touched {
     /// Where each is, by its name.
     index: HashTable<usize>,
     hasher: RandomState,
+    /// Bytes of the committed rows among them.
+    read: usize,
 }
 
 #[derive(Debug)]
@@ -66,13 +68,14 @@ impl Row {
 impl Touched {
     /// Where a row is; `committed` reads it if it was not touched yet.
     fn touch<E>(&mut self, name: &[u8], committed: impl FnOnce() -> Result<Cell, E>) -> Result<usize, E> {
-        let Self { rows, names, index, hasher } = self;
+        let Self { rows, names, index, hasher, read } = self;
         let name_at = |at: &usize| rows.get(*at).map_or(&[][..], |row| row.name(names));
         let hash = hasher.hash_one(name);
         if let Some(at) = index.find(hash, |at| name_at(at) == name) {
             return Ok(*at);
         }
         let cell = committed()?;
+        *read += cell.as_ref().map_or(0, Bytes::len);
         index.insert_unique(hash, rows.len(), |at| hasher.hash_one(name_at(at)));
         rows.push(Row { name: names.len()..names.len() + name.len(), cell, committed: None });
         names.extend_from_slice(name);
@@ -92,6 +95,7 @@ impl Touched {
         self.rows.clear();
         self.names.clear();
         self.index.clear();
+        self.read = 0;
     }
 }
 
@@ -123,6 +127,11 @@ impl Staging {
         let mut touched = self.rows.borrow_mut();
         let at = touched.touch(name, || shared.get_to_write(name))?;
         Ok(touched.rows.get(at).and_then(|row| row.cell.clone()))
+    }
+
+    /// Bytes of committed rows that the group has read.
+    pub(crate) fn read_bytes(&self) -> usize {
+        self.rows.borrow().read
     }
 
     /// The number of an origin; gives it one when it has none.

@@ -6,7 +6,7 @@ use numax_crdt::{
     limits::RESERVED_PREFIX,
     rows::{next, past},
 };
-use numax_store::KvError;
+use numax_store::{KvError, footprint};
 
 use super::{
     name,
@@ -30,7 +30,7 @@ pub struct Keys {
 
 impl Keys {
     /// The names of their rows.
-    fn ranges(&self) -> Vec<Range> {
+    pub(crate) fn ranges(&self) -> Vec<Range> {
         let name = |key: &str| {
             let key = key.as_bytes();
             Bytes::from(self.kind.map_or_else(|| name::local(key), |kind| name::key_prefix(kind, key)))
@@ -53,9 +53,8 @@ impl Keys {
 }
 
 /// See [`Reader::stored`](crate::Reader::stored).
-pub(crate) fn stored(shared: &Shared, keys: &[Keys], enough: u64) -> Result<u64, KvError> {
+pub(crate) fn stored(shared: &Shared, mut ranges: Vec<Range>, enough: u64) -> Result<u64, KvError> {
     let mut bytes = 0;
-    let mut ranges: Vec<Range> = keys.iter().flat_map(Keys::ranges).collect();
     while let Some(range) = ranges.pop().filter(|_| bytes < enough) {
         let epoch = shared.state().epoch;
         let page = engine_step(&*shared.engine(), &range, PAGE)?;
@@ -66,7 +65,7 @@ pub(crate) fn stored(shared: &Shared, keys: &[Keys], enough: u64) -> Result<u64,
             continue;
         }
         let (rows, rest) = merge(&state, &range, &page, PAGE, |_| true);
-        bytes += rows.iter().map(|(name, row)| (name.len() + row.len()) as u64).sum::<u64>();
+        bytes += rows.iter().map(|(name, row)| footprint(name.len(), row.len()) as u64).sum::<u64>();
         ranges.extend(rest);
     }
     Ok(bytes)

@@ -135,6 +135,10 @@ impl Node {
     pub fn ingest(&mut self, batches: Vec<Bytes>) -> Ingested {
         match self.one(Request::Peer(Ask::Ingest(batches))).unwrap() {
             Response::Told(Told::Ingested(ingested)) => ingested,
+            Response::Partly(mut ingested, rest) => {
+                ingested += self.ingest(rest);
+                ingested
+            }
             other => panic!("{other:?}"),
         }
     }

@@ -6,7 +6,7 @@ use numax_crdt::{
     Key,
     limits::{MAX_FIELD, MAX_KEY, MAX_VALUE},
 };
-use numax_replica::{Draft, DraftError, Place};
+use numax_replica::{Ask, Draft, DraftError, Place, Request, Response};
 
 use crate::common::{Node, key};
 
@@ -73,12 +73,17 @@ fn a_key_is_taken_up_to_its_limit_by_every_family() {
     assert_eq!(node.draft().list_size(&longest).unwrap(), 1);
 }
 
+/// Writes a megabyte to so many fields of the map `m`; gives the batches.
+fn fill(node: &mut Node, fields: u8) -> Vec<Bytes> {
+    let write =
+        |field| node.commit(|draft| draft.map_set(&key("m"), &[field], vec![0; 1_000_000].into()).unwrap());
+    (0..fields).map(write).map(|applied| applied.bytes.clone()).collect()
+}
+
 #[test]
 fn a_turn_replaces_so_many_bytes_and_weighs_by_them() {
     let (mut node, map) = (Node::new(1), key("m"));
-    for field in 0..70 {
-        node.commit(|draft| draft.map_set(&map, &[field], vec![0; 1_000_000].into()).unwrap());
-    }
+    fill(&mut node, 70);
     let removal: fn(&mut Draft, &Key, &[u8]) -> _ = Draft::map_remove;
     for write in [removal, |draft, map, field| draft.map_set(map, field, Bytes::new())] {
         let mut draft = node.draft();
@@ -88,5 +93,38 @@ fn a_turn_replaces_so_many_bytes_and_weighs_by_them() {
         let text = refusal(write(&mut draft, &map, &[67]), "one more");
         assert!(text.contains("that it changes or removes, the limit is 67108864"), "{text}");
         assert!(draft.bytes() < 10_000 && draft.weight() > 4_000_000 && draft.is_nearly_full());
+    }
+}
+
+#[test]
+fn a_turn_is_refused_whose_rows_have_grown_by_far_before_its_commit() {
+    let mut node = Node::new(1);
+    let all = |draft: &mut Draft| {
+        (0..20).for_each(|field| draft.map_set(&key("m"), &[field], Bytes::new()).unwrap())
+    };
+    let early = node.batch(all);
+    fill(&mut node, 20);
+    let refused = node.one(Request::Commit(early)).unwrap_err().to_string();
+    assert!(refused.contains("have grown by far"), "{refused}");
+    node.commit(all);
+}
+
+#[test]
+fn removals_of_a_peer_are_applied_in_groups_that_read_little() {
+    // Backwards they all wait for the last that comes.
+    for backwards in [false, true] {
+        let (mut node, mut peer) = (Node::new(1), Node::new(2));
+        peer.ingest(fill(&mut node, 20));
+        let remove =
+            |field| node.commit(|draft| draft.map_remove(&key("m"), &[field]).unwrap()).bytes.clone();
+        let mut removals: Vec<_> = (0..20).map(remove).collect();
+        if backwards {
+            removals.reverse();
+        }
+        let Ok(Response::Partly(done, rest)) = peer.one(Request::Peer(Ask::Ingest(removals))) else {
+            panic!("all were taken at once")
+        };
+        assert_eq!((done.applied, peer.ingest(rest).applied), (17, 3));
+        assert_eq!(peer.hash(), node.hash());
     }
 }

@@ -57,6 +57,9 @@ const CROWDED_PAUSE: Duration = Duration::from_millis(20);
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
 
+/// What a batch counts of that at least: the committer may find a row of a megabyte where its turn saw none.
+const LEAST_WEIGHT: u32 = 2 << 10;
+
 /// Bytes of messages that one module sends to other nodes in a second. More would push those of its neighbours out of the
 /// links' queues.
 const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
@@ -228,7 +231,7 @@ impl ModuleGrant {
         weight: usize,
         is_crowded: impl Fn() -> bool,
     ) -> Option<SemaphorePermit<'_>> {
-        let weight = u32::try_from(weight).unwrap_or(u32::MAX).min(COMMITTING);
+        let weight = u32::try_from(weight).unwrap_or(u32::MAX).clamp(LEAST_WEIGHT, COMMITTING);
         // An error would mean that the semaphore was closed, which nobody does.
         let room = self.module.committing.acquire_many(weight).await.ok();
         while is_crowded()

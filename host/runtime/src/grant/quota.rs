@@ -63,7 +63,7 @@ impl Quota {
         match self {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
             Quota::Storage => Some(
-                "writes were refused: the module stores its storage_max_mb, or a tenth of the datastore's disk",
+                "writes were refused: the module stores its storage_max_mb, or its share of the datastore's disk",
             ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),

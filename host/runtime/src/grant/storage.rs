@@ -1,10 +1,12 @@
-//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else a tenth of the datastore's disk.
+//! How much may stand under the keys that a module may write: its `storage_max_mb`, or else a tenth of the datastore's disk, and less where
+//! others have much.
 //!
 //! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
 //! module's first write, and again whenever it has written a part of what was left.
 
 use super::SessionError;
 use crate::backend::Backend;
+use crate::shares::largest_share;
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_policy::{KeyPattern, Policy, Values};
@@ -28,9 +30,12 @@ const LEAST: u64 = 16;
 /// The rows of a module that has too much are not counted again for so many times as long as that took.
 const REST: u32 = 10;
 
-/// The part of the disk that a module has without a quota. Rows can take twice their bytes in the engine, and two checkpoints and the log
-/// as much again each. Were it a part of what is free, a neighbour could lower it.
-const DISK: u64 = 10;
+/// The parts of the disk that a module without a quota has at most and at least, and between those the part of which it has a share.
+/// Rows can take twice their bytes in the engine, and checkpoints and the log come on top. The engine's files do not shrink, so a disk
+/// that rows have filled would stay full.
+const MOST: u64 = 10;
+const FEWEST: u64 = 100;
+const ALL: u64 = 4;
 
 /// Bytes of rows that may not have reached the engine's files yet.
 const UNFLUSHED: u64 = 256 << 20;
@@ -106,15 +111,26 @@ impl Storage {
 
     /// Gives a new allowance if there is room. Blocking.
     fn count(&self, reader: &Reader, disk: Option<u64>) -> Result<(), SessionError> {
-        let known = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / DISK));
-        let limit = known.unwrap_or(u64::MAX);
+        let unavailable = |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
+        let mut known = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / MOST));
+        let most = known.unwrap_or(u64::MAX);
         // First, or a batch that is committed meanwhile could be in neither.
         let open = self.open.load(Ordering::Relaxed);
         // Usually the rows of all modules together are far from the disk's limit.
-        let all = self.max_mb.is_none().then(|| reader.engine_bytes() + UNFLUSHED).filter(|all| *all < limit);
-        let rows = all.map_or_else(|| reader.stored(&self.keys, limit), Ok);
-        let rows = rows.map_err(|error| SessionError::Unavailable(error.to_string()))?;
-        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [all.is_none().then_some(rows), known];
+        let all = self.max_mb.is_none().then(|| reader.engine_bytes() + UNFLUSHED);
+        let is_far = all.is_some_and(|all| all < most);
+        let rows = all.filter(|_| is_far).map_or_else(|| reader.stored(&self.keys, most), Ok);
+        let rows = rows.map_err(|error| unavailable(&error))?;
+        if let (Some(all), Some(disk)) = (all, disk)
+            && !is_far
+            && largest_share((disk / ALL).saturating_sub(all.saturating_sub(rows))) < most
+        {
+            let others = reader.stored_in_all(disk / ALL + rows).map_err(|error| unavailable(&error))?;
+            let left = (disk / ALL).saturating_sub(others.saturating_sub(rows));
+            known = Some(largest_share(left).clamp(disk / FEWEST, most));
+        }
+        *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [(!is_far).then_some(rows), known];
+        let limit = known.unwrap_or(u64::MAX);
         let stored = rows.saturating_add(open);
         if stored >= limit {
             return Err(SessionError::Quota(self.refusal(limit)));
@@ -128,7 +144,7 @@ impl Storage {
         match self.max_mb {
             Some(max) => format!("storage_max_mb = {max}; remove something, or raise it"),
             None => format!(
-                "{} MiB, a tenth of the datastore's disk; remove something, or set storage_max_mb",
+                "{} MiB, its share of the datastore's disk; remove something, or set storage_max_mb",
                 limit >> 20
             ),
         }

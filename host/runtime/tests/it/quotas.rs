@@ -147,10 +147,29 @@ async fn a_module_without_a_quota_leaves_room_on_the_disk_for_its_neighbour() {
     for field in 0..10 {
         assert_eq!(store(field).await.status(), 200);
     }
-    assert!(store(10).await.text().contains("a tenth of the datastore's disk"));
+    assert!(store(10).await.text().contains("its share of the datastore's disk"));
     assert_eq!(get(server.addr(), "/visit").await.status(), 200);
     node.disk.store(1 << 30, Ordering::Relaxed);
     soon("room", async { while store(10).await.status() != 200 {} }).await;
+}
+
+#[tokio::test]
+async fn a_module_without_a_quota_gets_less_where_others_have_much() {
+    let node = Node::new();
+    let module =
+        |name, rest| load(Guest::Web, name, &format!("[capabilities]\nnetwork.serve = true\n{rest}"));
+    let large = module(
+        "quotas-share-large",
+        "maps = ['m']\n[quotas]\nstorage_max_mb = 100\n[http]\nroutes = ['/store']",
+    );
+    let small = module("quotas-share-small", "counters = ['*']");
+    let server = serve_with(&node, vec![large, small.clone()], |_| {}).await;
+    node.disk.store(40 << 20, Ordering::Relaxed);
+    for field in 0..70 {
+        assert_eq!(get(server.addr(), &format!("/store?{field}")).await.status(), 200);
+    }
+    assert_eq!(get(server.addr(), "/visit").await.status(), 200);
+    assert_eq!(standing(&small, Quota::Storage).limit, Some(2), "and not 4");
 }
 
 #[tokio::test]

@@ -168,7 +168,7 @@ impl<M: Map> KvRead for View<M> {
 impl<M: Map> KvBackend for Tables<M> {
     fn commit(&self, batch: WriteBatch) -> Result<(), KvError> {
         batch.check()?;
-        let bytes = batch.size() as u64;
+        let bytes = batch.footprint() as u64;
         self.check_room(bytes + self.unsynced.load(Ordering::Relaxed))?;
         // One write for a key: what engines do with two of one batch differs.
         let writes = batch.into_writes().into_iter();
