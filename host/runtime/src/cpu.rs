@@ -8,21 +8,22 @@
 //! processor: so a stream is held to a share, and an endless loop is stopped, however many there are of it.
 //!
 //! At each tick a long call lets others go first. Of one module only as many compute at a time as there are processors, and
-//! as many new ones begin: otherwise each of a thousand would hold up a neighbour's request for a tick.
+//! as many new ones begin: otherwise each of a thousand would hold up a neighbour's request for a tick. Its clients take turns at that.
 //!
 //! One instruction can fill hundreds of megabytes, and nothing interrupts it. A module that has missed ticks like that gets half of
 //! the processors.
 
+use crate::fair::{ClientId, FairQueue};
 use numax_os::process::thread_time;
 use std::cell::Cell;
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinError;
-use tokio_util::sync::PollSemaphore;
 
 /// Processor time of one call from which on its module is heavy. Less than a tick: it is also how long a module can make
 /// its neighbours wait with every call.
@@ -37,6 +38,9 @@ const STALL: Duration = Duration::from_millis(50);
 /// Calls for which it stays either. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
+/// Polls of one module's connections in a round of their thread.
+const BESIDE: usize = 16;
+
 /// The processors, as the calls of one module share them.
 #[derive(Debug)]
 pub(crate) struct Processors {
@@ -44,11 +48,13 @@ pub(crate) struct Processors {
     /// Long calls that compute, or would.
     long: AtomicUsize,
     /// Time slices of long calls.
-    slices: Arc<Semaphore>,
+    slices: FairQueue,
     /// Time slices of new ones.
-    first: Semaphore,
+    first: FairQueue,
     /// Work on other threads. It does not yield, so it gets half of the processors.
-    offloaded: Arc<Semaphore>,
+    offloaded: FairQueue,
+    /// See [`BESIDE`].
+    beside: Semaphore,
     /// Nanoseconds of all calls.
     spent: AtomicU64,
     /// The most that one has had of its quota.
@@ -57,7 +63,7 @@ pub(crate) struct Processors {
     heavy: AtomicUsize,
     /// The same until it does not count as stalling, and the polls that it may have at a time meanwhile.
     stalling: AtomicUsize,
-    polls: Arc<Semaphore>,
+    polls: FairQueue,
     /// Until when its calls do not count for either.
     distrusted: Mutex<Instant>,
 }
@@ -65,19 +71,19 @@ pub(crate) struct Processors {
 impl Default for Processors {
     fn default() -> Processors {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
-        let (slices, first) = (Arc::new(Semaphore::new(count)), Semaphore::new(count));
         Processors {
             count,
             long: AtomicUsize::new(0),
-            slices,
-            first,
-            offloaded: Arc::new(Semaphore::new(count.div_ceil(2))),
+            slices: FairQueue::new(count),
+            first: FairQueue::new(count),
+            offloaded: FairQueue::new(count.div_ceil(2)),
+            beside: Semaphore::new(BESIDE),
             spent: 0.into(),
             longest: 0.into(),
             heavy: 0.into(),
             stalling: 0.into(),
             distrusted: Instant::now().into(),
-            polls: Arc::new(Semaphore::new(count.div_ceil(2))),
+            polls: FairQueue::new(count.div_ceil(2)),
         }
     }
 }
@@ -121,15 +127,30 @@ impl Processors {
         self.distrusted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until the module may have more work on another thread.
-    pub(crate) async fn elsewhere(&self) -> Option<OwnedSemaphorePermit> {
-        // An error would mean that the semaphore was closed, which nobody does.
-        self.offloaded.clone().acquire_owned().await.ok()
+    /// Runs what the host does for the module beside its calls, in polls that are short: they count as its time, and however many
+    /// there are, its neighbours have their turn after a few.
+    pub(crate) async fn beside<F: Future>(self: Arc<Self>, work: F) -> F::Output {
+        let mut work = pin!(work);
+        loop {
+            let turn = self.beside.acquire().await;
+            tokio::task::yield_now().await;
+            let watch = Stopwatch::start();
+            let polled = poll_fn(|cx| Poll::Ready(work.as_mut().poll(cx))).await;
+            self.count(watch.stop(), Duration::ZERO);
+            drop(turn);
+            if let Poll::Ready(done) = polled {
+                return done;
+            }
+            // The work wakes this task.
+            let mut woken = false;
+            poll_fn(|_| if std::mem::replace(&mut woken, true) { Poll::Ready(()) } else { Poll::Pending })
+                .await;
+        }
     }
 
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
-    /// long calls keep all processors busy, and then for its `place` in the queue before.
-    pub(crate) async fn first(&self, place: impl Future) -> Option<SemaphorePermit<'_>> {
+    /// long calls keep all processors busy.
+    pub(crate) async fn first(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
         if self.stalling.load(Ordering::Relaxed) == 0 || *self.distrusted() < Instant::now() {
             for calls in [&self.heavy, &self.stalling] {
                 // An error means that it is neither.
@@ -140,9 +161,7 @@ impl Processors {
         if self.long.load(Ordering::Relaxed) < self.count {
             return None;
         }
-        let _place = place.await;
-        // An error would mean that the semaphore was closed, which nobody does.
-        let slice = self.first.acquire().await.ok();
+        let slice = self.first.acquire(client).await;
         // Other modules on this thread come first.
         tokio::task::yield_now().await;
         slice
@@ -158,6 +177,8 @@ fn nanos(time: Duration) -> u64 {
 pub(crate) struct CpuMeter {
     quota: Option<Duration>,
     processors: Arc<Processors>,
+    /// Whom the running call is for.
+    client: AtomicUsize,
     /// The running call has outlasted a tick.
     long: AtomicBool,
     call: Mutex<Call>,
@@ -191,12 +212,27 @@ impl CpuMeter {
         CpuMeter {
             quota,
             processors,
+            client: ClientId::default().0.into(),
             long: AtomicBool::new(false),
             call: Mutex::default(),
             ticks,
             polled: 0.into(),
             began: 0.into(),
         }
+    }
+
+    /// The next calls are for this client.
+    pub(crate) fn serve(&self, client: ClientId) {
+        self.client.store(client.0, Ordering::Relaxed);
+    }
+
+    fn client(&self) -> ClientId {
+        ClientId(self.client.load(Ordering::Relaxed))
+    }
+
+    /// Waits until the module may have more work on another thread.
+    pub(crate) async fn elsewhere(&self) -> Option<OwnedSemaphorePermit> {
+        self.processors.offloaded.acquire(self.client()).await
     }
 
     fn call(&self) -> MutexGuard<'_, Call> {
@@ -236,7 +272,7 @@ impl CpuMeter {
         call.queues = true;
         let me = self.clone();
         Ok(async move {
-            let slice = me.processors.slices.clone().acquire_owned().await.ok();
+            let slice = me.processors.slices.acquire(me.client()).await;
             // Everybody else on this thread comes first, and so does what has arrived for them.
             tokio::task::yield_now().await;
             let mut call = me.call();
@@ -251,7 +287,7 @@ impl CpuMeter {
     ) -> Result<T, JoinError> {
         self.long.store(true, Ordering::Relaxed);
         self.call().queues = true;
-        let (permit, processors) = (self.processors.elsewhere().await, self.processors.clone());
+        let (permit, processors) = (self.elsewhere().await, self.processors.clone());
         let done = tokio::task::spawn_blocking(move || {
             // It goes on when the call is dropped, so it keeps its permit and counts itself.
             let (_permit, began, done) = (permit, thread_time(), work());
@@ -333,8 +369,8 @@ pub(crate) fn metered<F: Future + Unpin>(meter: &Arc<CpuMeter>, call: F) -> Mete
 pub(crate) struct Metered<F> {
     meter: Arc<CpuMeter>,
     call: F,
-    /// There while its module stalls.
-    queue: Option<PollSemaphore>,
+    /// There while it waits for a poll because its module stalls.
+    queue: Option<Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>> + Send>>>,
 }
 
 impl<F: Future + Unpin> Future for Metered<F> {
@@ -343,12 +379,15 @@ impl<F: Future + Unpin> Future for Metered<F> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let Metered { meter, call, queue } = &mut *self;
         let processors = &meter.processors;
-        let _permit = match processors.stalling.load(Ordering::Relaxed) {
-            0 => queue.take().and(None),
-            _ => ready!(
-                queue.get_or_insert_with(|| PollSemaphore::new(processors.polls.clone())).poll_acquire(cx)
-            ),
-        };
+        let mut _permit = None;
+        if processors.stalling.load(Ordering::Relaxed) > 0 {
+            let waiting = queue.get_or_insert_with(|| {
+                let meter = meter.clone();
+                Box::pin(async move { meter.processors.polls.acquire(meter.client()).await })
+            });
+            _permit = ready!(waiting.as_mut().poll(cx));
+        }
+        *queue = None;
         if meter.is_long() {
             meter.poll_begins();
         }
@@ -434,21 +473,21 @@ mod tests {
             .map(|_| Arc::new(CpuMeter::new(None, processors.clone(), Arc::default())))
             .collect();
         let calls: Vec<_> = meters.iter().map(|meter| metered(meter, std::future::ready(()))).collect();
-        assert!(processors.first(async {}).await.is_none());
+        assert!(processors.first(ClientId(1)).await.is_none());
         for meter in &meters {
             meter.tick().unwrap().await;
         }
         let mut slices = Vec::new();
         for _ in 0..processors.count {
-            slices.push(processors.first(async {}).await.unwrap());
+            slices.push(processors.first(ClientId(1)).await.unwrap());
         }
-        let mut one_more = std::pin::pin!(processors.first(async {}));
+        let mut one_more = std::pin::pin!(processors.first(ClientId(1)));
         let mut cx = Context::from_waker(std::task::Waker::noop());
         assert!(one_more.as_mut().poll(&mut cx).is_pending());
         drop(slices);
         assert!(one_more.await.is_some());
         drop(calls);
-        assert!(processors.first(async {}).await.is_none());
+        assert!(processors.first(ClientId(1)).await.is_none());
     }
 
     #[test]
@@ -459,5 +498,29 @@ mod tests {
         while thread_time() < busy {}
         let spent = watch.stop();
         assert!(spent >= HEAVY && spent < thread_time() - before + Duration::from_millis(25), "{spent:?}");
+    }
+
+    #[tokio::test]
+    async fn work_beside_a_modules_calls_lets_others_go_after_a_few_polls() {
+        let (processors, polls) = (Arc::new(Processors::default()), Arc::new(AtomicUsize::new(0)));
+        let mut all = tokio::task::JoinSet::new();
+        for _ in 0..1000 {
+            let polls = polls.clone();
+            all.spawn(processors.clone().beside(async move {
+                for _ in 0..3 {
+                    polls.fetch_add(1, Ordering::Relaxed);
+                    tokio::task::yield_now().await;
+                }
+            }));
+        }
+        let neighbour = tokio::spawn(async move {
+            let mut most = 0;
+            while let before @ ..3000 = polls.load(Ordering::Relaxed) {
+                tokio::task::yield_now().await;
+                most = most.max(polls.load(Ordering::Relaxed) - before);
+            }
+            most
+        });
+        assert!(neighbour.await.unwrap() <= 4 * BESIDE && processors.spent() > Duration::ZERO);
     }
 }

@@ -22,6 +22,7 @@ mod cron;
 mod deterministic;
 mod engine;
 mod error;
+mod fair;
 mod grant;
 mod http;
 mod instance;

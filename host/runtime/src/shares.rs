@@ -264,6 +264,11 @@ impl Lent {
         Lent { shares, grant, bytes: 0 }
     }
 
+    /// Nothing yet, for the same module.
+    pub(crate) fn another(&self) -> Lent {
+        Lent::nothing(self.shares.clone(), self.grant.clone())
+    }
+
     /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
     pub(crate) fn resize(&mut self, bytes: u64) -> bool {
         if bytes < self.bytes {

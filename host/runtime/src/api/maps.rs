@@ -20,6 +20,7 @@ impl Host for Session {
 
     async fn get_many(&mut self, key: String, fields: Vec<String>) -> Answer<Vec<Option<Vec<u8>>>> {
         let key = self.readable(Map, &key)?;
+        let _held = self.hold_list(fields.iter().map(String::len))?;
         page::first(self, &fields, |d, field| get(d, &key, field)).await
     }
 

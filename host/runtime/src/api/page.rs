@@ -186,6 +186,7 @@ pub(super) async fn many<T: Size>(
     keys: &[String],
     get: impl FnMut(&mut Draft, &Key) -> Result<T, DraftError>,
 ) -> Answer<Vec<T>> {
+    let _held = session.hold_list(keys.iter().map(String::len))?;
     let keys: Vec<Key> = keys.iter().map(|key| session.readable(kind, key)).collect::<Answer<_>>()?;
     first(session, &keys, get).await
 }

@@ -1,6 +1,7 @@
 //! The messages that wait for one module's handler: bounded, in order. A slow handler loses the oldest.
 
 use super::Message;
+use super::topics::Topics;
 use numax_policy::TopicPattern;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
@@ -15,7 +16,7 @@ const OVERHEAD: usize = 128;
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
     /// There may be a thousand, and all who publish compare theirs with them: none of those waits for another.
-    topics: RwLock<Vec<TopicPattern>>,
+    topics: RwLock<Topics>,
     inner: Mutex<Inner>,
     arrived: Notify,
 }
@@ -43,20 +44,21 @@ impl Inbox {
     }
 
     fn wants(&self, message: &Message) -> bool {
-        let topics = self.topics.read().unwrap_or_else(PoisonError::into_inner);
-        topics.iter().any(|topics| topics.matches(&message.topic))
+        self.topics.read().unwrap_or_else(PoisonError::into_inner).matches(&message.topic)
     }
 
     /// An instance is about to subscribe to some of these. An answer to what its `init` publishes may come before that has returned.
     pub(crate) fn open(&self, granted: &[TopicPattern]) {
-        let mut all = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.topics.read().unwrap_or_else(PoisonError::into_inner).patterns().to_vec();
         all.retain(|topics| !granted.contains(topics));
-        all.extend_from_slice(granted);
+        self.subscribe(&[&all, granted].concat());
     }
 
     /// Only these topics are wanted, also of what waits.
     pub(crate) fn subscribe(&self, topics: &[TopicPattern]) {
-        *self.topics.write().unwrap_or_else(PoisonError::into_inner) = topics.to_vec();
+        let mut topics = Topics::new(topics.to_vec());
+        // The old ones are freed without the lock.
+        std::mem::swap(&mut *self.topics.write().unwrap_or_else(PoisonError::into_inner), &mut topics);
     }
 
     pub(super) fn offer(&self, message: &Message) {

@@ -5,6 +5,7 @@
 
 mod election;
 mod inbox;
+mod topics;
 
 pub(crate) use election::Candidacy;
 pub(crate) use inbox::Inbox;

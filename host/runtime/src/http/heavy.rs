@@ -51,7 +51,7 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
 ) -> Result<(), RunError> {
     let of_call = site.clone();
     let mut call = Box::pin(async move {
-        let mut permit = of_call.module.grant().processors().first(asker.queue()).await;
+        let mut permit = of_call.module.grant().processors().first(asker.client()).await;
         let mut call = pin!(call(of_call.clone(), asker));
         poll_fn(|cx| {
             let _first = permit.take();

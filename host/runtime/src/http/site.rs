@@ -95,6 +95,7 @@ impl Site {
         let has_guest = asker.as_ref().map(Asker::has_guest);
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
+        meter.serve(asker.as_ref().map(Asker::client).unwrap_or_default());
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
         let ended = call.map_err(|e| match classify(e, &self.module) {
             // Most guests have no better answer to a failing datastore than to stop.
@@ -153,7 +154,7 @@ impl Site {
             && asker.make_room(grant, true).await
         {}
         loop {
-            let fresh = self.fresh().await;
+            let fresh = self.fresh(asker).await;
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };
@@ -163,13 +164,14 @@ impl Site {
         }
     }
 
-    async fn fresh(&self) -> Result<Idle, RunError> {
+    async fn fresh(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
         let Some(http) = &self.module.exports().http else {
             let module = self.module.name().to_owned();
             return Err(RunError::NoExport { module, export: "wasi:http/incoming-handler" });
         };
         let mut slot = self.runtime.slot(&self.module, Stdio::Log)?;
         let meter = slot.store.data().cpu.clone();
+        meter.serve(asker.map(Asker::client).unwrap_or_default());
         let making = async {
             let proxy = http.instantiate_async(&mut slot.store).await?;
             // Its start functions may have ended without a look at the time.

@@ -6,6 +6,7 @@
 
 mod http;
 pub(crate) mod lookup;
+mod sips;
 pub(crate) mod sockets;
 mod tls;
 

@@ -1,11 +1,11 @@
 //! TLS for the requests of guests.
 
+use super::sips::Socket;
 use crate::backend::Backend;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use std::sync::Arc;
-use tokio::net::TcpStream;
 use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -21,8 +21,8 @@ impl Tls {
         &self,
         backend: &Arc<dyn Backend>,
         host: &Host,
-        stream: TcpStream,
-    ) -> Result<TlsStream<TcpStream>, Error> {
+        stream: Socket,
+    ) -> Result<TlsStream<Socket>, Error> {
         let name = match host {
             Host::Address(address) => ServerName::from(*address),
             name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,

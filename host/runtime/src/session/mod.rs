@@ -10,6 +10,7 @@ mod registrations;
 
 pub(crate) use crate::grant::{Cost, fits};
 pub use crate::grant::{ModuleCounters, ModuleGrant, Quota, QuotaUse, SessionError};
+pub(crate) use outbox::MAX_TOPIC;
 pub use registrations::{Registrations, Timer, Watch, When};
 
 use crate::backend::Backend;
@@ -49,6 +50,10 @@ const DRAFT_LOST: &str = "work on a document ended by a fault of numax, and the 
 fn next_writer() -> WriterId {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+fn no_memory() -> SessionError {
+    SessionError::Quota("the module's share of the node's memory; try again".to_owned())
 }
 
 /// One instance's way to everything that numax offers.
@@ -469,14 +474,25 @@ impl Session {
         let bytes = rows + self.outbox_bytes();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
         if !self.memory.resize(texts + (bytes - bytes % SMALL_BATCH) as u64) {
-            return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
+            return Err(no_memory());
         }
         Ok(())
     }
 
+    /// Counts a call's list of arguments as the module's memory while this is held: its entries can all be one place in the guest's.
+    ///
+    /// # Errors
+    /// If the module has no room for it.
+    pub(crate) fn hold_list(&self, entries: impl Iterator<Item = usize>) -> Result<Lent, SessionError> {
+        // An entry has its place in the list, and may be copied once more.
+        let bytes: usize = entries.map(|bytes| 2 * (bytes + size_of::<String>())).sum();
+        let mut held = self.memory.another();
+        if held.resize((bytes - bytes % SMALL_BATCH) as u64) { Ok(held) } else { Err(no_memory()) }
+    }
+
     fn count_stored(&mut self) {
         if let (Some(stored), Some(open)) = (&mut self.stored, &self.open) {
-            stored.resize(open.draft.bytes());
+            stored.resize(open.draft.stored());
         }
     }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use numax_policy::{Capability, TopicPattern};
 
 /// Bytes of a topic or a pattern.
-const MAX_TOPIC: usize = 255;
+pub(crate) const MAX_TOPIC: usize = 255;
 
 /// Bytes of a payload: what the protocol between nodes carries.
 const MAX_PAYLOAD: usize = 64 * 1024;

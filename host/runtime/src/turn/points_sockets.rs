@@ -49,7 +49,10 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let r = HostTcpSocket::shutdown(&mut d.sockets(), socket, how);
         answer(d, r)
     });
-    point!(l, "wasi:sockets/udp", "[method]outgoing-datagram-stream.send", |d, to: Udp, all: Datagrams| {
+    // It commits by itself, once the datagrams count as memory.
+    point!(l, "wasi:sockets/udp", "[method]outgoing-datagram-stream.send", unless true, |d, to: Udp, all: Datagrams| {
+        let _held = d.session.hold_list(all.iter().map(|datagram| datagram.data.len()))?;
+        d.session.commit().await?;
         d.session.wait_durable().await?;
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)

@@ -83,7 +83,7 @@ async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>>
     let size = data.filesystem().stat(Resource::new_borrow(fd.rep())).await?.size;
     let room = room(data, size.saturating_mul(LISTING))?;
     // All of it is read at once, on another thread.
-    let _turn = data.session.grant().processors().clone().elsewhere().await;
+    let _turn = data.cpu.clone().elsewhere().await;
     let listing = data.filesystem().read_directory(fd).await?;
     Ok(data.outputs.opened(listing, room))
 }

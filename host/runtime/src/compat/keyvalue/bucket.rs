@@ -101,6 +101,7 @@ impl Bucket {
         session: &mut Session,
         keys: Vec<String>,
     ) -> Answer<Vec<(String, Option<Vec<u8>>)>> {
+        let _held = session.hold_list(keys.iter().map(String::len))?;
         let (mut found, mut bytes) = (Vec::new(), 0);
         for key in keys {
             let value = self.get(session, &key).await?;

@@ -123,12 +123,14 @@ fn store<E: From<SessionError> + Lower + 'static>(
 
 fn batch_writes(l: &mut Instance<'_>) -> Result<()> {
     on_bucket!(l, "set-many", Error, |d, b, entries: Vec<(String, Vec<u8>)>| {
+        let _held = d.session.hold_list(entries.iter().map(|(key, value)| key.len() + value.len()))?;
         for (key, value) in entries {
             b.set(d, &key, &value).await?;
         }
         Ok(())
     });
     on_bucket!(l, "delete-many", Error, |d, b, keys: Vec<String>| {
+        let _held = d.session.hold_list(keys.iter().map(String::len))?;
         for key in keys {
             b.delete(&mut d.session, &key).await?;
         }

@@ -3,13 +3,13 @@
 use super::client::Client;
 use super::searches::{Need, Search};
 use super::{BUSY, Connection, Connections, RETRY, State};
+use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::shares::{Shares, WHOLE};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
-use tokio::sync::SemaphorePermit;
 
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
@@ -32,10 +32,9 @@ impl Asker {
         Asker { all: all.clone(), client: state.client.clone(), state: state.clone() }
     }
 
-    /// Waits until few others of its client are in a module's queue for a processor, and is one of them while this is held.
-    pub(in crate::http) async fn queue(&self) -> Option<SemaphorePermit<'_>> {
-        // An error would mean that the semaphore was closed, which nobody does.
-        self.client.queued.acquire().await.ok()
+    /// Who it is in a module's queues for a processor.
+    pub(in crate::http) fn client(&self) -> ClientId {
+        ClientId(Arc::as_ptr(&self.client).addr())
     }
 
     /// Its request has an instance for as long as the answer is held.

@@ -30,8 +30,6 @@ pub(super) struct Client {
     pub(super) spare: Arc<Semaphore>,
     /// See [`PORTIONS`].
     pub(super) portions: Semaphore,
-    /// Its requests that may wait for a processor at a time; those of other clients stand behind no more.
-    pub(super) queued: Semaphore,
     /// The module that turns it away, and until when.
     held_back: Mutex<Option<(Arc<ModuleGrant>, Instant)>>,
 }
@@ -126,7 +124,6 @@ impl Clients {
             requests: 0.into(),
             waiting: 0.into(),
             portions: Semaphore::new(PORTIONS),
-            queued: Semaphore::new(FEW),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         });

@@ -1,0 +1,68 @@
+//! A queue for a module's processors in which clients take turns. In a plain one each slice of a visitor's call would wait for the
+//! hundreds of calls that somebody else keeps going.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// A number that one client has for as long as it has calls; the default for all that no client has asked for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct ClientId(pub(crate) usize);
+
+/// Permits, for which only as many calls of one client queue as there are permits. Its others wait in a line of their own.
+#[derive(Debug)]
+pub(crate) struct FairQueue {
+    count: usize,
+    permits: Arc<Semaphore>,
+    lines: Mutex<HashMap<ClientId, Weak<Semaphore>>>,
+}
+
+impl FairQueue {
+    pub(crate) fn new(count: usize) -> FairQueue {
+        FairQueue { count, permits: Arc::new(Semaphore::new(count)), lines: Mutex::default() }
+    }
+
+    /// None would mean that a semaphore was closed, which nobody does.
+    pub(crate) async fn acquire(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
+        let _ahead = self.line(client).acquire_owned().await;
+        self.permits.clone().acquire_owned().await.ok()
+    }
+
+    fn line(&self, client: ClientId) -> Arc<Semaphore> {
+        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(line) = lines.get(&client).and_then(Weak::upgrade) {
+            return line;
+        }
+        if lines.len() == lines.capacity() {
+            lines.retain(|_, line| line.strong_count() > 0);
+            // So that as many new ones come before the next pass.
+            let there = lines.len();
+            lines.reserve(there);
+        }
+        let line = Arc::new(Semaphore::new(self.count));
+        lines.insert(client, Arc::downgrade(&line));
+        line
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_call_waits_behind_few_of_a_client_with_many() {
+        let (queue, order) = (Arc::new(FairQueue::new(2)), Arc::new(Mutex::new(Vec::new())));
+        let mut calls = tokio::task::JoinSet::new();
+        for client in [1; 100].into_iter().chain([2]) {
+            let (queue, order) = (queue.clone(), order.clone());
+            calls.spawn(async move {
+                let _slice = queue.acquire(ClientId(client)).await;
+                order.lock().unwrap().push(client);
+                tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+            });
+        }
+        calls.join_all().await;
+        let place = order.lock().unwrap().iter().position(|client| *client == 2);
+        assert!(place < Some(50), "{place:?}");
+    }
+}
