@@ -1,7 +1,7 @@
 //! Bounded caches.
 
 use std::{
-    collections::VecDeque,
+    collections::BTreeMap,
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
@@ -13,6 +13,8 @@ use super::map::HashMap;
 struct Slot<T> {
     value: T,
     cost: usize,
+    /// Its place in the ring.
+    at: u64,
     /// Read since the hand last passed; set under a shared lock.
     used: AtomicBool,
 }
@@ -22,7 +24,9 @@ struct Slot<T> {
 #[derive(Debug)]
 pub(crate) struct Cache<T> {
     slots: HashMap<Bytes, Slot<T>>,
-    ring: VecDeque<Bytes>,
+    /// Names in the order in which the hand passes them, and the last place that was given.
+    ring: BTreeMap<u64, Bytes>,
+    last: u64,
     cost: usize,
     most: usize,
     most_cost: usize,
@@ -37,7 +41,7 @@ impl<T> Default for Cache<T> {
 
 impl<T> Cache<T> {
     pub(crate) fn new(most: usize, most_cost: usize) -> Self {
-        Self { slots: HashMap::default(), ring: VecDeque::new(), cost: 0, most, most_cost }
+        Self { slots: HashMap::default(), ring: BTreeMap::new(), last: 0, cost: 0, most, most_cost }
     }
 
     pub(crate) fn get(&self, name: &[u8]) -> Option<&T> {
@@ -53,8 +57,8 @@ impl<T> Cache<T> {
         let before = std::mem::replace(&mut slot.cost, change(&mut slot.value));
         self.cost = self.cost.saturating_sub(before);
         if slot.cost > self.most_cost {
+            self.ring.remove(&slot.at);
             self.slots.remove(name);
-            self.ring.retain(|other| other[..] != *name);
         } else {
             self.cost += slot.cost;
             while self.cost > self.most_cost && self.evict() {}
@@ -69,15 +73,20 @@ impl<T> Cache<T> {
         }
         while (self.slots.len() >= self.most || self.cost + cost > self.most_cost) && self.evict() {}
         self.cost += cost;
-        self.ring.push_back(name.clone());
-        self.slots.insert(name.clone(), Slot { value, cost, used: AtomicBool::new(false) });
+        self.last += 1;
+        self.ring.insert(self.last, name.clone());
+        self.slots.insert(name.clone(), Slot { value, cost, at: self.last, used: AtomicBool::new(false) });
     }
 
     /// Moves the hand by one; `false` when there is nothing.
     fn evict(&mut self) -> bool {
-        let Some(name) = self.ring.pop_front() else { return false };
-        match self.slots.get(&name) {
-            Some(slot) if slot.used.swap(false, Relaxed) => self.ring.push_back(name),
+        let Some((_, name)) = self.ring.pop_first() else { return false };
+        match self.slots.get_mut(&name) {
+            Some(slot) if slot.used.swap(false, Relaxed) => {
+                self.last += 1;
+                slot.at = self.last;
+                self.ring.insert(self.last, name);
+            }
             _ => self.cost -= self.slots.remove(&name).map_or(0, |slot| slot.cost),
         }
         true

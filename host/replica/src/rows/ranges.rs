@@ -28,9 +28,9 @@ struct Whole {
 }
 
 impl Whole {
-    /// In rows; each KiB counts as one more, and an empty value takes a place as well.
-    fn cost(&self) -> usize {
-        1 + self.rows.len() + self.bytes / 1024
+    /// In rows; each KiB counts as one more, and an empty value takes a place and its prefix as well.
+    fn cost(&self, prefix: &[u8]) -> usize {
+        1 + self.rows.len() + (prefix.len() + self.bytes) / 1024
     }
 }
 
@@ -56,7 +56,7 @@ impl RangeCache {
         let bytes: usize = rows.iter().map(|(name, value)| name.len() + value.len()).sum();
         if rows.len() <= WHOLE_ROWS && bytes <= WHOLE_BYTES && self.0.get(prefix).is_none() {
             let whole = Whole { rows: rows.iter().cloned().collect(), bytes };
-            let cost = whole.cost();
+            let cost = whole.cost(prefix);
             self.0.put(prefix, whole, cost);
         }
     }
@@ -71,7 +71,7 @@ impl RangeCache {
             let size = |cell: &Cell| cell.as_ref().map_or(0, |value| name.len() + value.len());
             whole.bytes = whole.bytes + size(cell) - size(&old);
             let is_large = whole.bytes > 2 * WHOLE_BYTES || whole.rows.len() > 2 * WHOLE_ROWS;
-            if is_large { usize::MAX } else { whole.cost() }
+            if is_large { usize::MAX } else { whole.cost(prefix) }
         });
     }
 }
@@ -112,6 +112,9 @@ mod tests {
         assert_eq!(kept.count(), 5);
         cache.put(&Bytes::from_static(b"p/"), &[(Bytes::from_static(b"p/1"), vec![0; 60 << 10].into())]);
         assert!(cache.get(b"p/", b"").is_none(), "one large row costs as much as many");
+        let long = Bytes::from(vec![0; 60 << 10]);
+        cache.put(&long, &[]);
+        assert!(cache.get(&long, b"").is_none(), "and so does a long key");
         let mut cache = RangeCache::new(100_000);
         cache.put(&Bytes::from_static(b"p/"), &rows(WHOLE_ROWS + 1));
         assert!(cache.get(b"p/", b"").is_none());
