@@ -75,11 +75,14 @@ pub(super) async fn serve(
             () = stop.cancelled(), if !ending => {}
             () = idle, if streams.is_empty() => if ending { return Ok(()) },
             next = poll_fn(|cx| poll_arrivals(&mut h2, connection, cx)) => {
-                let Some(arrivals) = next.transpose()? else { return Ok(()) };
-                for arrival in arrivals {
+                let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
+                let is_crowding = refused || taken.iter().any(|arrival| arrival.room.is_none());
+                for arrival in taken {
                     streams.spawn(admit(worker.clone(), connection.clone(), arrival));
-                    // One request, and then the other connections.
-                    tokio::task::yield_now().await;
+                }
+                if is_crowding {
+                    // It may ask again at once, on each of hundreds of connections.
+                    connection.next_round().await;
                 }
                 if ending || !full.load(Ordering::Relaxed) {
                     continue;
@@ -89,6 +92,13 @@ pub(super) async fn serve(
         ending = true;
         h2.graceful_shutdown();
     }
+}
+
+/// What has come at once.
+#[derive(Default)]
+struct Arrivals {
+    taken: Vec<Arrival>,
+    refused: bool,
 }
 
 /// A new stream. If it has no room yet, something idle was told to give it some.
@@ -104,8 +114,8 @@ fn poll_arrivals(
     h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
     connection: &Connection,
     cx: &mut Context<'_>,
-) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
-    let mut arrivals = Vec::new();
+) -> Poll<Option<Result<Arrivals, Error>>> {
+    let mut arrivals = Arrivals::default();
     for _ in 0..BURST {
         if h2.num_wired_streams() > KEPT {
             break;
@@ -113,16 +123,17 @@ fn poll_arrivals(
         let (request, mut respond) = match h2.poll_accept(cx)? {
             Poll::Ready(Some(stream)) => stream,
             Poll::Ready(None) => return Poll::Ready(None),
-            Poll::Pending if arrivals.is_empty() => return Poll::Pending,
+            Poll::Pending if arrivals.taken.is_empty() && !arrivals.refused => return Poll::Pending,
             Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
         };
         let room = connection.room_for_stream();
         if room.is_none() && !connection.close_for_stream() {
             respond.send_reset(Reason::REFUSED_STREAM);
+            arrivals.refused = true;
             continue;
         }
         let length = content_length(request.headers());
-        arrivals.push(Arrival {
+        arrivals.taken.push(Arrival {
             request: request.map(|stream| Received::new(stream, length)),
             respond,
             room,
@@ -155,6 +166,8 @@ async fn exchange(
     mut request: Request<Received>,
     respond: &mut SendResponse<Bytes>,
 ) -> Result<(), Error> {
+    // A few requests of its client, and then the others. Here, where it can give way meanwhile.
+    room.next_round().await;
     let busy = room.begin();
     join_cookies(request.headers_mut());
     let is_head = request.method() == Method::HEAD;
@@ -283,7 +296,7 @@ mod tests {
         }
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
-        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, cx)).await.unwrap().unwrap();
+        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, cx)).await.unwrap().unwrap().taken;
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);

@@ -225,6 +225,8 @@ async fn thread(name: &str, task: impl Future<Output = ()> + Send + 'static) -> 
     let run = move || {
         let _within = span.enter();
         let mut runtime = tokio::runtime::Builder::new_current_thread();
+        // What other threads have woken would otherwise have one turn in 31 on a busy worker.
+        runtime.global_queue_interval(2);
         let runtime = runtime.enable_all().max_blocking_threads(READERS).build();
         // Somebody waits for it below.
         let _ = started.send(runtime.as_ref().map(drop).map_err(|e| e.to_string()));
