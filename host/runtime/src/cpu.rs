@@ -226,7 +226,7 @@ impl CpuMeter {
         self.client.store(client.0, Ordering::Relaxed);
     }
 
-    fn client(&self) -> ClientId {
+    pub(crate) fn client(&self) -> ClientId {
         ClientId(self.client.load(Ordering::Relaxed))
     }
 

@@ -1,4 +1,4 @@
-//! A queue for a module's processors in which clients take turns. In a plain one each slice of a visitor's call would wait for the
+//! A queue for what a module has few of, in which clients take turns. In a plain one each slice of a visitor's call would wait for the
 //! hundreds of calls that somebody else keeps going.
 
 use std::collections::HashMap;
@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct ClientId(pub(crate) usize);
 
-/// Permits, for which only as many calls of one client queue as there are permits. Its others wait in a line of their own.
+/// Permits, of which one client's calls queue for no more than there are. Its others wait in a line of their own.
 #[derive(Debug)]
 pub(crate) struct FairQueue {
     count: usize,
@@ -22,10 +22,17 @@ impl FairQueue {
         FairQueue { count, permits: Arc::new(Semaphore::new(count)), lines: Mutex::default() }
     }
 
-    /// None would mean that a semaphore was closed, which nobody does.
     pub(crate) async fn acquire(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
-        let _ahead = self.line(client).acquire_owned().await;
-        self.permits.clone().acquire_owned().await.ok()
+        self.acquire_many(client, 1).await
+    }
+
+    /// None would mean that a semaphore was closed, which nobody does.
+    pub(crate) async fn acquire_many(&self, client: ClientId, count: u32) -> Option<OwnedSemaphorePermit> {
+        if let Ok(free) = self.permits.clone().try_acquire_many_owned(count) {
+            return Some(free);
+        }
+        let _ahead = self.line(client).acquire_many_owned(count).await;
+        self.permits.clone().acquire_many_owned(count).await.ok()
     }
 
     fn line(&self, client: ClientId) -> Arc<Semaphore> {

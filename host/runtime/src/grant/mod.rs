@@ -15,6 +15,7 @@ pub(crate) use storage::{OpenBatch, STORES, list_ids};
 use crate::audit::AuditLog;
 use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
+use crate::fair::{ClientId, FairQueue};
 use bucket::Bucket;
 use locks::Locks;
 use numax_crdt::limits::MAX_KEY;
@@ -27,7 +28,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use storage::Storage;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
 /// must not fill the log.
@@ -93,7 +94,7 @@ struct Lasting {
     log: Bucket,
     messages: Bucket,
     crowded: Bucket,
-    committing: Semaphore,
+    committing: FairQueue,
     locks: Arc<Locks>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -101,7 +102,7 @@ struct Lasting {
     held: Held,
     processors: Arc<Processors>,
     lookups: Arc<Semaphore>,
-    loads: Arc<Semaphore>,
+    loads: FairQueue,
 }
 
 /// What a module has done since it was started.
@@ -142,8 +143,8 @@ impl ModuleGrant {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
             crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now),
-            loads: Arc::new(Semaphore::new(LOADS)),
-            committing: Semaphore::new(COMMITTING as usize),
+            loads: FairQueue::new(LOADS),
+            committing: FairQueue::new(COMMITTING as usize),
             locks: Arc::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
@@ -227,13 +228,13 @@ impl ModuleGrant {
     /// Waits until a batch of so many bytes, and of that [weight](numax_replica::Draft::weight), may go to the committer.
     pub(crate) async fn room_to_commit(
         &self,
+        client: ClientId,
         bytes: usize,
         weight: usize,
         is_crowded: impl Fn() -> bool,
-    ) -> Option<SemaphorePermit<'_>> {
+    ) -> Option<OwnedSemaphorePermit> {
         let weight = u32::try_from(weight).unwrap_or(u32::MAX).clamp(LEAST_WEIGHT, COMMITTING);
-        // An error would mean that the semaphore was closed, which nobody does.
-        let room = self.module.committing.acquire_many(weight).await.ok();
+        let room = self.module.committing.acquire_many(client, weight).await;
         while is_crowded()
             && let Err(wait) = self.module.crowded.take(bytes as u64, Instant::now())
         {
@@ -248,7 +249,7 @@ impl ModuleGrant {
     }
 
     /// The places of its loads of rows.
-    pub(crate) fn loads(&self) -> &Arc<Semaphore> {
+    pub(crate) fn loads(&self) -> &FairQueue {
         &self.module.loads
     }
 
@@ -445,25 +446,27 @@ mod tests {
             wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
         };
         let commits = |grant: &ModuleGrant| {
-            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, 1, || false).await) }))
+            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(ClientId(0), 1, 1, || false).await) }))
         };
         let sends = |grant: &ModuleGrant| is_ready(std::pin::pin!(grant.pace_message(1)));
         let [flooding, neighbour] =
             [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
-        let large = flooding.room_to_commit(1, 4 << 20, || false).await;
+        let large = flooding.room_to_commit(ClientId(0), 1, 4 << 20, || false).await;
         assert!(!commits(&flooding));
         assert!(commits(&neighbour));
         drop(large);
         assert!(commits(&flooding));
-        drop(flooding.room_to_commit(1 << 30, 1, || true).await);
+        drop(flooding.room_to_commit(ClientId(0), 1 << 30, 1, || true).await);
         for (grant, goes) in [(&flooding, false), (&neighbour, true)] {
             assert_eq!(
-                is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, 1, || true).await) })),
+                is_ready(std::pin::pin!(async {
+                    drop(grant.room_to_commit(ClientId(0), 1, 1, || true).await)
+                })),
                 goes
             );
         }
         let until = Instant::now() + CROWDED_PAUSE;
-        drop(flooding.room_to_commit(1, 1, || Instant::now() < until).await);
+        drop(flooding.room_to_commit(ClientId(0), 1, 1, || Instant::now() < until).await);
         flooding.pace_message(1 << 30).await;
         assert!(!sends(&flooding));
         assert!(sends(&neighbour));

@@ -16,15 +16,20 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::Join;
+use tokio::io::{Join, copy, sink};
 use tokio::net::TcpStream;
 use tokio::net::tcp::WriteHalf;
+use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 /// Bytes of an answer that the system takes before the client has room for them.
 const UNSENT: u32 = 128 << 10;
+
+/// How long input is thrown away that is left when all has been answered. To close the socket would reset it, and take the end of
+/// the answer with it.
+const LINGER: Duration = Duration::from_secs(2);
 
 type Socket<'a> = Join<Paced<'a>, WriteHalf<'a>>;
 
@@ -64,13 +69,17 @@ pub(super) async fn serve(
         let (stream, silence) = (TcpStream::from_std(stream)?, connection.silence(Side::Answer));
         let mut socket = Abortive { stream, silence, is_http_10: &is_http_10 };
         let opening = open(&worker, &mut socket.stream, &pace);
-        let opening = Box::pin(tokio::time::timeout(worker.config.slow_timeout, opening));
+        let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
         match is_http2 {
             true => Box::pin(http2::serve(&worker, stream, &connection, &stop)).await?,
             false => serve_http1(&worker, stream, &connection, &is_http_10, &stop).await?,
+        }
+        if socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0) {
+            let (mut input, mut nowhere) = (Paced { input: socket.stream.split().0, pace: &pace }, sink());
+            Box::pin(stop.run_until_cancelled(timeout(LINGER, copy(&mut input, &mut nowhere)))).await;
         }
         Ok::<(), Box<dyn Error + Send + Sync>>(())
     };

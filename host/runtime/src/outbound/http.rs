@@ -121,6 +121,8 @@ async fn connect(addresses: &[SocketAddr], end: Instant) -> Result<TcpStream, Er
             Ok(Ok(stream)) => {
                 // The system would hold megabytes for a server that does not read.
                 let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(128 << 10);
+                // And for a guest that has stopped reading.
+                let _ = socket2::SockRef::from(&stream).set_recv_buffer_size(128 << 10);
                 // Without it a body waits for the acknowledgement of its head; if it fails, it does.
                 let _ = stream.set_nodelay(true);
                 return Ok(stream);

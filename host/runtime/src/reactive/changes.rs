@@ -8,7 +8,7 @@ use numax_crdt::{Kind, Range};
 use numax_os::process::thread_time;
 use numax_replica::{Applied, Change, Draft, Page, Replica, WriterId};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 
@@ -142,16 +142,22 @@ impl Watches {
 const SLOW: Duration = Duration::from_millis(20);
 const BEHIND: usize = 32;
 
+/// After a notice that has taken so long, other tasks go first. The runtime would let a hundred pass.
+const LONG: Duration = Duration::from_micros(100);
+
 /// Passes notices on until the replica is closed.
 pub(super) async fn feed(mut applied: Receiver<Arc<Applied>>, watches: Arc<Watches>, mailbox: Arc<Mailbox>) {
     loop {
         match applied.recv().await {
             Ok(notice) => {
-                let began = (applied.len() > BEHIND).then(thread_time);
+                let (began, since) = ((applied.len() > BEHIND).then(thread_time), Instant::now());
                 watches.pass(&notice, &mailbox);
                 if began.is_some_and(|began| thread_time() > began + SLOW) {
                     applied = applied.resubscribe();
                     mailbox.miss();
+                }
+                if since.elapsed() > LONG {
+                    tokio::task::yield_now().await;
                 }
             }
             Err(RecvError::Lagged(_)) => mailbox.miss(),

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 /// Values that can wait.
 const CAPACITY: usize = 10_000;
 
-/// Bytes of the entries' names that they may have together.
+/// Bytes of keys and of their entries' names that they may have together.
 const MAX_BYTES: usize = 16 << 20;
 
 /// A change with where it came from.
@@ -39,7 +39,8 @@ impl Letter {
     }
 
     fn bytes(&self) -> usize {
-        self.change.entries.iter().map(|entry| size_of::<Bytes>() + entry.len()).sum()
+        let entries = self.change.entries.iter().map(|entry| size_of::<Bytes>() + entry.len());
+        self.change.key.as_bytes().len() + entries.sum::<usize>()
     }
 }
 

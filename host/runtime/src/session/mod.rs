@@ -174,8 +174,11 @@ impl Session {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
         let reader = &open.reader;
-        let _room =
-            grant.room_to_commit(open.draft.bytes(), open.draft.weight(), || reader.is_crowded()).await;
+        let _room = grant
+            .room_to_commit(self.cpu.client(), open.draft.bytes(), open.draft.weight(), || {
+                reader.is_crowded()
+            })
+            .await;
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -231,7 +234,7 @@ impl Session {
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let Some(open) = &mut self.open else { return Ok(false) };
         let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
-        let _room = grant.room_to_commit(bytes, weight, || reader.is_crowded()).await;
+        let _room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
         let mut stored = grant.storage().map(OpenBatch::new);
         stored.iter_mut().for_each(|stored| stored.resize(bytes));
         // Rows that were loaded for the turn are out of date after this.
@@ -514,7 +517,7 @@ impl Session {
 
     /// Gets what a step has lacked, or gives its error.
     async fn prepare_retry(&mut self, error: DraftError) -> Result<(), SessionError> {
-        let loads = self.grant.loads().clone();
+        let (grant, client) = (self.grant.clone(), self.cpu.client());
         let draft = &mut self.open().await?.draft;
         match error {
             // Boxed, since every call holds this future and few come here.
@@ -522,7 +525,7 @@ impl Session {
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
-                let place = loads.acquire_owned().await;
+                let place = grant.loads().acquire(client).await;
                 let loaded = tokio::task::spawn_blocking(move || (miss.load(), place)).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.count_memory()?;

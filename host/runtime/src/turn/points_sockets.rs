@@ -33,6 +33,12 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 Resource::new_borrow(handle),
                 BUFFERS / 2,
             );
+            // And for a guest that has stopped reading.
+            let _ = HostTcpSocket::set_receive_buffer_size(
+                &mut d.sockets(),
+                Resource::new_borrow(handle),
+                BUFFERS / 2,
+            );
             let r = HostTcpSocket::start_connect(&mut d.sockets(), socket, net, to);
             if r.is_ok() {
                 connects(d, handle)?;

@@ -398,6 +398,21 @@ async fn an_answer_of_http_1_0_that_breaks_off_does_not_look_whole() {
 }
 
 #[tokio::test]
+async fn an_answer_comes_whole_although_its_request_was_not_read() {
+    let node = Node::new();
+    let server = web(&node, "http-unread").await;
+    let mut client = Client::connect(server.addr()).await;
+    let head = "POST /bytes?1000000 HTTP/1.1\r\nhost: test\r\ncontent-length: 1000000\r\n\r\n";
+    client.send([head.as_bytes(), &[0; 300_000]].concat()).await;
+    client.head().await.unwrap();
+    // Slowly, so that the end waits in the server's socket.
+    for _ in 0..100 {
+        soon("a part", client.exactly(10_000)).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+#[tokio::test]
 async fn a_request_names_one_host() {
     let node = Node::new();
     let server = web(&node, "http-hosts").await;

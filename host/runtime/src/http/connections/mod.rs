@@ -123,8 +123,11 @@ impl Connections {
             let peer = |state: &State| may(state) && !client.outweighs(&state.client);
             // These give way in a moment.
             let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
-            let mut closing =
-                self.open().values().filter(|state| state.closing.load(Ordering::Relaxed)).count();
+            let mut closing = self
+                .open()
+                .values()
+                .filter(|state| has(state) && state.closing.load(Ordering::Relaxed))
+                .count();
             while closing < self.ahead
                 && (self.close_stale(may)
                     || self.evict_for(client, &has)
