@@ -1,8 +1,8 @@
 //! A queue for what a module has few of, in which clients take turns. In a plain one each slice of a visitor's call would wait for the
 //! hundreds of calls that somebody else keeps going.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use crate::in_use::InUse;
+use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// A number that one client has for as long as it has calls; the default for all that no client has asked for.
@@ -14,12 +14,12 @@ pub(crate) struct ClientId(pub(crate) usize);
 pub(crate) struct FairQueue {
     count: usize,
     permits: Arc<Semaphore>,
-    lines: Mutex<HashMap<ClientId, Weak<Semaphore>>>,
+    lines: InUse<ClientId, Semaphore>,
 }
 
 impl FairQueue {
     pub(crate) fn new(count: usize) -> FairQueue {
-        FairQueue { count, permits: Arc::new(Semaphore::new(count)), lines: Mutex::default() }
+        FairQueue { count, permits: Arc::new(Semaphore::new(count)), lines: InUse::default() }
     }
 
     pub(crate) async fn acquire(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
@@ -31,30 +31,15 @@ impl FairQueue {
         if let Ok(free) = self.permits.clone().try_acquire_many_owned(count) {
             return Some(free);
         }
-        let _ahead = self.line(client).acquire_many_owned(count).await;
+        let _ahead = self.lines.get(client, || Semaphore::new(self.count)).acquire_many_owned(count).await;
         self.permits.clone().acquire_many_owned(count).await.ok()
-    }
-
-    fn line(&self, client: ClientId) -> Arc<Semaphore> {
-        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(line) = lines.get(&client).and_then(Weak::upgrade) {
-            return line;
-        }
-        if lines.len() == lines.capacity() {
-            lines.retain(|_, line| line.strong_count() > 0);
-            // So that as many new ones come before the next pass.
-            let there = lines.len();
-            lines.reserve(there);
-        }
-        let line = Arc::new(Semaphore::new(self.count));
-        lines.insert(client, Arc::downgrade(&line));
-        line
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::Mutex;
 
     #[tokio::test]
     async fn a_call_waits_behind_few_of_a_client_with_many() {

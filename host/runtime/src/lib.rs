@@ -25,6 +25,7 @@ mod error;
 mod fair;
 mod grant;
 mod http;
+mod in_use;
 mod instance;
 mod legacy;
 mod linker;

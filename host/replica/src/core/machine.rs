@@ -233,7 +233,7 @@ impl Machine {
     fn begin_flush(&mut self, now: u64, effects: &mut Effects) {
         self.urgent = false;
         let is_due = self.engine_synced.is_none_or(|at| at + ENGINE_SYNC_EVERY <= now);
-        match self.core.begin_flush(is_due || self.lags() || self.core.waits_for_engine()) {
+        match self.core.begin_flush(is_due || self.falls_behind() || self.core.waits_for_engine()) {
             Some(job) => {
                 self.flush.runs = true;
                 effects.job = Some(Job::Flush(job));
@@ -274,7 +274,8 @@ impl Machine {
             effects.times.extend(self.sync.by(now + pause).map(|at| (Task::Sync, at)));
         }
         if self.unflushed {
-            let pause = if self.urgent || self.lags() { 0 } else { millis(self.core.config.flush_interval) };
+            let pause =
+                if self.urgent || self.falls_behind() { 0 } else { millis(self.core.config.flush_interval) };
             effects.times.extend(self.flush.by(now + pause).map(|at| (Task::Flush, at)));
         }
     }
@@ -301,6 +302,11 @@ impl Machine {
     /// The engine is too far behind the log, and can be written.
     fn lags(&self) -> bool {
         self.core.lag_bytes() > self.core.config.max_lag_bytes && self.core.flush_failure().is_none()
+    }
+
+    /// The same for half as far, from where large writers are slowed.
+    fn falls_behind(&self) -> bool {
+        self.core.is_far_ahead() && self.core.flush_failure().is_none()
     }
 
     /// How often rows were moved to the engine, or could not be.

@@ -229,9 +229,12 @@ impl Core {
 
     /// Sets [`Reader::is_crowded`](crate::Reader::is_crowded).
     pub(super) fn note_crowding(&self) {
-        self.now
-            .shared
-            .set_crowded(self.saved.is_crowded || self.lag_bytes() > self.config.max_lag_bytes / 2);
+        self.now.shared.set_crowded(self.saved.is_crowded || self.is_far_ahead());
+    }
+
+    /// Whether the log is half as far ahead of the engine as it may be.
+    pub(super) fn is_far_ahead(&self) -> bool {
+        self.lag_bytes() > self.config.max_lag_bytes / 2
     }
 
     /// Records the outcome of a copy.

@@ -131,7 +131,7 @@ impl LocalBatch {
 
     /// Bytes of rows that its commit may read: those that the turn has seen, and some more that others may have written since.
     pub(crate) fn reads(&self) -> usize {
-        const GROWTH: usize = 64 << 10;
+        const GROWTH: usize = MAX_VALUE + (64 << 10);
         self.replaces + self.bytes + GROWTH
     }
 

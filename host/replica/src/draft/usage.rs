@@ -31,8 +31,8 @@ const TOTALS: usize = 20;
 
 impl Cost {
     fn op(key: &[u8], row: usize, dots: usize, value: usize) -> Self {
-        // A key may be escaped to twice its bytes, and stands in its value's head too.
-        let name = 2 * key.len() + row;
+        // Zeros in a key are escaped, and it stands in its value's head too.
+        let name = key.iter().map(|byte| 1 + usize::from(*byte == 0)).sum::<usize>() + row;
         let names = 2 * (footprint(name, 0) - name);
         Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0, names }
     }

@@ -58,8 +58,8 @@ const CROWDED_PAUSE: Duration = Duration::from_millis(20);
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
 
-/// What a batch counts of that at least: the committer may find a row of a megabyte where its turn saw none.
-const LEAST_WEIGHT: u32 = 2 << 10;
+/// What a batch counts of that at least: the committer may find megabytes of rows where its turn saw none.
+const LEAST_WEIGHT: u32 = 4 << 10;
 
 /// Bytes of messages that one module sends to other nodes in a second. More would push those of its neighbours out of the
 /// links' queues.

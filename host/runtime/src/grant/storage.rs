@@ -33,9 +33,9 @@ const REST: u32 = 10;
 /// The parts of the disk that a module without a quota has at most and at least, and between those the part of which it has a share.
 /// Rows can take twice their bytes in the engine, and checkpoints and the log come on top. The engine's files do not shrink, so a disk
 /// that rows have filled would stay full.
-const MOST: u64 = 10;
-const FEWEST: u64 = 100;
-const ALL: u64 = 4;
+const PARTS_FOR_MOST: u64 = 10;
+const PARTS_FOR_ASSURED: u64 = 100;
+const PARTS_FOR_ALL: u64 = 4;
 
 /// Bytes of rows that may not have reached the engine's files yet.
 const UNFLUSHED: u64 = 256 << 20;
@@ -112,7 +112,8 @@ impl Storage {
     /// Gives a new allowance if there is room. Blocking.
     fn count(&self, reader: &Reader, disk: Option<u64>) -> Result<(), SessionError> {
         let unavailable = |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
-        let mut known = self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / MOST));
+        let mut known =
+            self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / PARTS_FOR_MOST));
         let most = known.unwrap_or(u64::MAX);
         // First, or a batch that is committed meanwhile could be in neither.
         let open = self.open.load(Ordering::Relaxed);
@@ -121,21 +122,25 @@ impl Storage {
         let is_far = all.is_some_and(|all| all < most);
         let rows = all.filter(|_| is_far).map_or_else(|| reader.stored(&self.keys, most), Ok);
         let rows = rows.map_err(|error| unavailable(&error))?;
+        let stored = rows.saturating_add(open);
+        // What every module without a quota may have. It writes no more between two counts, as all may do so at once.
+        let assured = disk.filter(|_| all.is_some()).map_or(u64::MAX, |disk| disk / PARTS_FOR_ASSURED);
         if let (Some(all), Some(disk)) = (all, disk)
             && !is_far
-            && largest_share((disk / ALL).saturating_sub(all.saturating_sub(rows))) < most
+            && stored > assured / 2
+            && largest_share((disk / PARTS_FOR_ALL).saturating_sub(all.saturating_sub(rows))) < most
         {
-            let others = reader.stored_in_all(disk / ALL + rows).map_err(|error| unavailable(&error))?;
-            let left = (disk / ALL).saturating_sub(others.saturating_sub(rows));
-            known = Some(largest_share(left).clamp(disk / FEWEST, most));
+            let others =
+                reader.stored_in_all(disk / PARTS_FOR_ALL + rows).map_err(|error| unavailable(&error))?;
+            let left = (disk / PARTS_FOR_ALL).saturating_sub(others.saturating_sub(rows));
+            known = Some(largest_share(left).clamp(assured, most));
         }
         *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [(!is_far).then_some(rows), known];
         let limit = known.unwrap_or(u64::MAX);
-        let stored = rows.saturating_add(open);
         if stored >= limit {
             return Err(SessionError::Quota(self.refusal(limit)));
         }
-        let allowance = ((limit - stored) / PART).max(limit / LEAST);
+        let allowance = ((limit - stored) / PART).max(limit / LEAST).min(assured.max(1));
         self.allowance.store(allowance, Ordering::Relaxed);
         Ok(())
     }

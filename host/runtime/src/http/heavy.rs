@@ -23,9 +23,11 @@ impl HeavyThreads {
     fn runtime(&self) -> Option<&Runtime> {
         let start = || {
             let mut threads = Builder::new_multi_thread();
+            // One module's work on other threads can take half as many as there are processors.
+            let processors = std::thread::available_parallelism().map_or(1, usize::from);
             let started = threads
                 .thread_name("numax-heavy")
-                .max_blocking_threads(super::config::READERS)
+                .max_blocking_threads(super::config::READERS + 2 * processors)
                 .enable_all()
                 .build();
             started.inspect_err(|error| tracing::warn!(%error, "long calls get no threads of their own")).ok()

@@ -2,6 +2,7 @@
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
 use super::connections::{Connection, Side};
+use super::paced::Rounds;
 use super::pinned::Pinned;
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
@@ -51,6 +52,7 @@ pub(super) async fn serve(
     worker: &Arc<Worker>,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     connection: &Arc<Connection>,
+    rounds: &Arc<Rounds>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
     let (stream, full) = Pinned::new(stream, connection.spare());
@@ -78,11 +80,11 @@ pub(super) async fn serve(
                 let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
                 let is_crowding = refused || taken.iter().any(|arrival| arrival.room.is_none());
                 for arrival in taken {
-                    streams.spawn(admit(worker.clone(), connection.clone(), arrival));
+                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), arrival));
                 }
                 if is_crowding {
                     // It may ask again at once, on each of hundreds of connections.
-                    connection.next_round().await;
+                    rounds.next_for_connection().await;
                 }
                 if ending || !full.load(Ordering::Relaxed) {
                     continue;
@@ -143,7 +145,7 @@ fn poll_arrivals(
 }
 
 /// Serves a stream until it ends, or another one needs its room.
-async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, arrival: Arrival) {
+async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, rounds: Arc<Rounds>, arrival: Arrival) {
     let Arrival { request, mut respond, mut room } = arrival;
     if room.is_none() {
         room = connection.admit_stream().await;
@@ -151,6 +153,12 @@ async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, arrival: Arriva
     let Some(room) = room.map(Arc::new) else {
         return respond.send_reset(Reason::REFUSED_STREAM);
     };
+    // A few requests of its client, and then the others. It can give way meanwhile.
+    tokio::select! {
+        biased;
+        () = rounds.next_for_stream() => {}
+        () = room.closed() => return respond.send_reset(Reason::REFUSED_STREAM),
+    }
     let ended = tokio::select! {
         ended = exchange(&worker, &room, request, &mut respond) => ended,
         () = room.closed() => Err(Reason::CANCEL.into()),
@@ -166,8 +174,6 @@ async fn exchange(
     mut request: Request<Received>,
     respond: &mut SendResponse<Bytes>,
 ) -> Result<(), Error> {
-    // A few requests of its client, and then the others. Here, where it can give way meanwhile.
-    room.next_round().await;
     let busy = room.begin();
     join_cookies(request.headers_mut());
     let is_head = request.method() == Method::HEAD;

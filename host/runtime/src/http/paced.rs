@@ -5,7 +5,6 @@
 //! So a connection reads a little at will. For each further portion it waits for the next round, in which only a few connections of
 //! its client get one. A worker that has nothing else to do goes round at once.
 
-use super::connections::Connection;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io::Result;
@@ -14,12 +13,43 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
 use tokio::net::tcp::ReadHalf;
+use tokio::sync::Semaphore;
 
 /// Bytes that are read at will after the socket was empty: most requests.
 const LITTLE: usize = 4 << 10;
 
 /// Bytes for which a connection waits a round: milliseconds of the dearest frames.
 const PORTION: usize = 32 << 10;
+
+/// Connections of one client that get a portion in a round of a worker, and streams that begin.
+const PER_ROUND: usize = 4;
+
+/// One client's places in the rounds of one worker.
+pub(super) struct Rounds {
+    portions: Semaphore,
+    /// Apart, or its connections would stand behind thousands of streams.
+    streams: Semaphore,
+}
+
+impl Default for Rounds {
+    fn default() -> Self {
+        Rounds { portions: Semaphore::new(PER_ROUND), streams: Semaphore::new(PER_ROUND) }
+    }
+}
+
+impl Rounds {
+    /// Lets all other tasks of the worker run, in a round that few other connections of the client wait for.
+    pub(super) async fn next_for_connection(&self) {
+        let _place = self.portions.acquire().await;
+        tokio::task::yield_now().await;
+    }
+
+    /// The same among its new streams.
+    pub(super) async fn next_for_stream(&self) {
+        let _place = self.streams.acquire().await;
+        tokio::task::yield_now().await;
+    }
+}
 
 /// How much one connection may read.
 #[derive(Default)]
@@ -41,10 +71,10 @@ impl Pace {
     /// Fetches portions. To be polled by the task that reads, each time after that.
     ///
     /// A read does not wait for its portion itself: a server may stop asking for input, and would hold up its client's other connections.
-    pub(super) async fn fetch(&self, connection: &Connection) -> Infallible {
+    pub(super) async fn fetch(&self, rounds: &Rounds) -> Infallible {
         loop {
             poll_fn(|_| if self.wants.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }).await;
-            connection.next_round().await;
+            rounds.next_for_connection().await;
             self.wants.store(false, Relaxed);
             self.left.store(PORTION, Relaxed);
             poll_fn(|cx| {
@@ -87,7 +117,6 @@ impl AsyncRead for Paced<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::connections::Connections;
     use std::sync::Arc;
     use tokio::io::AsyncWriteExt;
     use tokio::net::{TcpListener, TcpStream};
@@ -96,17 +125,18 @@ mod tests {
     /// How many bytes one client with a hundred full sockets has been read when another one with as full a socket is done, and how many
     /// there are.
     async fn before_another(bytes: usize, greeted: bool) -> (usize, usize) {
-        let (listener, all) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Connections::new(200));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let clients = [(); 2].map(|()| Arc::new(Rounds::default()));
         let (read, mut sockets) = (Arc::new(AtomicUsize::new(0)), Vec::new());
         for number in 0..=100 {
             let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
             client.write_all(&vec![0; bytes]).await.unwrap();
             let socket = listener.accept().await.unwrap().0;
             socket.readable().await.unwrap();
-            sockets.push((socket, all.admit([10, 0, 0, number / 100].into()).await, number));
+            sockets.push((socket, clients[number / 100].clone(), number));
         }
         let mut tasks = JoinSet::new();
-        for (mut socket, connection, number) in sockets {
+        for (mut socket, rounds, number) in sockets {
             let read = read.clone();
             tasks.spawn(async move {
                 let pace = Pace::default();
@@ -115,7 +145,7 @@ mod tests {
                 tokio::select! {
                     biased;
                     done = input.read_exact(&mut all) => (number, read.fetch_add(done.unwrap(), Relaxed)),
-                    never = pace.fetch(&connection) => match never {},
+                    never = pace.fetch(&rounds) => match never {},
                 }
             });
         }

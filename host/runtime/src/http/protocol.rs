@@ -2,7 +2,7 @@
 
 use super::connections::{Connection, Side, Silence};
 use super::http2;
-use super::paced::{Pace, Paced};
+use super::paced::{Pace, Paced, Rounds};
 use super::request::Worker;
 use super::slow::TimedStream;
 use http::{Request, Version};
@@ -60,6 +60,7 @@ pub(super) async fn serve(
     stop: CancellationToken,
 ) {
     let (connection, pace) = (Arc::new(connection), Pace::default());
+    let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
     let is_http_10 = AtomicBool::new(false);
     let serving = async {
         // Without it small answers wait for the client's acknowledgement; if it fails, they do.
@@ -73,15 +74,16 @@ pub(super) async fn serve(
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
-        match is_http2 {
-            true => Box::pin(http2::serve(&worker, stream, &connection, &stop)).await?,
-            false => serve_http1(&worker, stream, &connection, &is_http_10, &stop).await?,
+        if is_http2 {
+            return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
-        if socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0) {
+        let served = serve_http1(&worker, stream, &connection, &is_http_10, &stop).await;
+        let is_answered = served.as_ref().err().is_none_or(hyper::Error::is_parse);
+        if is_answered && socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0) {
             let (mut input, mut nowhere) = (Paced { input: socket.stream.split().0, pace: &pace }, sink());
             Box::pin(stop.run_until_cancelled(timeout(LINGER, copy(&mut input, &mut nowhere)))).await;
         }
-        Ok::<(), Box<dyn Error + Send + Sync>>(())
+        Ok::<(), Box<dyn Error + Send + Sync>>(served?)
     };
     tokio::select! {
         biased;
@@ -89,7 +91,7 @@ pub(super) async fn serve(
             // What a module had to do with it was said where it happened.
             tracing::debug!(?error, "a connection ended");
         },
-        never = pace.fetch(&connection) => match never {},
+        never = pace.fetch(&rounds) => match never {},
         () = connection.closed() => {}
     }
 }

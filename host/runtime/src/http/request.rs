@@ -6,12 +6,15 @@ use super::config::HttpConfig;
 use super::connections::{self, Side};
 use super::files;
 use super::heavy::{HeavyThreads, schedule};
+use super::paced::Rounds;
 use super::reply::{failed, forbidden, plain, refused};
 use super::routes::Routes;
 use super::site::{Head, Site};
 use super::tls::Certificate;
 use crate::error::RunError;
+use crate::fair::ClientId;
 use crate::grant::{ModuleGrant, Quota};
+use crate::in_use::InUse;
 use crate::runtime::FRAME;
 use crate::turn::Gate;
 use http::uri::Authority;
@@ -47,6 +50,7 @@ pub(super) struct Worker {
     pub(super) host: HeaderValue,
     /// Requests for which there was no place or no memory.
     pub(super) busy: Arc<Seldom>,
+    pub(super) rounds: InUse<ClientId, Rounds>,
     pub(super) heavy: Option<Arc<HeavyThreads>>,
     pub(super) certificate: Option<Arc<Certificate>>,
 }

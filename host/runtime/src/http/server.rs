@@ -119,6 +119,7 @@ impl HttpServer {
                 guests: TaskTracker::new(),
                 host: host.clone(),
                 busy: busy.clone(),
+                rounds: Default::default(),
                 heavy: heavy.clone(),
                 certificate: certificate.clone(),
             };

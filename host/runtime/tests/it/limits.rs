@@ -68,11 +68,17 @@ async fn neighbour(server: &Server, when: &str) {
 
 #[tokio::test]
 async fn a_thousand_posts_without_a_body_hold_nothing() {
+    for connections in [MANY / 10, 2 * MANY] {
+        posts_without_a_body(connections).await;
+    }
+}
+
+async fn posts_without_a_body(connections: usize) {
     let node = Node::new();
     let engine = new_engine(10);
     let modules = neighbours(&engine, "limits-posts", "\"/request\"");
     let server = serve_on(engine, &node, modules, |c| {
-        (c.first_body, c.max_connections) = (HttpConfig::default().first_body, 100);
+        (c.first_body, c.max_connections) = (HttpConfig::default().first_body, connections);
     })
     .await;
     neighbour(&server, "before").await;
@@ -208,6 +214,25 @@ async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
     assert_eq!(get(server.addr(), "/instance").await.status(), 503);
     other.request("GET", "/instance").await;
     assert_eq!(other.head().await.unwrap().status, 200);
+}
+
+#[tokio::test]
+async fn many_small_modules_that_have_all_instances_give_way_too() {
+    let (node, engine) = (Node::new(), new_engine(40));
+    let module = |number: usize, route: &str| {
+        let policy = format!("{OPEN}\n[http]\nroutes = ['{route}']\n");
+        load_with(&engine, Guest::Web, &format!("limits-small-{number}"), &policy, ModuleOptions::default())
+    };
+    let mut modules: Vec<_> = (0..40).map(|number| module(number, &format!("/events/{number}"))).collect();
+    modules.push(module(40, "/instance"));
+    let (server, mut pages) = (serve_on(engine.clone(), &node, modules, |_| {}).await, Vec::new());
+    for number in 0..40 {
+        let mut page = Client::connect(server.addr()).await;
+        page.request("GET", &format!("/events/{number}")).await;
+        assert_eq!(page.head().await.unwrap().status, 200);
+        pages.push(page);
+    }
+    assert_eq!(get(server.addr(), "/instance").await.status(), 200);
 }
 
 #[tokio::test]
@@ -500,6 +525,16 @@ async fn what_the_host_holds_for_a_guest_counts_as_memory() {
         assert_eq!(get(server.addr(), path).await.status(), 503, "{path}");
         assert_eq!(get(server.addr(), "/instance").await.status(), 200);
     }
+}
+
+#[tokio::test]
+async fn a_list_of_arguments_counts_as_memory() {
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 16 << 20);
+    let module = load_with(&engine, Guest::Web, "limits-list", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    assert_eq!(get(server.addr(), "/long-keys?100").await.text(), "Ok(100)");
+    assert!(get(server.addr(), "/long-keys?1000").await.text().contains("share of the node's memory"));
 }
 
 #[tokio::test]

@@ -163,13 +163,14 @@ async fn a_module_without_a_quota_gets_less_where_others_have_much() {
         "maps = ['m']\n[quotas]\nstorage_max_mb = 100\n[http]\nroutes = ['/store']",
     );
     let small = module("quotas-share-small", "counters = ['*']");
-    let server = serve_with(&node, vec![large, small.clone()], |_| {}).await;
-    node.disk.store(40 << 20, Ordering::Relaxed);
-    for field in 0..70 {
-        assert_eq!(get(server.addr(), &format!("/store?{field}")).await.status(), 200);
+    let server = serve_with(&node, vec![large, small], |_| {}).await;
+    // A counter takes less than a tenth of this, and more than a hundredth.
+    node.disk.store(3000, Ordering::Relaxed);
+    for _ in 0..5 {
+        assert_eq!(get(server.addr(), "/visit").await.status(), 200);
     }
-    assert_eq!(get(server.addr(), "/visit").await.status(), 200);
-    assert_eq!(standing(&small, Quota::Storage).limit, Some(2), "and not 4");
+    assert_eq!(get(server.addr(), "/store?large").await.status(), 200);
+    assert_eq!(get(server.addr(), "/visit").await.status(), 500);
 }
 
 #[tokio::test]

@@ -133,13 +133,12 @@ impl Asker {
         holds: impl Fn(&State) -> bool,
         urgent: bool,
     ) -> bool {
-        let own = part(grant);
+        // Many small modules can have all of the node too.
+        let (own, large) = (part(grant), if urgent { 1 } else { LARGE_PART });
         let part = |state: &State| state.grant().as_deref().map_or(0, &part);
         let slack = |state: &State| state.grant().as_deref().map_or(0, burst);
         let may = |state: &State| {
-            holds(state)
-                && !self.client.crowds(&state.client, slack(state))
-                && part(state) >= own.max(LARGE_PART)
+            holds(state) && !self.client.crowds(&state.client, slack(state)) && part(state) >= own.max(large)
         };
         let (now, mut parts) = (self.all.now(), BTreeMap::new());
         for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
@@ -152,9 +151,9 @@ impl Asker {
         let crowds = |state: &State| {
             holds(state)
                 && state.client.crowds(&self.client, slack(state))
-                && part(state) > LARGE_PART.max(2 * own)
+                && part(state) > large.max(2 * own)
         };
-        self.all.close(|state| holds(state) && part(state) >= LARGE_PART, waits)
+        self.all.close(|state| holds(state) && part(state) >= large, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2
                 && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
             || urgent && self.all.evict(crowds, rank).is_some()

@@ -3,18 +3,15 @@
 //! It decides only who gives way when there is no room. So a proxy, from which all come, may have all there is.
 
 use crate::grant::ModuleGrant;
-use std::collections::HashMap;
+use crate::in_use::InUse;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::sync::Semaphore;
 
 /// Connections and streams that tell no client from another: a browser opens six.
 const FEW: usize = 8;
-
-/// Connections of one client that get a portion of input in a round of the workers; see [`paced`](crate::http::paced).
-const PORTIONS: usize = 8;
 
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
@@ -28,8 +25,6 @@ pub(super) struct Client {
     pub(super) waiting: AtomicUsize,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
-    /// See [`PORTIONS`].
-    pub(super) portions: Semaphore,
     /// The module that turns it away, and until when.
     held_back: Mutex<Option<(Arc<ModuleGrant>, Instant)>>,
 }
@@ -92,14 +87,14 @@ fn size(connections: usize) -> u32 {
 
 /// The clients that are there.
 pub(super) struct Clients {
-    known: Mutex<HashMap<IpAddr, Weak<Client>>>,
+    known: InUse<IpAddr, Client>,
     spare: usize,
 }
 
 impl Clients {
     /// Each may borrow so much.
     pub(super) fn new(spare: usize) -> Clients {
-        Clients { known: Mutex::default(), spare }
+        Clients { known: InUse::default(), spare }
     }
 
     pub(super) fn at(&self, address: IpAddr) -> Arc<Client> {
@@ -108,27 +103,14 @@ impl Clients {
             IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
             address => address,
         };
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(client) = known.get(&address).and_then(Weak::upgrade) {
-            return client;
-        }
-        if known.len() == known.capacity() {
-            known.retain(|_, client| client.strong_count() > 0);
-            // So that as many new ones come before the next pass.
-            let there = known.len();
-            known.reserve(there);
-        }
-        let client = Arc::new(Client {
+        self.known.get(address, || Client {
             open: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
             waiting: 0.into(),
-            portions: Semaphore::new(PORTIONS),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
-        });
-        known.insert(address, Arc::downgrade(&client));
-        client
+        })
     }
 }
 
@@ -137,13 +119,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_of_ipv6_is_one_client_and_those_that_have_left_are_forgotten() {
+    fn a_network_of_ipv6_is_one_client() {
         let clients = Clients::new(0);
         let same =
             |a: &str, b: &str| Arc::ptr_eq(&clients.at(a.parse().unwrap()), &clients.at(b.parse().unwrap()));
         assert!(same("2001:db8::1", "2001:db8::2") && same("::ffff:10.0.0.1", "10.0.0.1"));
         assert!(!same("2001:db8::1", "2001:db8:0:1::1") && !same("::ffff:10.0.0.1", "::ffff:10.0.0.2"));
-        (0..10_000).for_each(|bits| drop(clients.at(std::net::Ipv4Addr::from_bits(bits).into())));
-        assert!(clients.known.lock().unwrap().len() < 100);
     }
 }

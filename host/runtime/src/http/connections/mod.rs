@@ -273,12 +273,6 @@ impl Connection {
         Asker::of(self)
     }
 
-    /// Lets all other tasks of the worker run, in a round that few other connections of its client wait for.
-    pub(super) async fn next_round(&self) {
-        let _place = self.state.client.portions.acquire().await;
-        tokio::task::yield_now().await;
-    }
-
     /// What it may borrow.
     pub(super) fn spare(&self) -> Spare {
         Spare { all: self.all.spare.clone(), client: self.state.client.spare.clone() }

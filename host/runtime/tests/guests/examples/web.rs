@@ -50,7 +50,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let all: Vec<_> = (0..1000).map(|_| OutgoingResponse::new(full()).headers()).collect();
                 answer(out, 200, &all.len().to_string());
             }
-            "/events" | "/events/2" => events("text/event-stream", out),
+            path if path.starts_with("/events") => events("text/event-stream", out),
             "/stall" | "/stall/1" | "/stall/2" | "/stall/3" => events("text/plain", out),
             "/leak" => loop {
                 std::mem::forget(wasip2::cli::stdout::get_stdout());
@@ -74,6 +74,10 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 Ok(()) => answer(out, 200, ""),
                 Err(error) => answer(out, 507, &error.to_string()),
             },
+            "/long-keys" => {
+                let fields = (0..query.parse().expect("a number")).map(|_| "k".repeat(8000));
+                answer(out, 200, &format!("{:?}", numax::Map("m").get_many(fields).map(|all| all.len())));
+            }
             "/unstore" => answer(out, 200, &format!("{:?}", numax::Map("m").remove(query))),
             "/write" => {
                 let value = vec![0; query.parse().expect("a number")];
