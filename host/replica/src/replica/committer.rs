@@ -108,11 +108,11 @@ fn commit(inner: &Inner, group: Vec<Submission>) {
     inner.wait_for_room();
     let (requests, replies): (Vec<_>, Vec<_>) = group
         .into_iter()
-        .map(|submission| (submission.request, (submission.reply, submission._room)))
+        .map(|submission| (submission.request, (submission.reply, submission._held)))
         .unzip();
     let results = inner.step(Event::Requests { requests, unix_ms: inner.config.now_ms() }).results;
-    for ((reply, room), result) in replies.into_iter().zip(results) {
-        drop(room);
+    for ((reply, held), result) in replies.into_iter().zip(results) {
+        drop(held);
         // The caller may be gone; the batch is in the log all the same.
         let _ = reply.send(result);
     }

@@ -213,11 +213,23 @@ impl Replica {
     /// # Errors
     /// See [`CommitError`]; nothing of the batch is visible then.
     pub async fn commit(&self, batch: LocalBatch) -> Result<CommitTicket, CommitError> {
+        self.commit_holding(batch, ()).await
+    }
+
+    /// The same; `held` is dropped when readers see the batch or never will, also if nobody waits for that any more.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn commit_holding(
+        &self,
+        batch: LocalBatch,
+        held: impl Send + 'static,
+    ) -> Result<CommitTicket, CommitError> {
         if batch.is_empty() {
             return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None });
         }
         let bytes = batch.bytes();
-        match self.inner.queue.submit(Request::Commit(batch), bytes).await? {
+        match self.inner.queue.submit(Request::Commit(batch), bytes, held).await? {
             Response::Committed(ticket) => Ok(ticket),
             other => Err(unexpected(&other)),
         }
@@ -240,7 +252,7 @@ impl Replica {
     ) -> Result<(bool, CommitTicket), CommitError> {
         let bytes = value.len();
         let request = Request::CompareAndSet { kind, key, field, expected, value, writer };
-        match self.inner.queue.submit(request, bytes).await? {
+        match self.inner.queue.submit(request, bytes, ()).await? {
             Response::Compared(held, ticket) => Ok((held, ticket)),
             other => Err(unexpected(&other)),
         }

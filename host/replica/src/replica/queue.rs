@@ -19,8 +19,8 @@ type Reply = oneshot::Sender<Result<Response, CommitError>>;
 pub(super) struct Submission {
     pub request: Request,
     pub reply: Reply,
-    /// Its room in the queue, free again when it is processed.
-    pub _room: OwnedSemaphorePermit,
+    /// Its room in the queue and what its sender holds for it, free again when it is processed.
+    pub _held: (OwnedSemaphorePermit, Box<dyn Send>),
 }
 
 /// A queue bounded by bytes: whoever submits waits for room, without blocking a thread.
@@ -50,8 +50,13 @@ impl Queue {
     }
 
     /// Submits a request and waits for its result. Dropped before the submission it takes nothing, dropped after it
-    /// the request is processed all the same.
-    pub(super) async fn submit(&self, request: Request, bytes: usize) -> Result<Response, CommitError> {
+    /// the request is processed all the same, and `held` is kept until then.
+    pub(super) async fn submit(
+        &self,
+        request: Request,
+        bytes: usize,
+        held: impl Send + 'static,
+    ) -> Result<Response, CommitError> {
         let units = u32::try_from((bytes / UNIT + 1).min(self.units)).unwrap_or(u32::MAX);
         let room = self.room.clone().acquire_many_owned(units).await.map_err(|_| CommitError::Closed)?;
         let (reply, result) = oneshot::channel();
@@ -60,7 +65,7 @@ impl Queue {
             if state.closed {
                 return Err(CommitError::Closed);
             }
-            state.waiting.push(Submission { request, reply, _room: room });
+            state.waiting.push(Submission { request, reply, _held: (room, Box::new(held)) });
             if std::mem::take(&mut state.idle) {
                 self.filled.notify_one();
             }

@@ -69,7 +69,7 @@ impl Replica {
         }
         let mut done = Ingested::default();
         loop {
-            match self.inner.queue.submit(Request::Peer(ask), bytes).await? {
+            match self.inner.queue.submit(Request::Peer(ask), bytes, ()).await? {
                 Response::Partly(part, rest) => {
                     done += part;
                     ask = Ask::Ingest(rest);

@@ -338,3 +338,22 @@ async fn a_log_that_is_longer_than_rows_may_lag_keeps_nobody_from_writing_after_
         replica.shutdown().await.unwrap();
     }
 }
+
+#[test]
+fn what_is_held_for_a_batch_is_let_go_when_it_is_seen_although_nobody_waits() {
+    struct Held(Replica, std::sync::mpsc::Sender<u64>);
+    impl Drop for Held {
+        fn drop(&mut self) {
+            self.1.send(counter(&self.0, "n")).unwrap();
+        }
+    }
+    let dir = TempDir::new().unwrap();
+    let replica = Replica::open(config(&dir, Durability::None)).unwrap();
+    let (sender, seen) = std::sync::mpsc::channel();
+    for written in 1..=100 {
+        let held = Held(replica.clone(), sender.clone());
+        let commit = replica.commit_holding(increment(&replica, "n", 1), held);
+        drop(pin!(commit).poll(&mut Context::from_waker(Waker::noop())));
+        assert_eq!(seen.recv().unwrap(), written);
+    }
+}

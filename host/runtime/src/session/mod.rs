@@ -140,7 +140,13 @@ impl Session {
     /// # Errors
     /// The batch could not be appended. The instance must then be dropped: it may not run on.
     pub async fn commit(&mut self) -> Result<(), RunError> {
-        self.commit_batch().await?;
+        self.commit_holding(()).await
+    }
+
+    /// The same; `held` is kept, like the turn's locks, until others see the batch. A client that hangs up ends this call and not the
+    /// commit: whoever got a lock then would read what was there before.
+    pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+        self.commit_batch(held).await?;
         if !self.outbox.is_empty() {
             // Boxed, since every commit point holds this future and few turns publish.
             Box::pin(self.send_outbox()).await;
@@ -148,9 +154,8 @@ impl Session {
         Ok(())
     }
 
-    async fn commit_batch(&mut self) -> Result<(), RunError> {
-        // Given back when the batch is there for others to see.
-        let _locks = std::mem::take(&mut self.locks);
+    async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+        let locks = std::mem::take(&mut self.locks);
         let Some(open) = &mut self.open else { return Ok(()) };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
@@ -167,14 +172,14 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append()).await
+        Box::pin(self.append((locks, held))).await
     }
 
-    async fn append(&mut self) -> Result<(), RunError> {
+    async fn append(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
         let reader = &open.reader;
-        let _room = grant
+        let room = grant
             .room_to_commit(self.cpu.client(), open.draft.bytes(), open.draft.weight(), || {
                 reader.is_crowded()
             })
@@ -192,7 +197,7 @@ impl Session {
         };
         self.memory.resize(0);
         let Some(open) = &self.open else { return Ok(()) };
-        let committed = open.replica.commit(batch).await;
+        let committed = open.replica.commit_holding(batch, (held, room)).await;
         self.count_stored();
         match committed {
             Ok(ticket) => {
@@ -219,7 +224,7 @@ impl Session {
     }
 
     /// Writes a map's field as a batch of its own, if the committer finds what is expected there. The turn must be empty, and
-    /// must have read that value.
+    /// must have read that value. `held` is kept as in [`Session::commit_holding`].
     ///
     /// # Errors
     /// As [`Session::commit`].
@@ -229,18 +234,23 @@ impl Session {
         field: Bytes,
         expected: Option<Bytes>,
         value: Bytes,
+        held: impl Send + 'static,
     ) -> Result<bool, RunError> {
         let grant = self.grant.clone();
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let Some(open) = &mut self.open else { return Ok(false) };
         let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
-        let _room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
+        let room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
         let mut stored = grant.storage().map(OpenBatch::new);
         stored.iter_mut().for_each(|stored| stored.resize(bytes));
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
-        let compared =
-            open.replica.compare_and_set(Kind::Map, map.clone(), field, expected, value, self.writer).await;
+        let (replica, map, writer) = (open.replica.clone(), map.clone(), self.writer);
+        let compared = tokio::spawn(async move {
+            let _held = (held, room);
+            replica.compare_and_set(Kind::Map, map, field, expected, value, writer).await
+        });
+        let compared = compared.await.map_err(|e| self.stopped(&e.to_string()))?;
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {

@@ -5,34 +5,22 @@
 
 use super::Answer;
 use super::bucket::{Bucket, Entry, Id, number};
+use crate::in_use::InUse;
 use crate::instance::Data;
 use crate::session::{Cost, Session, SessionError};
 use crate::shares::Lent;
 use bytes::Bytes;
-use std::collections::HashMap;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
-use tokio::sync::{Mutex as Lock, OwnedMutexGuard};
+use std::sync::LazyLock;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// Commits the turn, and then locks a key against other atomic calls. No guest runs while it holds the lock, but it waits behind
 /// its module's other commits. So no two keys share one.
 async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<OwnedMutexGuard<()>> {
-    static LOCKS: LazyLock<Mutex<HashMap<blake3::Hash, Weak<Lock<()>>>>> = LazyLock::new(Mutex::default);
+    static LOCKS: LazyLock<InUse<blake3::Hash, Mutex<()>>> = LazyLock::new(InUse::default);
     session.commit().await?;
     let store = blake3::hash(bucket.map.as_bytes());
     let name = blake3::keyed_hash(store.as_bytes(), key.as_bytes());
-    let lock = {
-        let mut locks = LOCKS.lock().unwrap_or_else(PoisonError::into_inner);
-        if locks.len() == locks.capacity() {
-            locks.retain(|_, lock| lock.strong_count() > 0);
-            // So that as many new ones come before the next pass.
-            let held = locks.len();
-            locks.reserve(held);
-        }
-        let lock = locks.get(&name).and_then(Weak::upgrade).unwrap_or_default();
-        locks.insert(name, Arc::downgrade(&lock));
-        lock
-    };
-    Ok(lock.lock_owned().await)
+    Ok(LOCKS.get(name, Mutex::default).lock_owned().await)
 }
 
 /// Adds to a number, and answers the sum as this node knows it. `N` is the draft's type of numbers.
@@ -42,7 +30,7 @@ where
 {
     let invalid = |why: &str| SessionError::Invalid(format!("{key:?} cannot be incremented: {why}"));
     let overflow = || invalid("the result is out of range");
-    let _lock = exclusive(session, bucket, key).await?;
+    let lock = exclusive(session, bucket, key).await?;
     let entry = bucket.entry(session, key).await?;
     let (id, before) = match &entry {
         Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is no decimal number"))?),
@@ -69,7 +57,7 @@ where
         })
     });
     written.await.inspect_err(|_| session.rollback())?;
-    session.commit().await?;
+    session.commit_holding(lock).await?;
     Ok(sum)
 }
 
@@ -97,13 +85,13 @@ impl Cas {
     /// Writes the value if the key has not changed. Otherwise answers a new attempt.
     pub(super) async fn swap(self, data: &mut Data, value: &[u8]) -> Answer<Option<Cas>> {
         let Cas { bucket, key, seen, .. } = self;
-        let _lock = exclusive(&mut data.session, &bucket, &key).await?;
+        let lock = exclusive(&mut data.session, &bucket, &key).await?;
         let entry = bucket.entry(&mut data.session, &key).await?;
         let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
         if now == seen {
             let new = bucket.new_field(data, &key, value)?;
             data.session.may_store().await?;
-            if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new).await? {
+            if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new, lock).await? {
                 return Ok(None);
             }
         }
