@@ -1,6 +1,6 @@
 //! A module as one worker thread serves it: it makes instances, and keeps those that may serve again.
 
-use super::connections::Asker;
+use super::connections::{Asker, RETRY};
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
@@ -25,6 +25,9 @@ const MAX_IDLE: usize = 64;
 
 /// Requests that end at most for one, when the node is short of room. An interpreter is as large as several small guests.
 const RELIEF: usize = 8;
+
+/// How often a request waits for what others have ended, if it finds nobody to give way itself.
+const PATIENCE: usize = 3;
 
 /// What a guest hands over as its response, with the number of the batch before it.
 pub(super) struct Head {
@@ -142,12 +145,18 @@ impl Site {
             }
         }
         // Room that other requests have made is theirs: whoever has lost it may be back before they look again.
-        let heirs = grant.held().heirs.count();
-        if let Some(asker) = asker.filter(|_| heirs > 0 && !shares.has_headroom(grant, heirs))
+        let mut patience = PATIENCE;
+        while let (Some(asker), heirs @ 1..) = (asker, grant.held().heirs.count())
+            && !shares.has_headroom(grant, heirs)
             && !asker.make_room(grant, shares.has_place(grant)).await
         {
-            grant.exceeded(Quota::Instances);
-            return Err(RunError::Busy("only so many instances".to_owned()));
+            // Those that end for them may leave far more than they need.
+            let Some(less) = patience.checked_sub(1) else {
+                grant.exceeded(Quota::Instances);
+                return Err(RunError::Busy("only so many instances".to_owned()));
+            };
+            patience = less;
+            tokio::time::sleep(RETRY).await;
         }
         // A guest that has begun cannot wait for memory.
         while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant, 0))

@@ -178,12 +178,7 @@ impl Session {
     async fn append(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
-        let reader = &open.reader;
-        let room = grant
-            .room_to_commit(self.cpu.client(), open.draft.bytes(), open.draft.weight(), || {
-                reader.is_crowded()
-            })
-            .await;
+        let weight = open.draft.weight();
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -195,8 +190,11 @@ impl Session {
             }
             false => open.draft.take(),
         };
-        self.memory.resize(0);
         let Some(open) = &self.open else { return Ok(()) };
+        // Only now, or all commits of the module would wait for this one's turn on another thread.
+        let room =
+            grant.room_to_commit(self.cpu.client(), batch.bytes(), weight, || open.reader.is_crowded()).await;
+        self.memory.resize(0);
         let committed = open.replica.commit_holding(batch, (held, room)).await;
         self.count_stored();
         match committed {
@@ -309,7 +307,8 @@ impl Session {
             if self.locks.len() >= MAX_LOCKS {
                 return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
             }
-            let lock = self.grant.locks().take(self.writer, name.clone(), PATIENCE).await?;
+            let lock =
+                self.grant.locks().take(self.writer, self.cpu.client(), name.clone(), PATIENCE).await?;
             self.locks.insert(name, lock);
         }
         Ok(())

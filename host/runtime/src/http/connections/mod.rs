@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// How often a connection that waits to be let in looks for one that has become idle.
-const RETRY: Duration = Duration::from_millis(20);
+pub(super) const RETRY: Duration = Duration::from_millis(20);
 
 /// How often a stream closes another before it is refused, and how long it waits for each. Unlike a connection it holds memory meanwhile.
 const ATTEMPTS: usize = 5;
