@@ -140,8 +140,9 @@ impl Body for Watched {
         let me = self.get_mut();
         let frame = ready!(Pin::new(&mut me.inner).poll_frame(cx));
         match &frame {
-            // The server stops asking after the announced length, and then drops the body.
+            // The server stops asking after the announced length or the trailers, and then drops the body.
             Some(Ok(frame)) => {
+                me.running.ended |= frame.is_trailers();
                 if let (Some(left), Some(data)) = (&mut me.left, frame.data_ref()) {
                     *left = left.saturating_sub(u64::try_from(data.len()).unwrap_or(u64::MAX));
                     me.running.ended |= *left == 0;

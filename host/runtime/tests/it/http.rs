@@ -356,6 +356,15 @@ async fn a_guest_has_its_time_for_the_answer_and_for_what_comes_after_it() {
 }
 
 #[tokio::test]
+async fn a_guest_goes_on_behind_an_answer_that_ends_with_trailers() {
+    let node = Node::new();
+    let server = web(&node, "http-trailers").await;
+    assert_eq!(get(server.addr(), "/trailers").await.status(), 200);
+    server.idle().await;
+    assert_eq!(node.counter("behind"), 1);
+}
+
+#[tokio::test]
 async fn a_guest_that_keeps_the_means_to_answer_has_not_answered() {
     let node = Node::new();
     let policy = with_http("reuse = { max = 100, idle = \"1h\" }");

@@ -39,6 +39,13 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 answer(out, 200, "done");
                 monotonic_clock::subscribe_duration(3_600_000_000_000).block();
             }
+            "/trailers" => {
+                let (response, body) = response(200, None);
+                ResponseOutparam::set(out, Ok(response));
+                OutgoingBody::finish(body, Some(Fields::new())).expect("finish");
+                monotonic_clock::subscribe_duration(50_000_000).block();
+                incr("behind");
+            }
             "/hoard" => hoard(out),
             "/hoard-headers" => {
                 let full = |_| Fields::from_list(&[("x".to_owned(), vec![b'x'; 60_000])]).expect("headers");
