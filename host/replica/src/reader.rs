@@ -49,7 +49,8 @@ impl Reader {
         self.shared.advertised().clone()
     }
 
-    /// Bytes of the rows under these keys, with their names, of which long ones [count more](numax_store::footprint); they are counted until there are `enough`. Blocks.
+    /// Bytes of the rows under these keys, with their names, of which long ones [count more](numax_store::footprint); they are
+    /// counted until there are `enough`. Blocks.
     ///
     /// # Errors
     /// When storage cannot be read.

@@ -1,7 +1,7 @@
 //! Locks that the turns of one module take on this node, by name.
 //!
-//! Whoever waits is let in by order of arrival, but another client before the last holder's. Who would wait for itself, over others, is refused at once; over a document
-//! that somebody holds, this shows only when the time is up.
+//! Whoever waits is let in by order of arrival, but another client before the last holder's. Who would wait for itself, over others, is
+//! refused at once; over a document that somebody holds, this shows only when the time is up.
 
 use super::error::SessionError;
 use crate::fair::ClientId;
