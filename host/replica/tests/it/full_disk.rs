@@ -5,8 +5,10 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
+use numax_os::files::Space;
 use numax_replica::{
-    CommitError, Core, Draft, Engine, Health, OpenError, Replica, ReplicaConfig, Request, Response, Trouble,
+    CommitError, Core, Draft, DraftError, Engine, Health, OpenError, Replica, ReplicaConfig, Request,
+    Response, Trouble,
     core::machine::{Event, Machine, Task},
 };
 use numax_store::{FaultPlan, FsDisk, FsGenerations, Reserve, Room, Survives};
@@ -49,14 +51,17 @@ fn write(replica: &Replica, n: u32) -> Result<(), CommitError> {
     run(replica.commit(draft.take())).map(|_| ())
 }
 
-fn check(replica: &Replica, written: u32, when: &str) {
+fn read_all(replica: &Replica, written: u32, when: &str) -> Result<(), DraftError> {
     let mut draft = draft(replica);
     for n in 0..written {
-        let found =
-            draft.register_get(&key(&format!("r{n}"))).unwrap_or_else(|error| panic!("{when}: {error}"));
-        assert!(found == Some(value(n)), "{when}: r{n}");
+        assert!(draft.register_get(&key(&format!("r{n}")))? == Some(value(n)), "{when}: r{n}");
     }
-    assert_eq!(draft.counter_value(&key("n")).unwrap(), u64::from(written), "{when}");
+    assert_eq!(draft.counter_value(&key("n"))?, u64::from(written), "{when}");
+    Ok(())
+}
+
+fn check(replica: &Replica, written: u32, when: &str) {
+    read_all(replica, written, when).unwrap_or_else(|error| panic!("{when}: {error}"));
 }
 
 /// Tries for as long as an engine may take to be opened again.
@@ -111,13 +116,16 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
         disk.fill(0);
         std::thread::sleep(Duration::from_millis(300));
         // An engine whose write found no space is opened again, which a read may fall into.
-        soon(|| draft(&replica).register_get(&key("r0")).map(drop));
-        check(&replica, written, "when others have filled the disk");
+        soon(|| read_all(&replica, written, "when others have filled the disk"));
         // What it has goes to peers; what they have has to wait.
         send(&replica, &peer).unwrap();
         assert_eq!(peer.state_hash().unwrap(), replica.state_hash().unwrap(), "{engine}");
         write(&peer, written).unwrap();
-        assert!(matches!(send(&peer, &replica), Err(CommitError::Unavailable(_))), "{engine}");
+        // A checkpoint that was being made gives its room back when it finds the disk full, which may be at any time.
+        disk.fill(0);
+        std::thread::sleep(Duration::from_millis(20));
+        let (sent, free) = (send(&peer, &replica), Space::of(disk.path()).unwrap().free);
+        assert!(matches!(sent, Err(CommitError::Unavailable(_))) || free > MIB, "{engine}: {sent:?}");
         // It can be started on a full disk, as long as what is kept for that is there.
         let _ = run(replica.shutdown());
         drop(replica);
@@ -194,7 +202,7 @@ fn closed_segments_take_no_more_room_than_they_need() {
     let mut config = config(&disk.path().join("data"), Engine::Redb);
     config.core.segment_bytes = 100_000;
     let replica = Replica::open(config).unwrap();
-    let free = || numax_os::files::Space::of(disk.path()).unwrap().free;
+    let free = || Space::of(disk.path()).unwrap().free;
     let before = free();
     (0..50).for_each(|_| write(&replica, 0).unwrap());
     assert!(before.saturating_sub(free()) < 8 * MIB, "{before} bytes were free, now {}", free());
