@@ -58,7 +58,7 @@ pub struct CoreConfig {
     pub max_skew_ms: u64,
     /// Bytes of remote batches that wait in memory for batches before them.
     pub pending_bytes: usize,
-    /// Bytes of log that the engine may lag behind. Beyond, commits wait: it bounds memory and the time to open.
+    /// Bytes of log, or of rows, that the engine may lag behind. Beyond, commits wait: it bounds memory and the time to open.
     pub max_lag_bytes: u64,
     /// Bytes of log that are kept, or as many as the rows take if that is more; fewer where the next checkpoint needs the
     /// room. Peers that need older batches get a state transfer.

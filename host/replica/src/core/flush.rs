@@ -205,14 +205,14 @@ impl Core {
         self.now.shared.state().active.len() + next
     }
 
-    /// Bytes of log since rows were last sent on their way to the engine.
+    /// Bytes since rows were last sent on their way to the engine: of log or of rows, whichever are more.
     pub fn unflushed_bytes(&self) -> u64 {
-        self.log.end().saturating_sub(self.flushed.frozen_at)
+        self.log.end().saturating_sub(self.flushed.frozen_at).max(self.now.shared.state().active.bytes())
     }
 
-    /// Bytes of log that an open after a power cut would replay.
+    /// How far the engine is behind: bytes of log that an open after a power cut would replay, or of rows that are only in memory.
     pub fn lag_bytes(&self) -> u64 {
-        self.log.end().saturating_sub(self.flushed.durable)
+        self.log.end().saturating_sub(self.flushed.durable).max(self.now.shared.state().overlay_bytes())
     }
 
     /// A view of the engine's rows, if they include a log position.

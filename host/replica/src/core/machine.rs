@@ -15,7 +15,7 @@ use crate::{applied::Applied, config::Durability, error::CommitError};
 const ENGINE_SYNC_EVERY: u64 = 1_000;
 /// How long a task rests after a failure.
 const RETRY_AFTER: u64 = 1_000;
-/// Bytes of log after which rows go to the engine at once.
+/// Bytes of log, or of rows, after which these go to the engine at once.
 const FLUSH_BYTES: u64 = 16 << 20;
 /// Bytes of log that may wait for a sync; beyond, commits wait too. What waits with them (notices for peers, answers) is in
 /// memory.

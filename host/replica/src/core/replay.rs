@@ -96,7 +96,8 @@ impl<'a> Replay<'a> {
         self.now.stage_heads()?;
         self.now.publish(end);
         // Few rows can be large.
-        let lags = end - self.notes.position > self.config.max_lag_bytes;
+        let lag = self.now.shared.state().overlay_bytes().max(end - self.notes.position);
+        let lags = lag > self.config.max_lag_bytes;
         if self.writes && (lags || self.now.shared.state().active.len() >= WRITE_AT) {
             self.write(end)?;
         }

@@ -252,7 +252,7 @@ impl Core {
             Err(error) => {
                 // The last one may have made room for it.
                 self.saved.position = saved(&*self.generations, &self.now.unlogged).unwrap_or_default();
-                tracing::warn!(%error, "no checkpoint of the rows can be made, and the log is not trimmed without one")
+                tracing::warn!(%error, "no checkpoint of the rows can be made now; the log is kept until the next try")
             }
         }
     }

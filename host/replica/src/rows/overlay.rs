@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::Bound};
 
 use bytes::Bytes;
 use numax_crdt::Range;
-use numax_store::directed;
+use numax_store::{directed, footprint};
 use smallvec::SmallVec;
 
 use super::map::HashMap;
@@ -20,6 +20,7 @@ pub(crate) struct Overlay {
     /// Short names lie in the table itself, which saves each lookup a miss of the processor's cache.
     rows: HashMap<SmallVec<[u8; 40]>, Cell>,
     names: BTreeSet<Bytes>,
+    bytes: usize,
 }
 
 impl Overlay {
@@ -28,7 +29,10 @@ impl Overlay {
     }
 
     pub(crate) fn put(&mut self, name: &[u8], cell: Cell) {
+        let bytes = |cell: &Cell| footprint(name.len(), cell.as_ref().map_or(0, Bytes::len));
+        self.bytes += bytes(&cell);
         if let Some(old) = self.rows.get_mut(name) {
+            self.bytes -= bytes(old);
             *old = cell;
         } else {
             self.names.insert(Bytes::copy_from_slice(name));
@@ -38,6 +42,11 @@ impl Overlay {
 
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
+    }
+
+    /// The [`footprint`] of all rows.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes as u64
     }
 
     /// All rows in order of their names.

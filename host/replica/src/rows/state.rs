@@ -33,6 +33,11 @@ pub(crate) struct State {
 }
 
 impl State {
+    /// Bytes of the rows that the engine does not hold yet. Under long keys they are many times those of their log.
+    pub(crate) fn overlay_bytes(&self) -> u64 {
+        self.active.bytes() + self.frozen.as_ref().map_or(0, |frozen| frozen.bytes())
+    }
+
     /// The row as far as it is in memory; none when only the engine knows.
     pub(crate) fn get(&self, row: &[u8]) -> Option<Cell> {
         if let Some(cell) = self.active.get(row) {

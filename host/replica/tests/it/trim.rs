@@ -263,3 +263,14 @@ fn writers_are_told_to_go_slowly_before_all_have_to_wait_for_the_engine() {
     machine.step(0, Event::Hurry);
     assert!(!machine.core.reader().is_crowded());
 }
+
+#[test]
+fn rows_under_a_long_key_count_as_lag_however_little_log_they_take() {
+    let mut node = Node::with(CoreConfig { max_lag_bytes: 50_000, ..config(1, Durability::Fsync) });
+    let map = key(&"k".repeat(4_000));
+    node.commit(|draft| (0..20).for_each(|field| draft.map_set(&map, &[field], Vec::new().into()).unwrap()));
+    let mut machine = Machine::new(node.core);
+    assert!(machine.core.position() < 25_000 && machine.is_full());
+    machine.core.flush(true).unwrap();
+    assert!(!machine.is_full());
+}
