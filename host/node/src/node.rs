@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use numax_crdt::NodeId;
+use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
 use numax_replica::Replica;
 use numax_runtime::{Backend, Bus, Deterministic};
@@ -148,8 +149,8 @@ impl Backend for Node {
         self.datastore.open_for_module().await.map(|open| open.node)
     }
 
-    fn disk_bytes(&self) -> Option<u64> {
-        numax_os::files::Space::of(self.datastore()).ok().map(|space| space.total)
+    fn disk(&self) -> Option<Space> {
+        Path::new(".").join(self.datastore()).ancestors().find_map(|path| Space::of(path).ok())
     }
 
     fn bus(&self) -> &Bus {

@@ -239,6 +239,8 @@ pub struct Space {
     pub free: u64,
     /// All of it.
     pub total: u64,
+    /// What tells its file system from others.
+    pub device: u64,
 }
 
 impl Space {
@@ -252,7 +254,12 @@ impl Space {
             match rustix::fs::statvfs(path) {
                 Ok(stat) => {
                     let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-                    return Ok(Self { free: bytes(stat.f_bavail), total: bytes(stat.f_blocks) });
+                    let (free, total) = (bytes(stat.f_bavail), bytes(stat.f_blocks));
+                    return Ok(Self {
+                        free,
+                        total,
+                        device: std::os::unix::fs::MetadataExt::dev(&path.metadata()?),
+                    });
                 }
                 Err(rustix::io::Errno::INTR) => {}
                 Err(errno) => return Err(errno.into()),

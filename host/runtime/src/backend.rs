@@ -3,6 +3,7 @@
 use crate::Bus;
 use bytes::Bytes;
 use numax_crdt::NodeId;
+use numax_os::files::Space;
 use numax_replica::Replica;
 use rustls::pki_types::CertificateDer;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -23,8 +24,8 @@ pub trait Backend: Send + Sync + 'static {
     /// As for [`Backend::replica`].
     async fn node_id(&self) -> Result<NodeId, String>;
 
-    /// The size of the datastore's disk, if that is known. Blocking.
-    fn disk_bytes(&self) -> Option<u64> {
+    /// The disk that the datastore is on, or will be, if that is known. Blocking.
+    fn disk(&self) -> Option<Space> {
         None
     }
 

@@ -10,18 +10,19 @@
 //! At each tick a long call lets others go first. Of one module only as many compute at a time as there are processors, and
 //! as many new ones begin: otherwise each of a thousand would hold up a neighbour's request for a tick. Its clients take turns at that.
 //!
-//! One instruction can fill hundreds of megabytes, and nothing interrupts it. A module that has missed ticks like that gets half of
-//! the processors.
+//! One instruction can fill hundreds of megabytes, and nothing interrupts it. A module that has missed ticks like that is polled on
+//! threads for which no other task waits. Its guests run only in slices, each client's on half of the processors at most.
 
-use crate::fair::{ClientId, FairQueue};
+use crate::fair::{ClientId, FairQueue, PerKey};
 use numax_os::process::thread_time;
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinError;
 
@@ -40,6 +41,9 @@ const HEAVY_CALLS: usize = 200;
 
 /// Polls of one module's connections in a round of their thread.
 const BESIDE: usize = 16;
+
+/// What a call holds while it has a processor.
+type Slice = [Option<OwnedSemaphorePermit>; 2];
 
 /// The processors, as the calls of one module share them.
 #[derive(Debug)]
@@ -61,9 +65,11 @@ pub(crate) struct Processors {
     longest: AtomicU64,
     /// New calls until the module is not heavy any more.
     heavy: AtomicUsize,
-    /// The same until it does not count as stalling, and the polls that it may have at a time meanwhile.
+    /// The same until it does not count as stalling, and the slices that it and each client have meanwhile. No client has them all, or
+    /// each short step of another's answer would wait for a stall.
     stalling: AtomicUsize,
-    polls: FairQueue,
+    stalls: Arc<Semaphore>,
+    stalls_of: PerKey<ClientId>,
     /// Until when its calls do not count for either.
     distrusted: Mutex<Instant>,
 }
@@ -83,12 +89,18 @@ impl Default for Processors {
             heavy: 0.into(),
             stalling: 0.into(),
             distrusted: Instant::now().into(),
-            polls: FairQueue::new(count.div_ceil(2)),
+            // A client's holders count as another one.
+            stalls: Arc::new(Semaphore::new(2 * count.div_ceil(2) + 1)),
+            stalls_of: PerKey::new(count.div_ceil(2)),
         }
     }
 }
 
 impl Processors {
+    pub(crate) fn len(&self) -> usize {
+        self.count
+    }
+
     /// Processor time of all calls so far.
     pub(crate) fn spent(&self) -> Duration {
         Duration::from_nanos(self.spent.load(Ordering::Relaxed))
@@ -115,6 +127,17 @@ impl Processors {
 
     pub(crate) fn make_heavy(&self) {
         self.heavy.store(HEAVY_CALLS, Ordering::Relaxed);
+    }
+
+    fn is_stalling(&self) -> bool {
+        self.stalling.load(Ordering::Relaxed) > 0
+    }
+
+    async fn slice(&self, client: ClientId) -> Slice {
+        if !self.is_stalling() {
+            return [self.slices.acquire(client).await, None];
+        }
+        [self.stalls_of.acquire(client, 1).await, self.stalls.clone().acquire_owned().await.ok()]
     }
 
     fn stalled(&self, time: Duration) {
@@ -151,7 +174,7 @@ impl Processors {
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
-        if self.stalling.load(Ordering::Relaxed) == 0 || *self.distrusted() < Instant::now() {
+        if !self.is_stalling() || *self.distrusted() < Instant::now() {
             for calls in [&self.heavy, &self.stalling] {
                 // An error means that it is neither.
                 let _ =
@@ -179,6 +202,8 @@ pub(crate) struct CpuMeter {
     processors: Arc<Processors>,
     /// Whom the running call is for.
     client: AtomicUsize,
+    /// Its turn is a [holder](crate::grant::Holder).
+    is_holder: AtomicBool,
     /// The running call has outlasted a tick.
     long: AtomicBool,
     call: Mutex<Call>,
@@ -196,7 +221,7 @@ struct Call {
     computes: bool,
     used: Duration,
     /// Its slice on a processor.
-    slice: Option<OwnedSemaphorePermit>,
+    slice: Option<Slice>,
     /// It waits for its next slice.
     queues: bool,
     /// It waits for something else, since then.
@@ -213,6 +238,7 @@ impl CpuMeter {
             quota,
             processors,
             client: ClientId::default().0.into(),
+            is_holder: AtomicBool::new(false),
             long: AtomicBool::new(false),
             call: Mutex::default(),
             ticks,
@@ -226,8 +252,14 @@ impl CpuMeter {
         self.client.store(client.0, Ordering::Relaxed);
     }
 
+    pub(crate) fn set_holder(&self, is_holder: bool) {
+        self.is_holder.store(is_holder, Ordering::Relaxed);
+    }
+
+    /// In whose line the running call waits. A client's holders have one of their own, by a number that is no client's.
     pub(crate) fn client(&self) -> ClientId {
-        ClientId(self.client.load(Ordering::Relaxed))
+        let client = self.client.load(Ordering::Relaxed);
+        ClientId(if self.is_holder.load(Ordering::Relaxed) { !client } else { client })
     }
 
     /// Waits until the module may have more work on another thread.
@@ -246,6 +278,12 @@ impl CpuMeter {
     /// Whether the running poll has lasted for a whole tick.
     pub(crate) fn is_overdue(&self) -> bool {
         self.ticks.load(Ordering::Relaxed) > self.polled.load(Ordering::Relaxed) + 1
+    }
+
+    /// Whether the guest may go on only after a [tick](CpuMeter::tick). The host does not wait for that: what the call has been given
+    /// there, such as room to commit, others need too.
+    pub(crate) fn lacks_slice(&self) -> bool {
+        self.processors.is_stalling() && self.call().slice.is_none()
     }
 
     /// Holds the running call to its quota from now on.
@@ -272,11 +310,11 @@ impl CpuMeter {
         call.queues = true;
         let me = self.clone();
         Ok(async move {
-            let slice = me.processors.slices.acquire(me.client()).await;
+            let slice = me.processors.slice(me.client()).await;
             // Everybody else on this thread comes first, and so does what has arrived for them.
             tokio::task::yield_now().await;
             let mut call = me.call();
-            (call.slice, call.queues) = (slice, false);
+            (call.slice, call.queues) = (Some(slice), false);
         })
     }
 
@@ -362,39 +400,38 @@ impl Stopwatch {
 
 /// Polls the making of an instance, or a call to it, under its meter. Each has a full bucket.
 pub(crate) fn metered<F: Future + Unpin>(meter: &Arc<CpuMeter>, call: F) -> Metered<F> {
-    Metered { meter: meter.clone(), call, queue: None }
+    Metered { meter: meter.clone(), call }
 }
 
 /// See [`metered`].
 pub(crate) struct Metered<F> {
     meter: Arc<CpuMeter>,
     call: F,
-    /// There while it waits for a poll because its module stalls.
-    queue: Option<Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>> + Send>>>,
+}
+
+/// Runs what may take long after the other tasks of this thread have got another one. A runtime of one thread cannot do that; those
+/// of HTTP send heavy calls away.
+fn aside<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+        _ => work(),
+    }
 }
 
 impl<F: Future + Unpin> Future for Metered<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-        let Metered { meter, call, queue } = &mut *self;
+        let Metered { meter, call } = &mut *self;
         let processors = &meter.processors;
-        let mut _permit = None;
-        if processors.stalling.load(Ordering::Relaxed) > 0 {
-            let waiting = queue.get_or_insert_with(|| {
-                let meter = meter.clone();
-                Box::pin(async move { meter.processors.polls.acquire(meter.client()).await })
-            });
-            _permit = ready!(waiting.as_mut().poll(cx));
-        }
-        *queue = None;
         if meter.is_long() {
             meter.poll_begins();
         }
         meter.polled.store(meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
         let watch = Stopwatch::start();
         meter.began.store(nanos(watch.before), Ordering::Relaxed);
-        let result = Pin::new(call).poll(cx);
+        let mut poll = || Pin::new(&mut *call).poll(cx);
+        let result = if processors.is_stalling() { aside(poll) } else { poll() };
         let time = watch.stop();
         processors.count(time, if meter.is_long() { meter.poll_ends(time) } else { time });
         // On a busy machine the ticks themselves are late, which is no fault of the module's.
@@ -522,5 +559,33 @@ mod tests {
             most
         });
         assert!(neighbour.await.unwrap() <= 4 * BESIDE && processors.spent() > Duration::ZERO);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn another_client_is_served_while_all_calls_of_one_stall() {
+        let processors = Arc::new(Processors::default());
+        processors.stalled(Duration::from_secs(1));
+        let call = |client, work: Box<dyn FnOnce() + Send>| {
+            let meter = Arc::new(CpuMeter::new(None, processors.clone(), Arc::default()));
+            meter.serve(ClientId(client));
+            let own = meter.clone();
+            let call = async move {
+                assert!(own.lacks_slice());
+                own.tick().unwrap().await;
+                work();
+            };
+            tokio::spawn(metered(&meter, Box::pin(call)))
+        };
+        let (mut ends, mut stalls) = (Vec::new(), Vec::new());
+        for _ in 0..10 * processors.count {
+            let (end, ended) = std::sync::mpsc::channel();
+            ends.push(end);
+            stalls.push(call(1, Box::new(move || ended.recv_timeout(Duration::from_secs(20)).unwrap())));
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        call(2, Box::new(move || ends.iter().for_each(|end| end.send(()).unwrap()))).await.unwrap();
+        for stall in stalls {
+            stall.await.unwrap();
+        }
     }
 }

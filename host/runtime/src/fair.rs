@@ -2,6 +2,7 @@
 //! hundreds of calls that somebody else keeps going.
 
 use crate::in_use::InUse;
+use std::hash::Hash;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -9,29 +10,45 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct ClientId(pub(crate) usize);
 
+/// So many permits for each key.
+#[derive(Debug)]
+pub(crate) struct PerKey<K> {
+    count: usize,
+    permits: InUse<K, Semaphore>,
+}
+
+impl<K: Eq + Hash> PerKey<K> {
+    pub(crate) fn new(count: usize) -> PerKey<K> {
+        PerKey { count, permits: InUse::default() }
+    }
+
+    /// None would mean that a semaphore was closed, which nobody does.
+    pub(crate) async fn acquire(&self, key: K, count: u32) -> Option<OwnedSemaphorePermit> {
+        self.permits.get(key, || Semaphore::new(self.count)).acquire_many_owned(count).await.ok()
+    }
+}
+
 /// Permits, of which one client's calls queue for no more than there are. Its others wait in a line of their own.
 #[derive(Debug)]
 pub(crate) struct FairQueue {
-    count: usize,
     permits: Arc<Semaphore>,
-    lines: InUse<ClientId, Semaphore>,
+    lines: PerKey<ClientId>,
 }
 
 impl FairQueue {
     pub(crate) fn new(count: usize) -> FairQueue {
-        FairQueue { count, permits: Arc::new(Semaphore::new(count)), lines: InUse::default() }
+        FairQueue { permits: Arc::new(Semaphore::new(count)), lines: PerKey::new(count) }
     }
 
     pub(crate) async fn acquire(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
         self.acquire_many(client, 1).await
     }
 
-    /// None would mean that a semaphore was closed, which nobody does.
     pub(crate) async fn acquire_many(&self, client: ClientId, count: u32) -> Option<OwnedSemaphorePermit> {
         if let Ok(free) = self.permits.clone().try_acquire_many_owned(count) {
             return Some(free);
         }
-        let _ahead = self.lines.get(client, || Semaphore::new(self.count)).acquire_many_owned(count).await;
+        let _ahead = self.lines.acquire(client, count).await;
         self.permits.clone().acquire_many_owned(count).await.ok()
     }
 }

@@ -67,10 +67,10 @@ impl Session {
         &mut self,
         name: &str,
         bytes: usize,
-        mut step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
+        step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Answer<()> {
         let key = self.writable(Doc, name, bytes)?;
-        self.step_apart(move |draft| step(draft, &key)).await
+        self.edit(key, step).await
     }
 }
 
@@ -94,7 +94,7 @@ impl Host for Session {
         let key = self.writable(Doc, &key, value.len())?;
         // What it does not change shows what was there.
         self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
-        self.step_apart(move |d| set(d, &key, &value)).await
+        self.edit(key, move |d, key| set(d, key, &value)).await
     }
 
     async fn insert(&mut self, key: String, part: String, index: u32, chunk: String) -> Answer<()> {

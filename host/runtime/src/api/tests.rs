@@ -1,7 +1,9 @@
 //! What no guest can see or bring about: what calls cost the host, and the order of two guests' calls.
 
 use super::page::within;
-use crate::bindings::host::{common::Range, pn_counters::Host as _};
+use crate::bindings::host::{common::Range, docs, pn_counters::Host as _};
+use crate::cpu::CpuMeter;
+use crate::fair::ClientId;
 use crate::session::{ModuleGrant, Session};
 use crate::shares::Shares;
 use crate::{Backend, Bus};
@@ -45,17 +47,26 @@ async fn session() -> Session {
     (0..3000).for_each(|number| draft.register_set(&key(number), vec![0; 1000].into()).unwrap());
     replica.commit(draft.take()).await.unwrap();
     replica.view().unwrap();
-    let [session] = sessions(replica, "registers = ['2999']");
+    let [session] = sessions(replica, "registers = ['2999']", [1]);
     session
 }
 
-/// Sessions of one module.
-fn sessions<const N: usize>(replica: Replica, grants: &str) -> [Session; N] {
+/// Sessions of one module, for these clients.
+fn sessions<const N: usize>(replica: Replica, grants: &str, clients: [usize; N]) -> [Session; N] {
     let policy = Policy::parse(&format!("[capabilities]\n{grants}"), "test").unwrap();
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), policy, None));
-    let cpu = Arc::new(crate::cpu::CpuMeter::new(None, Arc::default(), Arc::default()));
+    let cpu = || Arc::new(CpuMeter::new(None, grant.processors().clone(), Arc::default()));
     let (backend, shares) = (Arc::new(Alone(replica, Bus::default())), Arc::new(Shares::new(1, 1 << 30, 0)));
-    [(); N].map(|()| Session::new(grant.clone(), backend.clone(), shares.clone(), cpu.clone()))
+    clients.map(|client| {
+        let cpu = cpu();
+        cpu.serve(ClientId(client));
+        Session::new(grant.clone(), backend.clone(), shares.clone(), cpu)
+    })
+}
+
+fn empty_replica() -> Replica {
+    let config = ReplicaConfig::new("", NodeId([1; 32]));
+    Replica::open_on(config, Arc::new(MemDisk::new()), Arc::new(MemGenerations::new())).unwrap()
 }
 
 #[tokio::test]
@@ -125,13 +136,35 @@ async fn move_stock(both: &mut [Session; 2], order: u32, lock: bool) -> (i64, i6
 
 #[tokio::test]
 async fn a_lock_keeps_stock_from_being_moved_twice_in_every_order_of_calls() {
-    let config = ReplicaConfig::new("", NodeId([1; 32]));
-    let replica = Replica::open_on(config, Arc::new(MemDisk::new()), Arc::new(MemGenerations::new()));
-    let mut both = sessions(replica.unwrap(), "pn-counters = ['*']");
+    let mut both = sessions(empty_replica(), "pn-counters = ['*']", [1, 2]);
     let mut unlocked = std::collections::BTreeSet::new();
     for order in (0..1_u32 << 10).filter(|order| order.count_ones() == 5) {
         assert_eq!(move_stock(&mut both, order, true).await, (2, 3), "{order:010b}");
         unlocked.insert(move_stock(&mut both, order, false).await);
     }
     assert_eq!(unlocked, [(2, 3), (-1, 6)].into(), "without it: once or twice, but never half");
+}
+
+#[tokio::test]
+async fn an_edit_waits_for_few_of_a_client_with_many() {
+    let clients: [usize; 200] = std::array::from_fn(|number| if number < 199 { 1 } else { 2 });
+    let [mut first, rest @ ..] = sessions(empty_replica(), "docs = ['*']", clients);
+    let edit = async |session: &mut Session, text: &str| {
+        docs::Host::insert(session, "d".into(), "text".into(), 0, text.into()).await.unwrap();
+    };
+    edit(&mut first, "a").await;
+    let mut edits = tokio::task::JoinSet::new();
+    for (mut session, client) in rest.into_iter().zip(&clients[1..]) {
+        let text = if *client == 1 { "a" } else { "b" };
+        edits.spawn(async move {
+            edit(&mut session, text).await;
+            session.commit().await.unwrap();
+        });
+    }
+    tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+    first.commit().await.unwrap();
+    edits.join_all().await;
+    let text = docs::Host::get(&mut first, "d".into(), "text".into()).await.unwrap();
+    // The latest is in front.
+    assert!(text.len() == 200 && text.find('b') > Some(150), "{text}");
 }

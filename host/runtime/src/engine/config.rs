@@ -40,7 +40,8 @@ pub struct EngineConfig {
     /// Sockets and files that all instances may have open together. A quarter of the files that the process may open is the
     /// limit in any case: half of them are for clients, and the rest is for storage.
     pub max_open: usize,
-    /// Bytes of a disk that guests' files leave free. None: an eighth of it, and at most 4 GiB.
+    /// Bytes of a disk that guests' files leave free. None: an eighth of it, and at most 4 GiB; of the datastore's, half of
+    /// what was free at the start if that is more.
     pub disk_reserve: Option<u64>,
     /// Time for a guest's name look-up, and for making its connection.
     pub connect_timeout: Duration,

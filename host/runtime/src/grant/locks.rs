@@ -1,14 +1,12 @@
 //! Locks that the turns of one module take on this node, by name.
 //!
-//! Whoever waits is let in by order of arrival, but another client before the last holder's. Who would wait for itself, over others, is
-//! refused at once; over a document that somebody holds, this shows only when the time is up.
+//! Whoever waits is let in by order of arrival. Who would wait for itself, over others, is refused at once; over a document that
+//! somebody holds, this shows only when the time is up.
 
 use super::error::SessionError;
-use crate::fair::ClientId;
 use numax_replica::WriterId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The locks of a module.
@@ -25,15 +23,7 @@ struct Table {
 #[derive(Debug)]
 struct Held {
     by: WriterId,
-    client: ClientId,
-    queue: VecDeque<(WriterId, ClientId, oneshot::Sender<Lock>)>,
-}
-
-impl Held {
-    fn next(&mut self) -> Option<(WriterId, ClientId, oneshot::Sender<Lock>)> {
-        let another = self.queue.iter().position(|(_, client, _)| *client != self.client);
-        self.queue.remove(another.unwrap_or(0))
-    }
+    queue: VecDeque<(WriterId, oneshot::Sender<Lock>)>,
 }
 
 /// A lock that is held, until it is dropped.
@@ -56,17 +46,11 @@ impl Locks {
     }
 
     /// Takes a lock that `who` does not hold.
-    pub(crate) async fn take(
-        self: &Arc<Locks>,
-        who: WriterId,
-        client: ClientId,
-        name: String,
-        patience: Duration,
-    ) -> Result<Lock, SessionError> {
+    pub(crate) async fn take(self: &Arc<Locks>, who: WriterId, name: String) -> Result<Lock, SessionError> {
         let turn = {
             let mut table = self.table();
             let Some(held) = table.held.get(&name) else {
-                table.held.insert(name.clone(), Held { by: who, client, queue: VecDeque::new() });
+                table.held.insert(name.clone(), Held { by: who, queue: VecDeque::new() });
                 return Ok(Lock { locks: self.clone(), name });
             };
             // Everybody waits for at most one, so the way ends or comes back here.
@@ -83,18 +67,13 @@ impl Locks {
             let (sender, turn) = oneshot::channel();
             table.waits.insert(who, name.clone());
             if let Some(held) = table.held.get_mut(&name) {
-                held.queue.push_back((who, client, sender));
+                held.queue.push_back((who, sender));
             }
             turn
         };
         let _place = Waiting { locks: self, who };
-        match tokio::time::timeout(patience, turn).await {
-            Ok(Ok(lock)) => Ok(lock),
-            _ => Err(SessionError::Unavailable(format!(
-                "the lock {name:?} was held by others for {} s; try again",
-                patience.as_secs()
-            ))),
-        }
+        // The sender is in the queue until it sends, or this place is given up.
+        turn.await.map_err(|error| SessionError::Unavailable(error.to_string()))
     }
 }
 
@@ -104,7 +83,7 @@ impl Drop for Waiting<'_> {
         if let Some(name) = table.waits.remove(&self.who)
             && let Some(held) = table.held.get_mut(&name)
         {
-            held.queue.retain(|(who, ..)| *who != self.who);
+            held.queue.retain(|(who, _)| *who != self.who);
         }
     }
 }
@@ -113,19 +92,19 @@ impl Drop for Lock {
     fn drop(&mut self) {
         let next = {
             let mut table = self.locks.table();
-            let next = table.held.get_mut(&self.name).and_then(Held::next);
+            let next = table.held.get_mut(&self.name).and_then(|held| held.queue.pop_front());
             match &next {
                 None => drop(table.held.remove(&self.name)),
-                Some((who, client, _)) => {
+                Some((who, _)) => {
                     table.waits.remove(who);
                     if let Some(held) = table.held.get_mut(&self.name) {
-                        (held.by, held.client) = (*who, *client);
+                        held.by = *who;
                     }
                 }
             }
             next
         };
-        if let Some((.., sender)) = next {
+        if let Some((_, sender)) = next {
             // Whoever has gone meanwhile gives it on, by dropping what comes back here.
             drop(sender.send(Lock { locks: self.locks.clone(), name: std::mem::take(&mut self.name) }));
         }
@@ -136,15 +115,13 @@ impl Drop for Lock {
 mod tests {
     use super::*;
 
-    const LONG: Duration = Duration::from_secs(60);
-
     fn take(
         locks: &Arc<Locks>,
         who: WriterId,
         name: &str,
     ) -> tokio::task::JoinHandle<Result<Lock, SessionError>> {
         let (locks, name) = (locks.clone(), name.to_owned());
-        tokio::spawn(async move { locks.take(who, ClientId(0), name, LONG).await })
+        tokio::spawn(async move { locks.take(who, name).await })
     }
 
     async fn waits(locks: &Arc<Locks>, who: WriterId) {
@@ -185,18 +162,5 @@ mod tests {
         drop(take(&locks, 3, "b").await.unwrap().unwrap());
         drop(a);
         assert!(locks.table().held.is_empty() && locks.table().waits.is_empty());
-    }
-
-    #[tokio::test]
-    async fn another_client_comes_before_the_holders_others() {
-        let locks = Arc::new(Locks::default());
-        let take = |who, client| Box::pin(locks.take(who, ClientId(client), "a".to_owned(), LONG));
-        let (held, mut same, mut other) = (take(1, 1).await.unwrap(), take(2, 1), take(3, 2));
-        let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
-        assert!(same.as_mut().poll(&mut cx).is_pending() && other.as_mut().poll(&mut cx).is_pending());
-        drop(held);
-        assert!(same.as_mut().poll(&mut cx).is_pending());
-        drop(other.await.unwrap());
-        same.await.unwrap();
     }
 }

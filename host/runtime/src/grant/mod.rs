@@ -2,12 +2,14 @@
 
 mod bucket;
 mod error;
+mod holders;
 mod locks;
 mod quota;
 mod storage;
 
 pub use error::SessionError;
 pub(crate) use error::fits;
+pub(crate) use holders::Holder;
 pub(crate) use locks::Lock;
 pub use quota::{Quota, QuotaUse};
 pub(crate) use storage::{OpenBatch, STORES, list_ids};
@@ -17,6 +19,7 @@ use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
 use crate::fair::{ClientId, FairQueue};
 use bucket::Bucket;
+use holders::Holders;
 use locks::Locks;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
@@ -95,6 +98,7 @@ struct Lasting {
     messages: Bucket,
     crowded: Bucket,
     committing: FairQueue,
+    holders: Holders,
     locks: Arc<Locks>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -139,17 +143,19 @@ impl ModuleGrant {
         let quotas = policy.quotas();
         let bucket = |n: Option<u64>| n.map(|n| Bucket::new(n, now));
         let (ops, bytes) = (bucket(quotas.ops_per_sec), bucket(quotas.bytes_written_per_sec));
+        let processors = Arc::<Processors>::default();
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
             crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now),
             loads: FairQueue::new(LOADS),
             committing: FairQueue::new(COMMITTING as usize),
+            holders: Holders::new(processors.len()),
             locks: Arc::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
             held: Held::default(),
-            processors: Arc::default(),
+            processors,
             lookups: Arc::new(Semaphore::new(LOOKUPS)),
         };
         ModuleGrant {
@@ -269,6 +275,10 @@ impl ModuleGrant {
             instances: get(&self.module.held.places),
             memory: get(&self.module.held.memory),
         }
+    }
+
+    pub(crate) fn holders(&self) -> &Holders {
+        &self.module.holders
     }
 
     pub(crate) fn locks(&self) -> &Arc<Locks> {

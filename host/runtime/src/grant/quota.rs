@@ -67,7 +67,9 @@ impl Quota {
             ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
-            Quota::Disk => Some("the disk of a folder is nearly full; make room, or see guests.disk_reserve"),
+            Quota::Disk => Some(
+                "files have taken what they may of a folder's disk; make room, or see guests.disk_reserve",
+            ),
             _ => None,
         }
     }

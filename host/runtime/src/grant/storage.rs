@@ -100,7 +100,8 @@ impl Storage {
         // It goes on when the call is dropped, so it has the lock and leaves its result.
         let counting = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
-            let counted = storage.count(&reader, backend.disk_bytes().filter(|_| !storage.deterministic));
+            let disk = backend.disk().filter(|_| !storage.deterministic);
+            let counted = storage.count(&reader, disk.map(|disk| disk.total));
             if let (Err(SessionError::Quota(limit)), false) = (&counted, storage.deterministic) {
                 *full = Some((Instant::now() + REST * began.elapsed(), limit.clone()));
             }

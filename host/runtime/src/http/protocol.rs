@@ -6,6 +6,7 @@ use super::paced::{Pace, Paced, Rounds};
 use super::request::Worker;
 use super::slow::TimedStream;
 use http::{Request, Version};
+use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -35,17 +36,25 @@ type Socket<'a> = Join<Paced<'a>, WriteHalf<'a>>;
 
 type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
 
+/// What the end of a connection of HTTP/1 depends on.
+#[derive(Default)]
+struct LastRequest {
+    is_http_10: AtomicBool,
+    /// Some of it may still be on its way.
+    has_body: AtomicBool,
+}
+
 /// A socket that is reset if it is dropped in the middle of an answer of HTTP/1.0, which ends where its connection does: nginx speaks
 /// that unless told otherwise, and would cache the beginning as the whole.
 struct Abortive<'a> {
     stream: TcpStream,
     silence: Silence,
-    is_http_10: &'a AtomicBool,
+    last: &'a LastRequest,
 }
 
 impl Drop for Abortive<'_> {
     fn drop(&mut self) {
-        if self.is_http_10.load(Ordering::Relaxed) && self.silence.is_asked() {
+        if self.last.is_http_10.load(Ordering::Relaxed) && self.silence.is_asked() {
             // It fails if the client has gone already.
             let _ = socket2::SockRef::from(&self.stream).set_linger(Some(Duration::ZERO));
         }
@@ -61,14 +70,14 @@ pub(super) async fn serve(
 ) {
     let (connection, pace) = (Arc::new(connection), Pace::default());
     let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
-    let is_http_10 = AtomicBool::new(false);
+    let last = LastRequest::default();
     let serving = async {
         // Without it small answers wait for the client's acknowledgement; if it fails, they do.
         let _ = stream.set_nodelay(true);
         // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
         let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
         let (stream, silence) = (TcpStream::from_std(stream)?, connection.silence(Side::Answer));
-        let mut socket = Abortive { stream, silence, is_http_10: &is_http_10 };
+        let mut socket = Abortive { stream, silence, last: &last };
         let opening = open(&worker, &mut socket.stream, &pace);
         let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
@@ -77,9 +86,10 @@ pub(super) async fn serve(
         if is_http2 {
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
-        let served = serve_http1(&worker, stream, &connection, &is_http_10, &stop).await;
+        let served = serve_http1(&worker, stream, &connection, &last, &stop).await;
         let is_answered = served.as_ref().err().is_none_or(hyper::Error::is_parse);
-        if is_answered && socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0) {
+        let has_input = || socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0);
+        if is_answered && (last.has_body.load(Ordering::Relaxed) || has_input()) {
             let (mut input, mut nowhere) = (Paced { input: socket.stream.split().0, pace: &pace }, sink());
             Box::pin(stop.run_until_cancelled(timeout(LINGER, copy(&mut input, &mut nowhere)))).await;
         }
@@ -122,7 +132,7 @@ async fn serve_http1(
     worker: &Arc<Worker>,
     stream: TimedStream<Transport<'_>>,
     connection: &Arc<Connection>,
-    is_http_10: &AtomicBool,
+    last: &LastRequest,
     stop: &CancellationToken,
 ) -> hyper::Result<()> {
     let mut builder = http1::Builder::new();
@@ -132,8 +142,9 @@ async fn serve_http1(
         .max_headers(worker.config.max_headers)
         .max_buf_size(worker.config.max_head);
     let (worker, asked) = (worker.clone(), connection.clone());
-    let service = service_fn(move |request: Request<_>| {
-        is_http_10.store(request.version() == Version::HTTP_10, Ordering::Relaxed);
+    let service = service_fn(move |request: Request<Incoming>| {
+        last.is_http_10.store(request.version() == Version::HTTP_10, Ordering::Relaxed);
+        last.has_body.store(!request.body().is_end_stream(), Ordering::Relaxed);
         let (worker, busy) = (worker.clone(), asked.begin());
         async move {
             busy.give_way().await;

@@ -29,6 +29,7 @@ use std::task::{Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use wasmtime_wasi_http::WasiBody;
 
@@ -105,6 +106,9 @@ impl Worker {
         };
         if !self.claim(grant, connection).await {
             return self.full(grant);
+        }
+        if site.withdrawn.is_cancelled() {
+            return self.fail(grant, &target, &withdrawn());
         }
         let ((head, response), asker) = (oneshot::channel(), connection.connection().asker());
         let tls = self.certificate.is_some();
@@ -200,9 +204,10 @@ impl Worker {
                 // An instance that is kept for the next request may still have the means to answer this one.
                 _ if ended.is_some() => Poll::Ready(None),
                 _ => {
-                    let late = late.get_or_insert_with(|| Box::pin(sleep(limit)));
-                    ready!(late.as_mut().poll(cx));
-                    ended = Some(Err(RunError::Late(limit)));
+                    let late = late.get_or_insert_with(|| {
+                        Box::pin(timeout(limit, drained(&site.withdrawn, self.config.drain)))
+                    });
+                    ended = Some(Err(ready!(late.as_mut().poll(cx)).unwrap_or(RunError::Late(limit))));
                     Poll::Ready(None)
                 }
             }
@@ -218,19 +223,12 @@ impl Worker {
                     let late = async {
                         after.notified().await;
                         let since = Instant::now();
-                        timeout(limit, asker.displaced(&grant))
-                            .await
-                            .map_or(limit, |()| since.elapsed())
-                    };
-                    // Else an answer without an end would keep what the operator has taken away.
-                    let withdrawn = async {
-                        withdrawn.cancelled().await;
-                        sleep(drain).await;
+                        timeout(limit, asker.displaced(&grant)).await.map_or(limit, |()| since.elapsed())
                     };
                     let ended = tokio::select! {
                         biased;
                         ended = run => ended,
-                        () = withdrawn => Err(RunError::Unavailable("a reload has taken grants from its module".to_owned())),
+                        error = drained(&withdrawn, drain) => Err(error),
                         had = late => Err(RunError::Late(had)),
                     };
                     if let Err(e) = ended {
@@ -291,6 +289,17 @@ impl Worker {
             None => response,
         }
     }
+}
+
+fn withdrawn() -> RunError {
+    RunError::Unavailable("a reload has taken grants from its module".to_owned())
+}
+
+/// Ends a request that would keep what the operator has taken away.
+async fn drained(version: &CancellationToken, drain: Duration) -> RunError {
+    version.cancelled().await;
+    sleep(drain).await;
+    withdrawn()
 }
 
 /// Waits for the end of a body that was announced to be empty: a client takes the head for it.

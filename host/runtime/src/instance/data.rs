@@ -7,7 +7,7 @@ use crate::outbound::sockets::Sockets;
 use crate::session::Session;
 use crate::shares::{Lent, Open};
 use crate::turn::Tags;
-use crate::wasi::{Hooks, LineLog};
+use crate::wasi::{DiskReserve, Hooks, LineLog};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use wasmtime::component::{Resource, ResourceTable};
@@ -34,8 +34,7 @@ pub(crate) struct Data {
     /// Its standard error, where that goes to the log.
     pub(crate) errors: LineLog,
     pub(crate) memory: MemoryLimit,
-    /// See [`EngineConfig::disk_reserve`](crate::EngineConfig::disk_reserve).
-    pub(crate) disk_reserve: Option<u64>,
+    pub(crate) disk_reserve: DiskReserve,
     pub(crate) cpu: Arc<crate::cpu::CpuMeter>,
     /// What it takes instead of the machine, in a run that repeats.
     pub(crate) deterministic: Option<Arc<Deterministic>>,

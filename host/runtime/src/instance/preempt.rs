@@ -1,5 +1,6 @@
 //! Interrupts a guest at its calls of the host. wasmtime looks at the epoch only where a function or a loop of the guest
-//! begins, so thousands of costly calls in a row, without either, would hold their thread to the end.
+//! begins, so thousands of costly calls in a row, without either, would hold their thread to the end. A guest that stalls waits
+//! here whenever it is to go on.
 
 use super::data::Data;
 use std::future::poll_fn;
@@ -20,8 +21,13 @@ impl CallHookHandler<Data> for Preempt {
         'hook: 'future,
         'store: 'future,
     {
-        if matches!(event, CallHook::CallingHost) && store.data().cpu.is_overdue() {
-            return Box::pin(async move { Ok(store.data_mut().session.preempt().await?) });
+        let waits = match event {
+            CallHook::CallingHost => store.data().cpu.is_overdue(),
+            CallHook::CallingWasm | CallHook::ReturningFromHost => store.data().cpu.lacks_slice(),
+            CallHook::ReturningFromWasm => false,
+        };
+        if waits {
+            return Box::pin(async move { Ok(store.data_mut().session.next_slice().await?) });
         }
         // This future has no size, so its box allocates nothing.
         Box::pin(poll_fn(|_| Poll::Ready(Ok(()))))

@@ -14,7 +14,7 @@ use crate::instance::Data;
 use crate::module::Module;
 use crate::outbound::{Tls, Uplink};
 use crate::shares::{Place, Shares};
-use crate::wasi::Stdio;
+use crate::wasi::{DiskReserve, Stdio};
 use bytes::Bytes;
 use std::sync::Arc;
 use store::new_store;
@@ -31,6 +31,7 @@ struct Inner {
     backend: Arc<dyn Backend>,
     shares: Arc<Shares>,
     uplink: Arc<Uplink>,
+    disk_reserve: DiskReserve,
 }
 
 impl Runtime {
@@ -44,7 +45,8 @@ impl Runtime {
             timeout: engine.connect_timeout(),
             deterministic: engine.deterministic().is_some(),
         });
-        Runtime { inner: Arc::new(Inner { engine, backend, shares, uplink }) }
+        let disk_reserve = DiskReserve { set: engine.disk_reserve(), datastore: backend.disk() };
+        Runtime { inner: Arc::new(Inner { engine, backend, shares, uplink, disk_reserve }) }
     }
 
     /// The engine.

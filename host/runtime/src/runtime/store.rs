@@ -60,7 +60,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         outputs: Outputs::default(),
         errors,
         memory,
-        disk_reserve: engine.disk_reserve(),
+        disk_reserve: runtime.inner.disk_reserve,
         cpu: cpu.clone(),
         deterministic,
     };

@@ -17,7 +17,7 @@ use crate::backend::Backend;
 use crate::bus::Message;
 use crate::cpu::CpuMeter;
 use crate::error::RunError;
-use crate::grant::{Lock, OpenBatch};
+use crate::grant::{Holder, Lock, OpenBatch};
 use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
 use bytes::Bytes;
@@ -56,6 +56,16 @@ fn no_memory() -> SessionError {
     SessionError::Quota("the module's share of the node's memory; try again".to_owned())
 }
 
+/// Waits for something that others hold, but not for ever.
+async fn patiently<T>(what: &str, name: &str, wait: impl Future<Output = T>) -> Result<T, SessionError> {
+    tokio::time::timeout(PATIENCE, wait).await.map_err(|_| {
+        let seconds = PATIENCE.as_secs();
+        SessionError::Unavailable(format!(
+            "the {what} {name:?} was held by others for {seconds} s; try again"
+        ))
+    })
+}
+
 /// One instance's way to everything that numax offers.
 pub struct Session {
     grant: Arc<ModuleGrant>,
@@ -71,6 +81,8 @@ pub struct Session {
     /// What the turn has published.
     outbox: Vec<Message>,
     cpu: Arc<CpuMeter>,
+    /// There from the turn's first lock or edit of a document, until its batch is handed over.
+    holder: Option<Holder>,
     /// What the turn has locked.
     locks: BTreeMap<String, Lock>,
     /// There while `lifecycle.init` runs.
@@ -106,6 +118,7 @@ impl Session {
             writer,
             open: None,
             outbox: Vec::new(),
+            holder: None,
             locks: BTreeMap::new(),
             registrations: None,
             storage_failed: false,
@@ -155,7 +168,7 @@ impl Session {
     }
 
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
-        let locks = std::mem::take(&mut self.locks);
+        let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
         let Some(open) = &mut self.open else { return Ok(()) };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
@@ -172,13 +185,13 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append((locks, held))).await
+        Box::pin(self.append(holder, (locks, held))).await
     }
 
-    async fn append(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+    async fn append(&mut self, holder: Option<Holder>, held: impl Send + 'static) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
-        let weight = open.draft.weight();
+        let (stored, weight) = (open.draft.stored(), open.draft.weight());
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -192,8 +205,10 @@ impl Session {
         };
         let Some(open) = &self.open else { return Ok(()) };
         // Only now, or all commits of the module would wait for this one's turn on another thread.
-        let room =
-            grant.room_to_commit(self.cpu.client(), batch.bytes(), weight, || open.reader.is_crowded()).await;
+        let room = grant
+            .room_to_commit(self.cpu.client(), stored.max(batch.bytes()), weight, || open.reader.is_crowded())
+            .await;
+        drop(holder);
         self.memory.resize(0);
         let committed = open.replica.commit_holding(batch, (held, room)).await;
         self.count_stored();
@@ -239,6 +254,7 @@ impl Session {
         let Some(open) = &mut self.open else { return Ok(false) };
         let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
         let room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
+        self.holder = None;
         let mut stored = grant.storage().map(OpenBatch::new);
         stored.iter_mut().for_each(|stored| stored.resize(bytes));
         // Rows that were loaded for the turn are out of date after this.
@@ -307,11 +323,32 @@ impl Session {
             if self.locks.len() >= MAX_LOCKS {
                 return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
             }
-            let lock =
-                self.grant.locks().take(self.writer, self.cpu.client(), name.clone(), PATIENCE).await?;
+            let taking = async {
+                self.admit(&name).await;
+                self.grant.locks().take(self.writer, name.clone()).await
+            };
+            let lock = patiently("lock", &name, taking).await??;
             self.locks.insert(name, lock);
         }
         Ok(())
+    }
+
+    /// Waits until the turn may ask for something of this name that others need too.
+    pub(crate) async fn admit(&mut self, name: &str) {
+        if self.holder.is_none() {
+            self.holder = Some(self.grant.holders().admit(&self.cpu, name).await);
+        }
+    }
+
+    /// A [step](Session::step_apart) that edits a document.
+    pub(crate) async fn edit(
+        &mut self,
+        key: Key,
+        mut step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
+    ) -> Result<(), SessionError> {
+        let name = key.as_str().unwrap_or_default();
+        patiently("document", name, self.admit(name)).await?;
+        self.step_apart(move |draft| step(draft, &key)).await
     }
 
     /// The key of a value, if a guest may name it.
@@ -469,9 +506,12 @@ impl Session {
     /// # Errors
     /// If it has used up its CPU quota.
     pub(crate) async fn preempt(&mut self) -> Result<(), RunError> {
-        if self.cpu.is_overdue() {
-            self.cpu.tick().map_err(|quota| self.out_of_cpu(quota))?.await;
-        }
+        if self.cpu.is_overdue() { self.next_slice().await } else { Ok(()) }
+    }
+
+    /// The same in any case.
+    pub(crate) async fn next_slice(&mut self) -> Result<(), RunError> {
+        self.cpu.tick().map_err(|quota| self.out_of_cpu(quota))?.await;
         Ok(())
     }
 
@@ -542,12 +582,7 @@ impl Session {
             // Not a commit point: what the turn holds itself stays held while it waits.
             DraftError::Busy(busy) => {
                 let key = busy.key().clone();
-                draft.admit(tokio::time::timeout(PATIENCE, busy.wait()).await.map_err(|_| {
-                    let seconds = PATIENCE.as_secs();
-                    SessionError::Unavailable(format!(
-                        "the document {key:?} was being edited by others for {seconds} s; try again"
-                    ))
-                })?);
+                draft.admit(patiently("document", key.as_str().unwrap_or_default(), busy.wait()).await?);
             }
             error => return Err(error.into()),
         }

@@ -422,6 +422,22 @@ async fn an_answer_comes_whole_although_its_request_was_not_read() {
 }
 
 #[tokio::test]
+async fn an_answer_comes_whole_although_the_rest_of_its_request_comes_late() {
+    let node = Node::new();
+    let server = web(&node, "http-late-rest").await;
+    let mut client = Client::connect(server.addr()).await;
+    let head = "POST /bytes?200000 HTTP/1.1\r\nhost: test\r\ncontent-length: 1000000\r\n\r\n";
+    client.send([head.as_bytes(), &[0; 64 << 10]].concat()).await;
+    client.head().await.unwrap();
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    for _ in 0..20 {
+        client.send([0; 100]).await;
+        soon("a part", client.exactly(10_000)).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+#[tokio::test]
 async fn a_request_names_one_host() {
     let node = Node::new();
     let server = web(&node, "http-hosts").await;
@@ -538,4 +554,29 @@ async fn an_endless_answer_outlasts_reloads_but_not_the_loss_of_a_grant() {
     assert_eq!(server.runtime.instances(), 1);
     server.replace(&load(Guest::Web, "http-withdrawn", "capabilities.network.serve = true"));
     server.idle().await;
+}
+
+#[tokio::test]
+async fn a_request_that_waits_for_its_body_does_not_outlast_the_loss_of_a_grant() {
+    let node = Node::new();
+    let server = web(&node, "http-parked").await;
+    let mut parked = Client::connect(server.addr()).await;
+    parked
+        .send("POST /visit HTTP/1.1\r\nhost: test\r\nexpect: 100-continue\r\ncontent-length: 1\r\n\r\n")
+        .await;
+    assert_eq!(parked.head().await.unwrap().status, 100);
+    let mut begun = Client::connect(server.addr()).await;
+    begun.begin("POST", "/request").await;
+    begun.chunk([0; 100_000]).await;
+    soon("its guest", async {
+        while server.runtime.instances() == 0 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    })
+    .await;
+    server.replace(&load(Guest::Web, "http-parked", "capabilities.network.serve = true"));
+    parked.send("!").await;
+    assert_eq!(parked.answer().await.unwrap().status(), 503);
+    server.idle().await;
+    assert_eq!(node.counter("visits"), 0);
 }

@@ -6,6 +6,7 @@ use crate::held::{Held, Hold};
 use crate::logs;
 use bytes::Bytes;
 use numax_crdt::{Batch, Key, Kind, NodeId, Op, RowName, codec::Reader};
+use numax_os::files::Space;
 use numax_policy::Policy;
 use numax_replica::{Applied, Core, CoreConfig, Draft, Replica, ReplicaConfig, Request};
 use numax_runtime::{Backend, Bus, Engine, EngineConfig, Module, ModuleOptions, PeerState, PeerView};
@@ -111,8 +112,8 @@ impl Backend for TestBackend {
         Ok(self.0.node())
     }
 
-    fn disk_bytes(&self) -> Option<u64> {
-        Some(self.2.load(Ordering::Relaxed))
+    fn disk(&self) -> Option<Space> {
+        Some(Space { total: self.2.load(Ordering::Relaxed), free: 0, device: 0 })
     }
 
     fn resolve(&self, name: &str) -> std::io::Result<Vec<std::net::IpAddr>> {

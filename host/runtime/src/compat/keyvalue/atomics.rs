@@ -18,6 +18,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<OwnedMutexGuard<()>> {
     static LOCKS: LazyLock<InUse<blake3::Hash, Mutex<()>>> = LazyLock::new(InUse::default);
     session.commit().await?;
+    session.admit(key).await;
     let store = blake3::hash(bucket.map.as_bytes());
     let name = blake3::keyed_hash(store.as_bytes(), key.as_bytes());
     Ok(LOCKS.get(name, Mutex::default).lock_owned().await)
