@@ -11,7 +11,8 @@
 //! as many new ones begin: otherwise each of a thousand would hold up a neighbour's request for a tick. Its clients take turns at that.
 //!
 //! One instruction can fill hundreds of megabytes, and nothing interrupts it. A module that has missed ticks like that is polled on
-//! threads for which no other task waits. Its guests run only in slices, each client's on half of the processors at most.
+//! threads for which no other task waits. Its guests run only in slices, each client's on half of the processors, and its holders' on as
+//! many.
 
 use crate::fair::{ClientId, FairQueue, PerKey};
 use numax_os::process::thread_time;
@@ -36,7 +37,7 @@ const DISTRUST: u32 = 200;
 /// Processor time of one poll that has missed a tick, from which on its module stalls.
 const STALL: Duration = Duration::from_millis(50);
 
-/// Calls for which it stays either. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
+/// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
 /// Polls of one module's connections in a round of their thread.
@@ -65,13 +66,13 @@ pub(crate) struct Processors {
     longest: AtomicU64,
     /// New calls until the module is not heavy any more.
     heavy: AtomicUsize,
-    /// The same until it does not count as stalling, and the slices that it and each client have meanwhile. No client has them all, or
-    /// each short step of another's answer would wait for a stall.
-    stalling: AtomicUsize,
-    stalls: Arc<Semaphore>,
-    stalls_of: PerKey<ClientId>,
-    /// Until when its calls do not count for either.
+    /// Whether it counts as stalling, and until when.
+    stalling: AtomicBool,
     distrusted: Mutex<Instant>,
+    /// Its slices meanwhile.
+    stalls: Arc<Semaphore>,
+    /// No client has them all, or each short step of another's answer would wait for a stall.
+    stalls_of: PerKey<ClientId>,
 }
 
 impl Default for Processors {
@@ -87,7 +88,7 @@ impl Default for Processors {
             spent: 0.into(),
             longest: 0.into(),
             heavy: 0.into(),
-            stalling: 0.into(),
+            stalling: false.into(),
             distrusted: Instant::now().into(),
             // A client's holders count as another one.
             stalls: Arc::new(Semaphore::new(2 * count.div_ceil(2) + 1)),
@@ -97,7 +98,7 @@ impl Default for Processors {
 }
 
 impl Processors {
-    pub(crate) fn len(&self) -> usize {
+    pub(crate) fn number(&self) -> usize {
         self.count
     }
 
@@ -130,7 +131,13 @@ impl Processors {
     }
 
     fn is_stalling(&self) -> bool {
-        self.stalling.load(Ordering::Relaxed) > 0
+        if !self.stalling.load(Ordering::Relaxed) {
+            return false;
+        }
+        let until = self.distrusted();
+        let goes_on = Instant::now() < *until;
+        self.stalling.store(goes_on, Ordering::Relaxed);
+        goes_on
     }
 
     async fn slice(&self, client: ClientId) -> Slice {
@@ -143,7 +150,7 @@ impl Processors {
     fn stalled(&self, time: Duration) {
         let mut until = self.distrusted();
         *until = (Instant::now() + time * DISTRUST).max(*until);
-        self.stalling.store(HEAVY_CALLS, Ordering::Relaxed);
+        self.stalling.store(true, Ordering::Relaxed);
     }
 
     fn distrusted(&self) -> MutexGuard<'_, Instant> {
@@ -174,12 +181,10 @@ impl Processors {
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
-        if !self.is_stalling() || *self.distrusted() < Instant::now() {
-            for calls in [&self.heavy, &self.stalling] {
-                // An error means that it is neither.
-                let _ =
-                    calls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
-            }
+        if !self.is_stalling() {
+            // An error means that it is not heavy.
+            let _ =
+                self.heavy.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |calls| calls.checked_sub(1));
         }
         if self.long.load(Ordering::Relaxed) < self.count {
             return None;
@@ -493,6 +498,14 @@ mod tests {
         assert!(!processors.is_heavy());
         processors.count(Duration::from_millis(4), Duration::ZERO);
         assert!(processors.is_heavy());
+    }
+
+    #[test]
+    fn a_stall_is_forgiven_in_time_also_without_new_calls() {
+        let meter = meter(None);
+        meter.processors.stalled(Duration::from_micros(1));
+        std::thread::sleep(Duration::from_micros(1) * DISTRUST);
+        assert!(!meter.lacks_slice());
     }
 
     #[test]

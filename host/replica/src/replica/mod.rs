@@ -237,23 +237,22 @@ impl Replica {
 
     /// Writes a register, or a map's field, if it is what is expected; compares inside the committer, so it is atomic
     /// on this node. What is written because there was nothing gives way to any other write. Returns whether it did,
-    /// and a ticket as of [`commit`](Self::commit).
+    /// and a ticket; that and `held` are as in [`commit_holding`](Self::commit_holding).
     ///
     /// # Errors
     /// See [`CommitError`].
     pub async fn compare_and_set(
         &self,
-        kind: Kind,
-        key: Key,
-        field: Bytes,
+        (kind, key, field): (Kind, Key, Bytes),
         expected: Option<Bytes>,
         value: Bytes,
         writer: WriterId,
+        held: impl Send + 'static,
     ) -> Result<(bool, CommitTicket), CommitError> {
         let bytes = value.len();
         let request = Request::CompareAndSet { kind, key, field, expected, value, writer };
-        match self.inner.queue.submit(request, bytes, ()).await? {
-            Response::Compared(held, ticket) => Ok((held, ticket)),
+        match self.inner.queue.submit(request, bytes, held).await? {
+            Response::Compared(written, ticket) => Ok((written, ticket)),
             other => Err(unexpected(&other)),
         }
     }

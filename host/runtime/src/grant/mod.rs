@@ -150,7 +150,7 @@ impl ModuleGrant {
             crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now),
             loads: FairQueue::new(LOADS),
             committing: FairQueue::new(COMMITTING as usize),
-            holders: Holders::new(processors.len()),
+            holders: Holders::new(processors.number()),
             locks: Arc::default(),
             counters: Counters::default(),
             failed: Seldom::default(),

@@ -23,11 +23,11 @@ impl HeavyThreads {
     fn runtime(&self) -> Option<&Runtime> {
         let start = || {
             let mut threads = Builder::new_multi_thread();
-            // One module's work on other threads can take half as many as there are processors.
+            // A module's work on other threads, and its stalls, can take one and a half times as many as there are processors.
             let processors = std::thread::available_parallelism().map_or(1, usize::from);
             let started = threads
                 .thread_name("numax-heavy")
-                .max_blocking_threads(super::config::READERS + 2 * processors)
+                .max_blocking_threads(super::config::READERS + 8 * processors)
                 .enable_all()
                 .build();
             started.inspect_err(|error| tracing::warn!(%error, "long calls get no threads of their own")).ok()

@@ -27,7 +27,7 @@ const MAX_IDLE: usize = 64;
 const RELIEF: usize = 8;
 
 /// How often a request waits for what others have ended, if it finds nobody to give way itself.
-const PATIENCE: usize = 3;
+const RETRIES: usize = 3;
 
 /// What a guest hands over as its response, with the number of the batch before it.
 pub(super) struct Head {
@@ -145,17 +145,17 @@ impl Site {
             }
         }
         // Room that other requests have made is theirs: whoever has lost it may be back before they look again.
-        let mut patience = PATIENCE;
+        let mut retries = RETRIES;
         while let (Some(asker), heirs @ 1..) = (asker, grant.held().heirs.count())
             && !shares.has_headroom(grant, heirs)
             && !asker.make_room(grant, shares.has_place(grant)).await
         {
             // Those that end for them may leave far more than they need.
-            let Some(less) = patience.checked_sub(1) else {
+            let Some(less) = retries.checked_sub(1) else {
                 grant.exceeded(Quota::Instances);
                 return Err(RunError::Busy("only so many instances".to_owned()));
             };
-            patience = less;
+            retries = less;
             tokio::time::sleep(RETRY).await;
         }
         // A guest that has begun cannot wait for memory.

@@ -27,7 +27,12 @@ impl CallHookHandler<Data> for Preempt {
             CallHook::ReturningFromWasm => false,
         };
         if waits {
-            return Box::pin(async move { Ok(store.data_mut().session.next_slice().await?) });
+            return Box::pin(async move {
+                store.data_mut().session.next_slice().await?;
+                // Or the ticks of the wait would take the slice away again.
+                store.set_epoch_deadline(1);
+                Ok(())
+            });
         }
         // This future has no size, so its box allocates nothing.
         Box::pin(poll_fn(|_| Poll::Ready(Ok(()))))

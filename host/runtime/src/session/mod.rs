@@ -29,6 +29,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
 
 /// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
 /// this is many turns' worth; what may take longer is a turn that computes on, up to its CPU quota, and then it is better to
@@ -61,7 +62,7 @@ async fn patiently<T>(what: &str, name: &str, wait: impl Future<Output = T>) -> 
     tokio::time::timeout(PATIENCE, wait).await.map_err(|_| {
         let seconds = PATIENCE.as_secs();
         SessionError::Unavailable(format!(
-            "the {what} {name:?} was held by others for {seconds} s; try again"
+            "the {what} {name:?} was not to be had for {seconds} s: others hold it, or this client holds too many; try again"
         ))
     })
 }
@@ -254,17 +255,12 @@ impl Session {
         let Some(open) = &mut self.open else { return Ok(false) };
         let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
         let room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
-        self.holder = None;
         let mut stored = grant.storage().map(OpenBatch::new);
         stored.iter_mut().for_each(|stored| stored.resize(bytes));
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
-        let (replica, map, writer) = (open.replica.clone(), map.clone(), self.writer);
-        let compared = tokio::spawn(async move {
-            let _held = (held, room);
-            replica.compare_and_set(Kind::Map, map, field, expected, value, writer).await
-        });
-        let compared = compared.await.map_err(|e| self.stopped(&e.to_string()))?;
+        let row = (Kind::Map, map.clone(), field);
+        let compared = open.replica.compare_and_set(row, expected, value, self.writer, (held, room)).await;
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
@@ -333,8 +329,13 @@ impl Session {
         Ok(())
     }
 
+    /// Waits until no other call of this client queues for this name or holds it.
+    pub(crate) async fn queue_for(&mut self, name: &str) -> Option<OwnedSemaphorePermit> {
+        self.grant.holders().queue(self.cpu.client(), name).await
+    }
+
     /// Waits until the turn may ask for something of this name that others need too.
-    pub(crate) async fn admit(&mut self, name: &str) {
+    async fn admit(&mut self, name: &str) {
         if self.holder.is_none() {
             self.holder = Some(self.grant.holders().admit(&self.cpu, name).await);
         }

@@ -57,13 +57,13 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     });
     // It commits by itself, once the datagrams count as memory.
     point!(l, "wasi:sockets/udp", "[method]outgoing-datagram-stream.send", unless true, |d, to: Udp, all: Datagrams| {
-            let held = d.session.hold_list(all.iter().map(|datagram| datagram.data.len()));
-    let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
-    d.session.commit().await?;
-            d.session.wait_durable().await?;
-            let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
-            answer(d, r)
-        });
+        let held = d.session.hold_list(all.iter().map(|datagram| datagram.data.len()));
+        let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
+        d.session.commit().await?;
+        d.session.wait_durable().await?;
+        let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
+        answer(d, r)
+    });
     point!(l, "wasi:sockets/ip-name-lookup", "resolve-addresses", |d, _net: Net, name: String| {
         d.session.wait_durable().await?;
         let r = lookup::begin(d, &name);

@@ -424,7 +424,8 @@ async fn an_answer_comes_whole_although_its_request_was_not_read() {
 #[tokio::test]
 async fn an_answer_comes_whole_although_the_rest_of_its_request_comes_late() {
     let node = Node::new();
-    let server = web(&node, "http-late-rest").await;
+    let server =
+        serve_with(&node, vec![load(Guest::Web, "http-late-rest", OPEN)], |c| c.first_body = 64 << 10).await;
     let mut client = Client::connect(server.addr()).await;
     let head = "POST /bytes?200000 HTTP/1.1\r\nhost: test\r\ncontent-length: 1000000\r\n\r\n";
     client.send([head.as_bytes(), &[0; 64 << 10]].concat()).await;
@@ -559,7 +560,8 @@ async fn an_endless_answer_outlasts_reloads_but_not_the_loss_of_a_grant() {
 #[tokio::test]
 async fn a_request_that_waits_for_its_body_does_not_outlast_the_loss_of_a_grant() {
     let node = Node::new();
-    let server = web(&node, "http-parked").await;
+    let server =
+        serve_with(&node, vec![load(Guest::Web, "http-parked", OPEN)], |c| c.first_body = 1000).await;
     let mut parked = Client::connect(server.addr()).await;
     parked
         .send("POST /visit HTTP/1.1\r\nhost: test\r\nexpect: 100-continue\r\ncontent-length: 1\r\n\r\n")

@@ -11,17 +11,17 @@ use crate::session::{Cost, Session, SessionError};
 use crate::shares::Lent;
 use bytes::Bytes;
 use std::sync::LazyLock;
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::Mutex;
 
 /// Commits the turn, and then locks a key against other atomic calls. No guest runs while it holds the lock, but it waits behind
 /// its module's other commits. So no two keys share one.
-async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<OwnedMutexGuard<()>> {
+async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<impl Send + use<>> {
     static LOCKS: LazyLock<InUse<blake3::Hash, Mutex<()>>> = LazyLock::new(InUse::default);
     session.commit().await?;
-    session.admit(key).await;
+    let place = session.queue_for(key).await;
     let store = blake3::hash(bucket.map.as_bytes());
     let name = blake3::keyed_hash(store.as_bytes(), key.as_bytes());
-    Ok(LOCKS.get(name, Mutex::default).lock_owned().await)
+    Ok((LOCKS.get(name, Mutex::default).lock_owned().await, place))
 }
 
 /// Adds to a number, and answers the sum as this node knows it. `N` is the draft's type of numbers.

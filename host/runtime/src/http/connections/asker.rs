@@ -133,8 +133,9 @@ impl Asker {
         holds: impl Fn(&State) -> bool,
         urgent: bool,
     ) -> bool {
+        let own = part(grant);
         // Many small modules can have all of the node too.
-        let (own, large) = (part(grant), if urgent { 1 } else { LARGE_PART });
+        let large = if urgent { own.clamp(1, LARGE_PART) } else { LARGE_PART };
         let part = |state: &State| state.grant().as_deref().map_or(0, &part);
         let slack = |state: &State| state.grant().as_deref().map_or(0, burst);
         let may = |state: &State| {
