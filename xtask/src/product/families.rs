@@ -73,6 +73,22 @@ pub fn every_call(bench: &Bench) -> Result<()> {
     Ok(())
 }
 
+/// Go's runtime polls after a collection, which must be no commit point.
+pub fn go_collects(bench: &Bench) -> Result<()> {
+    if !Language::Go.present() {
+        return Ok(());
+    }
+    let wasm = setup::component(&bench.numax, Language::Go.families())?;
+    let mut node = Node::new(&bench.numax, &bench.home, "go", &wasm)?;
+    node.start()?;
+    node.ready()?;
+    let answer =
+        node.post("/collect", &json!([{ "call": "counters.increment", "args": ["n", 1] }]).to_string())?;
+    let left = tell(&node, &json!([["counters.get", "n"]]))?;
+    ensure!(answer.status == 409 && left == [0], "{answer:?} has left {left:?}");
+    Ok(())
+}
+
 /// All languages write to the same values, and then all show the same of what all did.
 pub fn every_language(bench: &Bench) -> Result<()> {
     let nodes = mesh(bench, &guests(bench)?)?;

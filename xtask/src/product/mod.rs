@@ -60,6 +60,7 @@ const CASES: &[Case] = &[
     ("every_call_answers_as_the_table_says_in_four_languages", families::every_call),
     ("four_languages_answer_alike_for_every_family", families::every_language),
     ("four_languages_fetch_alike", fetch::every_language),
+    ("collecting_garbage_ends_no_turn_of_a_go_guest", families::go_collects),
     ("yjs_editors_and_guests_hold_one_text", families::yjs_editors),
     ("late_node_that_knows_one_address_gets_everything", convergence::late_node),
     ("partition_heals", convergence::long_absence),

@@ -1,6 +1,8 @@
 //! Go guests, with the standard toolchain: `go build` makes a core module for WASI 0.1, with the exports of those handler
 //! packages that the guest imports; the WIT worlds of these exports and an adapter to WASI 0.2 make it a component.
 
+mod idle_poll;
+
 use crate::cache::Inputs;
 use crate::lang::Toolchain;
 use crate::tools::GO;
@@ -9,6 +11,7 @@ use serde::Deserialize;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use wasm_encoder::reencode::Error;
 
 /// The tools of Go.
 pub struct Go;
@@ -30,7 +33,7 @@ impl Toolchain for Go {
         let version = ctx.ask(&mut version, "Check the installation of Go.")?;
         GO.fits(&version)?;
         inputs.fact("go", version);
-        inputs.fact("flags", format!("{GODEBUG} {LDFLAGS}"));
+        inputs.fact("flags", format!("{GODEBUG} {LDFLAGS} idle-poll"));
         for name in ["GOFLAGS", "GOEXPERIMENT", "GODEBUG", "GOWORK"] {
             inputs.fact(name, std::env::var(name).unwrap_or_default());
         }
@@ -59,6 +62,8 @@ impl Toolchain for Go {
         ctx.run(&mut go, "Repair what the compiler names above and build again.")?;
         ctx.step("make the component");
         let bytes = fs::read(&core).map_err(BuildError::io("read", &core))?;
+        let unfit = |error: Error| BuildError::Component { file: core.clone(), detail: error.to_string() };
+        let bytes = idle_poll::answer_inside(&bytes).map_err(unfit)?;
         let bytes = component::encode_reactor(&bytes, &core)?;
         let out = core.with_file_name("component.wasm");
         fs::write(&out, bytes).map_err(BuildError::io("write", &out))?;

@@ -4,6 +4,8 @@ package main
 import (
 	"encoding/json"
 	"net/http"
+	"runtime"
+	"time"
 
 	"numax.dev/sdk/onhttp"
 	"numax.dev/sdk/tests/calls"
@@ -20,6 +22,12 @@ func main() {
 		if err := decoder.Decode(&told); err != nil {
 			return nil, onhttp.Fail(http.StatusBadRequest, err.Error())
 		}
-		return calls.Play(told), nil
+		answers := calls.Play(told)
+		if r.URL.Path == "/collect" {
+			defer time.AfterFunc(time.Hour, func() {}).Stop()
+			runtime.GC()
+			return nil, onhttp.Fail(http.StatusConflict, "collected")
+		}
+		return answers, nil
 	}))
 }
