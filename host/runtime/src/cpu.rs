@@ -21,10 +21,10 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinError;
 
 /// Processor time of one call from which on its module is heavy. Less than a tick: it is also how long a module can make
@@ -178,6 +178,40 @@ impl Processors {
         }
     }
 
+    /// The same for work of which one poll can take seconds: that is done on another thread. None if it has panicked.
+    pub(crate) async fn apart<F>(self: Arc<Self>, mut work: F) -> Option<F::Output>
+    where
+        F: Future<Output: Send> + Unpin + Send + 'static,
+    {
+        let woken = Arc::new(Woken::default());
+        loop {
+            let waker = Waker::from(woken.clone());
+            let poll = move || (Pin::new(&mut work).poll(&mut Context::from_waker(&waker)), work);
+            work = match self.offload(ClientId::default(), poll).await.ok()?.0 {
+                (Poll::Ready(done), _) => return Some(done),
+                (Poll::Pending, work) => work,
+            };
+            woken.0.notified().await;
+        }
+    }
+
+    /// Does work on another thread, and says how much processor time it took.
+    async fn offload<T: Send + 'static>(
+        self: &Arc<Self>,
+        client: ClientId,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<(T, Duration), JoinError> {
+        let (permit, processors) = (self.offloaded.acquire(client).await, self.clone());
+        let done = tokio::task::spawn_blocking(move || {
+            // It goes on when its caller is dropped, so it keeps its permit and counts itself.
+            let (_permit, began, done) = (permit, thread_time(), work());
+            let time = thread_time().saturating_sub(began);
+            processors.count(time, time);
+            (done, time)
+        });
+        done.await
+    }
+
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
@@ -193,6 +227,15 @@ impl Processors {
         // Other modules on this thread come first.
         tokio::task::yield_now().await;
         slice
+    }
+}
+
+#[derive(Default)]
+struct Woken(Notify);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
     }
 }
 
@@ -330,15 +373,7 @@ impl CpuMeter {
     ) -> Result<T, JoinError> {
         self.long.store(true, Ordering::Relaxed);
         self.call().queues = true;
-        let (permit, processors) = (self.elsewhere().await, self.processors.clone());
-        let done = tokio::task::spawn_blocking(move || {
-            // It goes on when the call is dropped, so it keeps its permit and counts itself.
-            let (_permit, began, done) = (permit, thread_time(), work());
-            let time = thread_time().saturating_sub(began);
-            processors.count(time, time);
-            (done, time)
-        });
-        let (done, mut call) = (done.await, self.call());
+        let (done, mut call) = (self.processors.offload(self.client(), work).await, self.call());
         call.queues = false;
         let (done, time) = done?;
         call.used += time;
@@ -532,7 +567,7 @@ mod tests {
             slices.push(processors.first(ClientId(1)).await.unwrap());
         }
         let mut one_more = std::pin::pin!(processors.first(ClientId(1)));
-        let mut cx = Context::from_waker(std::task::Waker::noop());
+        let mut cx = Context::from_waker(Waker::noop());
         assert!(one_more.as_mut().poll(&mut cx).is_pending());
         drop(slices);
         assert!(one_more.await.is_some());
@@ -600,5 +635,19 @@ mod tests {
         for stall in stalls {
             stall.await.unwrap();
         }
+    }
+
+    #[tokio::test]
+    async fn a_long_poll_apart_holds_up_nobody() {
+        let (end, ended) = std::sync::mpsc::channel();
+        let work = Box::pin(async move {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            ended.recv_timeout(Duration::from_secs(20))
+        });
+        let neighbour = async {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            end.send(7).unwrap();
+        };
+        assert_eq!(tokio::join!(Arc::<Processors>::default().apart(work), neighbour).0, Some(Ok(7)));
     }
 }

@@ -12,7 +12,7 @@ pub(crate) use error::fits;
 pub(crate) use holders::Holder;
 pub(crate) use locks::Lock;
 pub use quota::{Quota, QuotaUse};
-pub(crate) use storage::{OpenBatch, STORES, list_ids};
+pub(crate) use storage::{STORES, list_ids};
 
 use crate::audit::AuditLog;
 use crate::cpu::Processors;

@@ -2,7 +2,10 @@
 //! others have much.
 //!
 //! Values have no owner: peers and other modules write and remove them too. So nothing is booked. The rows are counted before the
-//! module's first write, and again whenever it has written a part of what was left.
+//! module's first write, and again whenever it has committed a part of what was left.
+//!
+//! A turn's open batch counts for that turn alone, or a thousand that write over one value would fill the quota for all. So a turn is
+//! asked once more when it commits.
 
 use super::SessionError;
 use crate::backend::Backend;
@@ -48,8 +51,10 @@ pub(crate) struct Storage {
     deterministic: bool,
     /// Bytes that may be written before the next count.
     allowance: AtomicU64,
-    /// Bytes of the module's open batches, which no count of rows finds.
-    open: AtomicU64,
+    /// Bytes up to which one batch may grow.
+    room: AtomicU64,
+    /// Bytes of the module's batches at the committer, which no count of rows finds.
+    committing: AtomicU64,
     /// Until when it counts as full, and of what. Held while rows are counted.
     full: Arc<tokio::sync::Mutex<Option<(Instant, String)>>>,
     /// Bytes of the rows, if they were counted, and their limit: at the last look.
@@ -64,34 +69,40 @@ impl Storage {
             max_mb: policy.quotas().storage_max_mb,
             deterministic,
             allowance: AtomicU64::new(0),
-            open: AtomicU64::new(0),
+            room: AtomicU64::new(0),
+            committing: AtomicU64::new(0),
             full: Arc::default(),
             seen: Mutex::default(),
         }))
     }
 
-    /// Whether the module may add something without [`Storage::renew`].
-    pub(crate) fn has_allowance(&self) -> bool {
-        self.allowance.load(Ordering::Relaxed) > 0
+    /// Whether a turn with a batch of so many bytes may add something without [`Storage::renew`].
+    pub(crate) fn has_allowance(&self, open: u64) -> bool {
+        self.allowance.load(Ordering::Relaxed) > 0 && open < self.room.load(Ordering::Relaxed)
     }
 
-    fn wrote(&self, bytes: u64) {
+    /// Counts a batch that goes to the committer.
+    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Committing {
+        let bytes = bytes as u64;
+        self.committing.fetch_add(bytes, Ordering::Relaxed);
         let less = |left: u64| Some(left.saturating_sub(bytes));
         // It fails only where `less` gives none.
         let _ = self.allowance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        Committing { storage: self.clone(), bytes }
     }
 
     /// Counts the rows, unless that has just been done.
     ///
     /// # Errors
-    /// If there are too many, or storage cannot be read.
+    /// If there are too many to add to a batch of `open` bytes, or storage cannot be read.
     pub(crate) async fn renew(
         self: &Arc<Self>,
         reader: Reader,
         backend: Arc<dyn Backend>,
+        open: u64,
     ) -> Result<(), SessionError> {
         let (mut full, storage) = (self.full.clone().lock_owned().await, self.clone());
-        if self.has_allowance() {
+        if self.has_allowance(open) {
             return Ok(());
         }
         if let Some((_, limit)) = full.as_ref().filter(|(until, _)| Instant::now() < *until) {
@@ -101,29 +112,33 @@ impl Storage {
         let counting = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
             let disk = backend.disk().filter(|_| !storage.deterministic);
-            let counted = storage.count(&reader, disk.map(|disk| disk.total));
+            let counted = storage.count(&reader, disk.map(|disk| disk.total), open);
             if let (Err(SessionError::Quota(limit)), false) = (&counted, storage.deterministic) {
                 *full = Some((Instant::now() + REST * began.elapsed(), limit.clone()));
             }
             counted
         });
-        counting.await.unwrap_or_else(|error| Err(SessionError::Unavailable(error.to_string())))
+        let limit = counting.await.map_err(|error| SessionError::Unavailable(error.to_string()))??;
+        if open >= self.room.load(Ordering::Relaxed) {
+            return Err(SessionError::Quota(self.refusal(limit)));
+        }
+        Ok(())
     }
 
-    /// Gives a new allowance if there is room. Blocking.
-    fn count(&self, reader: &Reader, disk: Option<u64>) -> Result<(), SessionError> {
+    /// Gives a new allowance if there is room, and answers the limit. Blocking.
+    fn count(&self, reader: &Reader, disk: Option<u64>, open: u64) -> Result<u64, SessionError> {
         let unavailable = |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
         let mut known =
             self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / PARTS_FOR_MOST));
         let most = known.unwrap_or(u64::MAX);
         // First, or a batch that is committed meanwhile could be in neither.
-        let open = self.open.load(Ordering::Relaxed);
+        let committing = self.committing.load(Ordering::Relaxed);
         // Usually the rows of all modules together are far from the disk's limit.
         let all = self.max_mb.is_none().then(|| reader.engine_bytes() + UNFLUSHED);
-        let is_far = all.is_some_and(|all| all < most);
+        let is_far = all.is_some_and(|all| all + open < most);
         let rows = all.filter(|_| is_far).map_or_else(|| reader.stored(&self.keys, most), Ok);
         let rows = rows.map_err(|error| unavailable(&error))?;
-        let stored = rows.saturating_add(open);
+        let stored = rows.saturating_add(committing);
         // What every module without a quota may have. It writes no more between two counts, as all may do so at once.
         let assured = disk.filter(|_| all.is_some()).map_or(u64::MAX, |disk| disk / PARTS_FOR_ASSURED);
         if let (Some(all), Some(disk)) = (all, disk)
@@ -139,11 +154,13 @@ impl Storage {
         *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [(!is_far).then_some(rows), known];
         let limit = known.unwrap_or(u64::MAX);
         if stored >= limit {
+            self.allowance.store(0, Ordering::Relaxed);
             return Err(SessionError::Quota(self.refusal(limit)));
         }
         let allowance = ((limit - stored) / PART).max(limit / LEAST).min(assured.max(1));
+        self.room.store((limit - stored).max(allowance), Ordering::Relaxed);
         self.allowance.store(allowance, Ordering::Relaxed);
-        Ok(())
+        Ok(limit)
     }
 
     fn refusal(&self, limit: u64) -> String {
@@ -163,31 +180,16 @@ impl Storage {
     }
 }
 
-/// A session's open batch, as it counts for the quota.
+/// A batch that counts as stored before its rows can be seen.
 #[derive(Debug)]
-pub(crate) struct OpenBatch {
+pub(crate) struct Committing {
     storage: Arc<Storage>,
     bytes: u64,
 }
 
-impl OpenBatch {
-    pub(crate) fn new(storage: &Arc<Storage>) -> OpenBatch {
-        OpenBatch { storage: storage.clone(), bytes: 0 }
-    }
-
-    /// What it has grown by counts as written at once: nobody may wait for the end of its commit.
-    pub(crate) fn resize(&mut self, bytes: usize) {
-        let before = std::mem::replace(&mut self.bytes, bytes as u64);
-        if before != self.bytes {
-            self.storage.wrote(self.bytes.saturating_sub(before));
-            self.storage.open.fetch_add(self.bytes.wrapping_sub(before), Ordering::Relaxed);
-        }
-    }
-}
-
-impl Drop for OpenBatch {
+impl Drop for Committing {
     fn drop(&mut self) {
-        self.resize(0);
+        self.storage.committing.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 

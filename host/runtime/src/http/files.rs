@@ -3,6 +3,7 @@
 //! The path of a request is looked for in the module's folder as it is; what is not there is the module's. Nothing outside
 //! of the folder is served, wherever a name or a link leads, nor what is hidden or no file at all.
 
+use super::paced::Rounds;
 use super::reply::plain;
 use bytes::Bytes;
 use http::header::{self, HeaderName, HeaderValue};
@@ -16,9 +17,10 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{SystemTime, UNIX_EPOCH};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio_util::task::AbortOnDropHandle;
 use wasmtime_wasi_http::{Error, WasiBody};
 
 /// Bytes that are read at once. A file is open only meanwhile: many slow clients must not take all that may be open.
@@ -28,17 +30,22 @@ const PIECE: u64 = 64 << 10;
 const WELL_KNOWN: &str = ".well-known";
 
 /// The answer to a request for a file; none if it is for none.
-pub(super) async fn answer<B>(folder: &Path, request: &Request<B>) -> Option<Response<WasiBody>> {
+pub(super) async fn answer<B>(
+    folder: &Path,
+    request: &Request<B>,
+    rounds: Arc<Rounds>,
+) -> Option<Response<WasiBody>> {
     let bodiless = *request.method() == Method::HEAD;
     if !bodiless && *request.method() != Method::GET {
         return None;
     }
     let (folder, name) = (folder.to_owned(), name(request.uri().path())?);
     let (uri, headers) = (request.uri().clone(), request.headers().clone());
-    // An error would mean that reading panicked, or that the server ends.
+    let readers = rounds.clone();
     let found =
-        spawn_blocking(move || Some(Found::at(&folder, &name, &uri)?.answer(&headers, bodiless))).await;
-    found.ok().flatten()
+        rounds.read(move || Some(Found::at(&folder, &name, &uri)?.answer(&headers, bodiless, readers)));
+    // An error would mean that reading panicked, or that the server ends.
+    found.await.ok().flatten()
 }
 
 /// The file's name within the folder. One that leads elsewhere, or is hidden, is none.
@@ -79,9 +86,9 @@ impl Found {
         HeaderValue::try_from(format!("{}/{query}", uri.path())).ok().map(Found::Folder)
     }
 
-    fn answer(self, headers: &HeaderMap, bodiless: bool) -> Response<WasiBody> {
+    fn answer(self, headers: &HeaderMap, bodiless: bool, rounds: Arc<Rounds>) -> Response<WasiBody> {
         match self {
-            Found::File(file) => file.answer(headers, bodiless),
+            Found::File(file) => file.answer(headers, bodiless, rounds),
             Found::Folder(path) => {
                 let mut response = empty(StatusCode::TEMPORARY_REDIRECT);
                 response.headers_mut().insert(header::LOCATION, path);
@@ -119,7 +126,7 @@ impl Stored {
         format!("\"{:x}-{:x}\"", since.as_nanos(), self.length)
     }
 
-    fn answer(self, headers: &HeaderMap, bodiless: bool) -> Response<WasiBody> {
+    fn answer(self, headers: &HeaderMap, bodiless: bool, rounds: Arc<Rounds>) -> Response<WasiBody> {
         let (tag, length) = (self.tag(), self.length);
         let said = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let known = |tags: &str| tags.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
@@ -131,7 +138,7 @@ impl Stored {
                 let part = said(header::RANGE).filter(|_| said(header::IF_RANGE).is_none_or(|of| of == tag));
                 let (path, part) =
                     (self.path.clone(), part.map_or(Part::Whole, |part| Part::parse(part, length)));
-                match self.part(part, bodiless) {
+                match self.part(part, bodiless, rounds) {
                     Ok(response) => response,
                     Err(error) => {
                         tracing::warn!(%error, file = %path.display(), "a file cannot be served");
@@ -150,7 +157,7 @@ impl Stored {
         response
     }
 
-    fn part(self, part: Part, bodiless: bool) -> io::Result<Response<WasiBody>> {
+    fn part(self, part: Part, bodiless: bool, rounds: Arc<Rounds>) -> io::Result<Response<WasiBody>> {
         let (status, bytes, told) = match part {
             Part::Whole => (StatusCode::OK, 0..self.length, None),
             Part::Outside => {
@@ -173,7 +180,7 @@ impl Stored {
             return Ok(response);
         }
         let next = Next::Here(self.read(&bytes)?);
-        Ok(response.map(|_| Pieces { file: self, rest: bytes, next }.boxed_unsync()))
+        Ok(response.map(|_| Pieces { file: self, rest: bytes, next, rounds }.boxed_unsync()))
     }
 
     /// The first piece of these bytes.
@@ -222,11 +229,12 @@ struct Pieces {
     /// From the next piece on.
     rest: Range<u64>,
     next: Next,
+    rounds: Arc<Rounds>,
 }
 
 enum Next {
     Here(Bytes),
-    Coming(JoinHandle<io::Result<Bytes>>),
+    Coming(AbortOnDropHandle<io::Result<Bytes>>),
     /// It is read when somebody asks.
     Stored,
 }
@@ -244,8 +252,10 @@ impl Body for Pieces {
             return Poll::Ready(None);
         }
         if matches!(me.next, Next::Stored) {
-            let (file, rest) = (me.file.clone(), me.rest.clone());
-            me.next = Next::Coming(spawn_blocking(move || file.read(&rest)));
+            let (file, rest, rounds) = (me.file.clone(), me.rest.clone(), me.rounds.clone());
+            // A task of its own: a body that is not asked again must not keep its client's place.
+            let read = tokio::spawn(async move { rounds.read(move || file.read(&rest)).await? });
+            me.next = Next::Coming(AbortOnDropHandle::new(read));
         }
         let read = match &mut me.next {
             Next::Coming(read) => ready!(Pin::new(read).poll(cx)).unwrap_or_else(|error| Err(error.into())),

@@ -1,25 +1,35 @@
-//! Clients take turns at being read. What they send is work for a worker before it is any module's: a signature for a handshake,
+//! Clients take turns at being read and answered. What they send is work for a worker before it is any module's: a signature for a handshake,
 //! frames and chunks of a few bytes each, heads. One that keeps a thousand sockets full would have the worker for seconds in each
 //! round of its event loop.
 //!
 //! So a connection reads a little at will. For each further portion it waits for the next round, in which only a few connections of
 //! its client get one. A worker that has nothing else to do goes round at once.
+//!
+//! The same holds for what it writes, and for each request after its first: an answer of a megabyte takes hundreds of rounds, so no
+//! client may make them long.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
-use std::io::Result;
+use std::io::{IoSlice, Result};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
-use tokio::net::tcp::ReadHalf;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::Semaphore;
+use tokio::task::{JoinError, spawn_blocking};
 
 /// Bytes that are read at will after the socket was empty: most requests.
 const LITTLE: usize = 4 << 10;
 
 /// Bytes for which a connection waits a round: milliseconds of the dearest frames.
 const PORTION: usize = 32 << 10;
+
+/// Bytes that are written before it waits a round.
+const OUTPUT: usize = 64 << 10;
+
+/// Further requests of HTTP/1 that one client begins in a round of a worker.
+const REQUESTS: usize = 32;
 
 /// Connections of one client that get a portion in a round of a worker, and streams that begin.
 const PER_ROUND: usize = 4;
@@ -29,29 +39,51 @@ pub(super) struct Rounds {
     portions: Semaphore,
     /// Apart, or its connections would stand behind thousands of streams.
     streams: Semaphore,
+    requests: Semaphore,
+    /// Threads that read files for it.
+    readers: Semaphore,
 }
 
 impl Default for Rounds {
     fn default() -> Self {
-        Rounds { portions: Semaphore::new(PER_ROUND), streams: Semaphore::new(PER_ROUND) }
+        let [portions, streams, requests, readers] =
+            [PER_ROUND, PER_ROUND, REQUESTS, PER_ROUND].map(Semaphore::new);
+        Rounds { portions, streams, requests, readers }
     }
 }
 
 impl Rounds {
     /// Lets all other tasks of the worker run, in a round that few other connections of the client wait for.
     pub(super) async fn next_for_connection(&self) {
-        let _place = self.portions.acquire().await;
-        tokio::task::yield_now().await;
+        next_round(&self.portions).await;
     }
 
     /// The same among its new streams.
     pub(super) async fn next_for_stream(&self) {
-        let _place = self.streams.acquire().await;
-        tokio::task::yield_now().await;
+        next_round(&self.streams).await;
+    }
+
+    /// The same among its requests that follow another on their connection.
+    pub(super) async fn next_for_request(&self) {
+        next_round(&self.requests).await;
+    }
+
+    /// Reads from a file on another thread, of which the client has few at a time.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> std::result::Result<T, JoinError> {
+        let _place = self.readers.acquire().await;
+        spawn_blocking(read).await
     }
 }
 
-/// How much one connection may read.
+async fn next_round(places: &Semaphore) {
+    let _place = places.acquire().await;
+    tokio::task::yield_now().await;
+}
+
+/// How much one connection may read and write.
 #[derive(Default)]
 pub(super) struct Pace {
     left: AtomicUsize,
@@ -59,6 +91,8 @@ pub(super) struct Pace {
     greeted: AtomicBool,
     /// There is more to read than is left.
     wants: AtomicBool,
+    /// Bytes that it has written since its last round.
+    written: AtomicUsize,
 }
 
 impl Pace {
@@ -68,15 +102,22 @@ impl Pace {
         self.left.store(LITTLE, Relaxed);
     }
 
-    /// Fetches portions. To be polled by the task that reads, each time after that.
+    fn has_written_enough(&self) -> bool {
+        self.written.load(Relaxed) >= OUTPUT
+    }
+
+    /// Fetches portions. To be polled by the task that reads and writes, each time after that.
     ///
     /// A read does not wait for its portion itself: a server may stop asking for input, and would hold up its client's other connections.
     pub(super) async fn fetch(&self, rounds: &Rounds) -> Infallible {
         loop {
-            poll_fn(|_| if self.wants.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }).await;
+            let is_due = || self.wants.load(Relaxed) || self.has_written_enough();
+            poll_fn(|_| if is_due() { Poll::Ready(()) } else { Poll::Pending }).await;
             rounds.next_for_connection().await;
-            self.wants.store(false, Relaxed);
-            self.left.store(PORTION, Relaxed);
+            if self.wants.swap(false, Relaxed) {
+                self.left.store(PORTION, Relaxed);
+            }
+            self.written.store(0, Relaxed);
             poll_fn(|cx| {
                 cx.waker().wake_by_ref();
                 Poll::Ready(())
@@ -111,6 +152,43 @@ impl AsyncRead for Paced<'_> {
         pace.left.store(usize::try_from(limited.limit()).unwrap_or(0), Relaxed);
         pace.wants.store(left == 0, Relaxed);
         if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
+    }
+}
+
+/// The output of a socket, at its pace.
+pub(super) struct PacedOutput<'a> {
+    pub(super) output: WriteHalf<'a>,
+    pub(super) pace: &'a Pace,
+}
+
+impl AsyncWrite for PacedOutput<'_> {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+        self.poll_write_vectored(cx, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<Result<usize>> {
+        if self.pace.has_written_enough() {
+            return Poll::Pending;
+        }
+        let written = ready!(Pin::new(&mut self.output).poll_write_vectored(cx, parts))?;
+        self.pace.written.fetch_add(written, Relaxed);
+        Poll::Ready(Ok(written))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
+        Pin::new(&mut self.output).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
+        Pin::new(&mut self.output).poll_shutdown(cx)
     }
 }
 

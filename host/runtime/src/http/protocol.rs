@@ -2,7 +2,7 @@
 
 use super::connections::{Connection, Side, Silence};
 use super::http2;
-use super::paced::{Pace, Paced, Rounds};
+use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
 use super::slow::TimedStream;
 use http::{Request, Version};
@@ -19,7 +19,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{Join, copy, sink};
 use tokio::net::TcpStream;
-use tokio::net::tcp::WriteHalf;
 use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
@@ -32,7 +31,7 @@ const UNSENT: u32 = 128 << 10;
 /// the answer with it.
 const LINGER: Duration = Duration::from_secs(2);
 
-type Socket<'a> = Join<Paced<'a>, WriteHalf<'a>>;
+type Socket<'a> = Join<Paced<'a>, PacedOutput<'a>>;
 
 type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
 
@@ -86,7 +85,7 @@ pub(super) async fn serve(
         if is_http2 {
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
-        let served = serve_http1(&worker, stream, &connection, &last, &stop).await;
+        let served = serve_http1(&worker, stream, &connection, &rounds, &last, &stop).await;
         let is_answered = served.as_ref().err().is_none_or(hyper::Error::is_parse);
         let has_input = || socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0);
         if is_answered && (last.has_body.load(Ordering::Relaxed) || has_input()) {
@@ -117,7 +116,7 @@ async fn open<'a>(
         stream.peek(&mut first).await?;
     }
     let (input, output) = stream.split();
-    let socket = tokio::io::join(Paced { input, pace }, output);
+    let socket = tokio::io::join(Paced { input, pace }, PacedOutput { output, pace });
     let Some(certificate) = &worker.certificate else {
         pace.greeted();
         return Ok((Either::Left(socket), &first == b"PRI "));
@@ -132,6 +131,7 @@ async fn serve_http1(
     worker: &Arc<Worker>,
     stream: TimedStream<Transport<'_>>,
     connection: &Arc<Connection>,
+    rounds: &Rounds,
     last: &LastRequest,
     stop: &CancellationToken,
 ) -> hyper::Result<()> {
@@ -147,7 +147,10 @@ async fn serve_http1(
         last.has_body.store(!request.body().is_end_stream(), Ordering::Relaxed);
         let (worker, busy) = (worker.clone(), asked.begin());
         async move {
-            busy.give_way().await;
+            // Its client may have sent thousands in advance, or have thousands of connections.
+            if busy.follows_another() {
+                rounds.next_for_request().await;
+            }
             let answer = worker.answer(request, &busy).await;
             Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
         }

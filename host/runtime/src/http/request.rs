@@ -90,7 +90,8 @@ impl Worker {
             return refusal;
         }
         if let Some(folder) = site.module.files()
-            && let Some(file) = files::answer(folder, &request).await
+            && let rounds = self.rounds.get(connection.connection().asker().client(), Rounds::default)
+            && let Some(file) = files::answer(folder, &request, rounds).await
         {
             return if self.claim(grant, connection).await { file } else { self.full(grant) };
         }

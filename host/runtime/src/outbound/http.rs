@@ -56,8 +56,8 @@ pub(crate) fn send(
         let (stream, processors) =
             (sips::socket(connect(&addresses, end).await?), network.grant.processors());
         let stream = if origin.tls {
-            let secure = network.uplink.tls.secure(&network.uplink.backend, &origin.host, stream);
-            let secure = processors.clone().beside(secure);
+            let secure =
+                network.uplink.tls.secure(&network.uplink.backend, &origin.host, stream, processors.clone());
             Either::Left(timeout_at(end, secure).await.map_err(|_| Error::ConnectionTimeout)??)
         } else {
             Either::Right(stream)

@@ -18,13 +18,16 @@ use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi::WasiCtxBuilder;
 use wasmtime_wasi::p2::bindings::sockets::network::{self, ErrorCode, IpAddressFamily};
-use wasmtime_wasi::p2::bindings::sockets::tcp::HostTcpSocket;
+use wasmtime_wasi::p2::bindings::sockets::{tcp::HostTcpSocket, udp::HostUdpSocket};
 use wasmtime_wasi::p2::bindings::sockets::{tcp_create_socket::Host as _, udp_create_socket::Host as _};
 use wasmtime_wasi::p2::{Pollable, SocketResult, TcpSocket, UdpSocket};
 use wasmtime_wasi::sockets::{SocketAddrUse, WasiSocketsView};
 
 /// Addresses of which an instance remembers by what name it has found them.
 const REMEMBERED: usize = 256;
+
+/// The newest names of one address that count. Each is held against the whole policy, for every datagram.
+const NAMES_TRIED: usize = 16;
 
 /// What an instance has for its sockets.
 #[derive(Default)]
@@ -45,8 +48,16 @@ impl Sockets {
         let filter = Arc::new(Filter { network: network.clone(), names: Mutex::default() });
         let sockets = Sockets { filter: Some(filter.clone()), ..Sockets::default() };
         context.allow_tcp(true).allow_udp(true);
-        context
-            .socket_addr_check(move |address, how| Box::pin(std::future::ready(filter.allows(address, how))));
+        context.socket_addr_check(move |address, how| {
+            let (filter, processors) = (filter.clone(), filter.network.grant.processors().clone());
+            let allows = async move { filter.allows(address, how) };
+            // A task of wasmtime's receives until a datagram is allowed, whatever the guest does meanwhile.
+            if matches!(how, SocketAddrUse::UdpReceive) {
+                Box::pin(processors.beside(allows))
+            } else {
+                Box::pin(allows)
+            }
+        });
         sockets
     }
 
@@ -76,7 +87,7 @@ impl Filter {
     /// How the policy may know an address: by a granted name, else as it is.
     fn subject(&self, capability: Capability, to: SocketAddr) -> String {
         let names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
-        let named = names.iter().filter(|(address, _)| *address == to.ip());
+        let named = names.iter().rev().filter(|(address, _)| *address == to.ip()).take(NAMES_TRIED);
         named
             .map(|(_, name)| format!("{name}:{}", to.port()))
             .find(|subject| self.network.grant.policy().allows(capability, subject))
@@ -198,25 +209,38 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         }
         answer(d, streams)
     });
-    // The system doubles these, and may allow megabytes.
-    wrap!(
-        l,
+    macro_rules! bounded {
+        ($interface:literal, $function:literal, $socket:ty, $set:path) => {
+            wrap!(l, $interface, $function, |d, socket: Resource<$socket>, bytes: u64| {
+                // The system doubles it, and may allow megabytes.
+                let set = $set(&mut d.sockets(), socket, bytes.min(BUFFERS / 2));
+                answer(d, set)
+            })
+        };
+    }
+    bounded!(
         "wasi:sockets/tcp",
         "[method]tcp-socket.set-send-buffer-size",
-        |d, socket: Resource<TcpSocket>, bytes: u64| {
-            let set = HostTcpSocket::set_send_buffer_size(&mut d.sockets(), socket, bytes.min(BUFFERS / 2));
-            answer(d, set)
-        }
+        TcpSocket,
+        HostTcpSocket::set_send_buffer_size
     );
-    wrap!(
-        l,
+    bounded!(
         "wasi:sockets/tcp",
         "[method]tcp-socket.set-receive-buffer-size",
-        |d, socket: Resource<TcpSocket>, bytes: u64| {
-            let set =
-                HostTcpSocket::set_receive_buffer_size(&mut d.sockets(), socket, bytes.min(BUFFERS / 2));
-            answer(d, set)
-        }
+        TcpSocket,
+        HostTcpSocket::set_receive_buffer_size
+    );
+    bounded!(
+        "wasi:sockets/udp",
+        "[method]udp-socket.set-send-buffer-size",
+        UdpSocket,
+        HostUdpSocket::set_send_buffer_size
+    );
+    bounded!(
+        "wasi:sockets/udp",
+        "[method]udp-socket.set-receive-buffer-size",
+        UdpSocket,
+        HostUdpSocket::set_receive_buffer_size
     );
     closes::<TcpSocket>(l, "wasi:sockets/tcp", "tcp-socket", |d, handle| {
         d.sockets.connecting.remove(&handle);

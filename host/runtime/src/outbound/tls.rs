@@ -2,6 +2,7 @@
 
 use super::sips::Socket;
 use crate::backend::Backend;
+use crate::cpu::Processors;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
@@ -22,13 +23,17 @@ impl Tls {
         backend: &Arc<dyn Backend>,
         host: &Host,
         stream: Socket,
+        processors: Arc<Processors>,
     ) -> Result<TlsStream<Socket>, Error> {
         let name = match host {
             Host::Address(address) => ServerName::from(*address),
             name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,
         };
         let connector = self.0.get_or_try_init(|| connector(backend.clone())).await?;
-        connector.connect(name, stream).await.map_err(|error| match error.downcast() {
+        // A server can send certificates among which the search for a chain takes many seconds.
+        let secured =
+            processors.apart(connector.connect(name, stream)).await.ok_or(Error::TlsProtocolError)?;
+        secured.map_err(|error| match error.downcast() {
             Ok(rustls::Error::InvalidCertificate(_)) => Error::TlsCertificateError,
             _ => Error::TlsProtocolError,
         })

@@ -17,7 +17,7 @@ use crate::backend::Backend;
 use crate::bus::Message;
 use crate::cpu::CpuMeter;
 use crate::error::RunError;
-use crate::grant::{Holder, Lock, OpenBatch};
+use crate::grant::{Holder, Lock};
 use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
 use bytes::Bytes;
@@ -77,8 +77,8 @@ pub struct Session {
     open: Option<Open>,
     /// The batch counts as the module's memory.
     memory: Lent,
-    /// And as stored, if the module may write.
-    stored: Option<OpenBatch>,
+    /// What it had of bytes to store when the turn was last allowed to add to it.
+    cleared: Option<u64>,
     /// What the turn has published.
     outbox: Vec<Message>,
     cpu: Arc<CpuMeter>,
@@ -92,6 +92,15 @@ pub struct Session {
     storage_failed: bool,
     /// A thread has not given the draft back.
     draft_lost: bool,
+}
+
+/// Memory that the host holds for a call.
+pub(crate) struct Held(Lent);
+
+impl Held {
+    pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), SessionError> {
+        if self.0.resize((bytes - bytes % SMALL_BATCH) as u64) { Ok(()) } else { Err(no_memory()) }
+    }
 }
 
 struct Open {
@@ -111,7 +120,7 @@ impl Session {
         let (gate, writer) = (Gate::new(), next_writer());
         Session {
             memory: Lent::nothing(shares, grant.clone()),
-            stored: grant.storage().map(OpenBatch::new),
+            cleared: None,
             grant,
             backend,
             cpu,
@@ -170,6 +179,7 @@ impl Session {
 
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
+        let cleared = self.cleared.take();
         let Some(open) = &mut self.open else { return Ok(()) };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
@@ -186,10 +196,15 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append(holder, (locks, held))).await
+        Box::pin(self.append(holder, cleared, (locks, held))).await
     }
 
-    async fn append(&mut self, holder: Option<Holder>, held: impl Send + 'static) -> Result<(), RunError> {
+    async fn append(
+        &mut self,
+        holder: Option<Holder>,
+        cleared: Option<u64>,
+        held: impl Send + 'static,
+    ) -> Result<(), RunError> {
         let grant = self.grant.clone();
         let Some(open) = &mut self.open else { return Ok(()) };
         let (stored, weight) = (open.draft.stored(), open.draft.weight());
@@ -210,9 +225,14 @@ impl Session {
             .room_to_commit(self.cpu.client(), stored.max(batch.bytes()), weight, || open.reader.is_crowded())
             .await;
         drop(holder);
+        if let Some(cleared) = cleared {
+            // Others may have filled the quota meanwhile.
+            let allowed = self.may_store(open.reader.clone(), cleared).await;
+            allowed.map_err(|error| self.stopped(&error.to_string()))?;
+        }
+        let stored = grant.storage().map(|storage| storage.charge(stored));
         self.memory.resize(0);
-        let committed = open.replica.commit_holding(batch, (held, room)).await;
-        self.count_stored();
+        let committed = open.replica.commit_holding(batch, (held, room, stored)).await;
         match committed {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
@@ -255,12 +275,12 @@ impl Session {
         let Some(open) = &mut self.open else { return Ok(false) };
         let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
         let room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
-        let mut stored = grant.storage().map(OpenBatch::new);
-        stored.iter_mut().for_each(|stored| stored.resize(bytes));
+        let stored = grant.storage().map(|storage| storage.charge(bytes));
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
         let row = (Kind::Map, map.clone(), field);
-        let compared = open.replica.compare_and_set(row, expected, value, self.writer, (held, room)).await;
+        let compared =
+            open.replica.compare_and_set(row, expected, value, self.writer, (held, room, stored)).await;
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
@@ -284,7 +304,7 @@ impl Session {
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
-        self.count_stored();
+        self.cleared = None;
     }
 
     /// Whether storage has failed under a call of this session.
@@ -485,7 +505,11 @@ impl Session {
         self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         // Before the step, which cannot be taken back alone: so the count lags by one write.
         self.count_memory()?;
-        let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance());
+        let stored = self.open.as_ref().map_or(0, |open| open.draft.stored() as u64);
+        let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance(stored));
+        if !full {
+            self.cleared = Some(stored);
+        }
         let open = self.open().await?;
         open.draft.set_full(full);
         Ok(open.reader.mark())
@@ -497,7 +521,6 @@ impl Session {
             // Other sessions' rows are visible before they are safe.
             self.gate.reach(open.reader.seen(mark));
         }
-        self.count_stored();
         self.storage_failed |= matches!(result, Err(SessionError::Unavailable(_)));
         result
     }
@@ -536,33 +559,48 @@ impl Session {
     ///
     /// # Errors
     /// If the module has no room for it.
-    pub(crate) fn hold_list(&self, entries: impl Iterator<Item = usize>) -> Result<Lent, SessionError> {
+    pub(crate) fn hold_list(&self, entries: impl Iterator<Item = usize>) -> Result<Held, SessionError> {
         // An entry has its place in the list, and may be copied once more.
         let bytes: usize = entries.map(|bytes| 2 * (bytes + size_of::<String>())).sum();
-        let mut held = self.memory.another();
-        if held.resize((bytes - bytes % SMALL_BATCH) as u64) { Ok(held) } else { Err(no_memory()) }
+        let mut held = self.hold();
+        held.resize(bytes).map(|()| held)
     }
 
-    fn count_stored(&mut self) {
-        if let (Some(stored), Some(open)) = (&mut self.stored, &self.open) {
-            stored.resize(open.draft.stored());
-        }
+    /// The same for an answer that grows while its call waits.
+    pub(crate) fn hold(&self) -> Held {
+        Held(self.memory.another())
     }
 
-    /// Finds out whether the module may store more.
+    /// Finds out whether the turn may add to its batch.
     ///
     /// # Errors
     /// If it may not.
-    pub(crate) async fn may_store(&mut self) -> Result<(), SessionError> {
-        let Some(storage) = self.grant.storage().cloned() else { return Ok(()) };
+    pub(crate) async fn may_add(&mut self) -> Result<(), SessionError> {
         let open = self.open().await?;
         open.draft.set_full(false);
-        let reader = open.reader.clone();
-        let room = storage.renew(reader, self.backend.clone()).await;
-        if let Err(SessionError::Quota(_)) = room {
-            self.grant.exceeded(Quota::Storage);
+        let (reader, stored) = (open.reader.clone(), open.draft.stored() as u64);
+        self.may_store(reader, stored).await?;
+        self.cleared = Some(stored);
+        Ok(())
+    }
+
+    /// The same for a batch of so many bytes.
+    fn may_store(
+        &self,
+        reader: Reader,
+        bytes: u64,
+    ) -> impl Future<Output = Result<(), SessionError>> + use<> {
+        let (grant, backend) = (self.grant.clone(), self.backend.clone());
+        async move {
+            let Some(storage) = grant.storage().filter(|storage| !storage.has_allowance(bytes)) else {
+                return Ok(());
+            };
+            let room = storage.renew(reader, backend, bytes).await;
+            if let Err(SessionError::Quota(_)) = room {
+                grant.exceeded(Quota::Storage);
+            }
+            room
         }
-        room
     }
 
     /// Gets what a step has lacked, or gives its error.
@@ -571,7 +609,7 @@ impl Session {
         let draft = &mut self.open().await?.draft;
         match error {
             // Boxed, since every call holds this future and few come here.
-            DraftError::Full => Box::pin(self.may_store()).await?,
+            DraftError::Full => Box::pin(self.may_add()).await?,
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());

@@ -174,6 +174,23 @@ async fn a_module_without_a_quota_gets_less_where_others_have_much() {
 }
 
 #[tokio::test]
+async fn batches_that_wait_fill_no_quota_and_do_not_pass_it() {
+    let node = Node::new();
+    let policy = "[capabilities]\nnetwork.serve = true\nmaps = ['m']\n[quotas]\nstorage_max_mb = 1";
+    let server = serve_with(&node, vec![load(Guest::Web, "quotas-waiting", policy)], |_| {}).await;
+    let stored = async |fields: Vec<usize>| {
+        let mut all = tokio::task::JoinSet::new();
+        for (addr, field) in fields.into_iter().map(|field| (server.addr(), field)) {
+            all.spawn(async move { get(addr, &format!("/store?{field}")).await.status() });
+        }
+        all.join_all().await.into_iter().filter(|status| *status == 200).count()
+    };
+    assert_eq!(stored(vec![0; 60]).await, 60);
+    let of_100_kb = stored((1..60).collect()).await;
+    assert!((5..=14).contains(&of_100_kb), "{of_100_kb}");
+}
+
+#[tokio::test]
 async fn open_batches_count_as_stored() {
     let node = Node::new();
     let policy = "[capabilities]\nnetwork.serve = true\nmaps = ['m']\n[quotas]\nstorage_max_mb = 1";

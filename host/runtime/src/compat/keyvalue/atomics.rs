@@ -91,7 +91,7 @@ impl Cas {
         let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
         if now == seen {
             let new = bucket.new_field(data, &key, value)?;
-            data.session.may_store().await?;
+            data.session.may_add().await?;
             if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new, lock).await? {
                 return Ok(None);
             }

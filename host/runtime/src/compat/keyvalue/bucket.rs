@@ -101,12 +101,13 @@ impl Bucket {
         session: &mut Session,
         keys: Vec<String>,
     ) -> Answer<Vec<(String, Option<Vec<u8>>)>> {
-        let _held = session.hold_list(keys.iter().map(String::len))?;
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let _keys = session.hold_list(keys.iter().map(String::len))?;
+        let (mut found, mut bytes, mut held) = (Vec::new(), 0, session.hold());
         for key in keys {
             let value = self.get(session, &key).await?;
             bytes += size_of::<(String, Vec<u8>)>() + key.len() + value.as_ref().map_or(0, Vec::len);
             fits("answer", bytes, MAX_ANSWER)?;
+            held.resize(bytes)?;
             found.push((key, value));
         }
         Ok(found)
@@ -147,11 +148,12 @@ impl Bucket {
     }
 
     pub(super) async fn all_keys(&self, session: &mut Session) -> Answer<Vec<String>> {
-        let (mut all, mut after, mut bytes) = (Vec::new(), None, 0);
+        let (mut all, mut after, mut bytes, mut held) = (Vec::new(), None, 0, session.hold());
         loop {
             let (keys, next) = self.keys(session, after).await?;
             bytes += keys.iter().map(|key| size_of::<String>() + key.len()).sum::<usize>();
             fits("list of all keys", bytes, MAX_ANSWER)?;
+            held.resize(bytes)?;
             all.extend(keys);
             if next.is_none() {
                 return Ok(all);

@@ -54,13 +54,9 @@ impl Request {
         true
     }
 
-    /// Lets others go first if this connection has had an answer already: its client may have sent thousands in advance.
-    pub(in crate::http) async fn give_way(&self) {
-        let answered = &self.connection.state.answered;
-        if answered.load(Ordering::Relaxed) {
-            tokio::task::yield_now().await;
-        }
-        answered.store(true, Ordering::Relaxed);
+    /// Whether its connection has had a request before. To be asked once.
+    pub(in crate::http) fn follows_another(&self) -> bool {
+        self.connection.state.answered.swap(true, Ordering::Relaxed)
     }
 
     /// The answer is a stream of events.
