@@ -58,6 +58,8 @@ pub(crate) struct Processors {
     first: FairQueue,
     /// Work on other threads. It does not yield, so it gets half of the processors.
     offloaded: FairQueue,
+    /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
+    handshakes: FairQueue,
     /// See [`BESIDE`].
     beside: Semaphore,
     /// Nanoseconds of all calls.
@@ -84,6 +86,7 @@ impl Default for Processors {
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
             offloaded: FairQueue::new(count.div_ceil(2)),
+            handshakes: FairQueue::new(count.div_ceil(2)),
             beside: Semaphore::new(BESIDE),
             spent: 0.into(),
             longest: 0.into(),
@@ -178,8 +181,8 @@ impl Processors {
         }
     }
 
-    /// The same for work of which one poll can take seconds: that is done on another thread. None if it has panicked.
-    pub(crate) async fn apart<F>(self: Arc<Self>, mut work: F) -> Option<F::Output>
+    /// The same for a handshake of TLS, of which one poll can take seconds: that is done on another thread. None if it has panicked.
+    pub(crate) async fn handshake<F>(self: Arc<Self>, mut work: F) -> Option<F::Output>
     where
         F: Future<Output: Send> + Unpin + Send + 'static,
     {
@@ -187,7 +190,8 @@ impl Processors {
         loop {
             let waker = Waker::from(woken.clone());
             let poll = move || (Pin::new(&mut work).poll(&mut Context::from_waker(&waker)), work);
-            work = match self.offload(ClientId::default(), poll).await.ok()?.0 {
+            let permit = self.handshakes.acquire(ClientId::default()).await;
+            work = match self.offload(permit, poll).await.ok()?.0 {
                 (Poll::Ready(done), _) => return Some(done),
                 (Poll::Pending, work) => work,
             };
@@ -198,10 +202,10 @@ impl Processors {
     /// Does work on another thread, and says how much processor time it took.
     async fn offload<T: Send + 'static>(
         self: &Arc<Self>,
-        client: ClientId,
+        permit: Option<OwnedSemaphorePermit>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<(T, Duration), JoinError> {
-        let (permit, processors) = (self.offloaded.acquire(client).await, self.clone());
+        let processors = self.clone();
         let done = tokio::task::spawn_blocking(move || {
             // It goes on when its caller is dropped, so it keeps its permit and counts itself.
             let (_permit, began, done) = (permit, thread_time(), work());
@@ -373,7 +377,7 @@ impl CpuMeter {
     ) -> Result<T, JoinError> {
         self.long.store(true, Ordering::Relaxed);
         self.call().queues = true;
-        let (done, mut call) = (self.processors.offload(self.client(), work).await, self.call());
+        let (done, mut call) = (self.processors.offload(self.elsewhere().await, work).await, self.call());
         call.queues = false;
         let (done, time) = done?;
         call.used += time;
@@ -638,7 +642,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_long_poll_apart_holds_up_nobody() {
+    async fn a_long_step_of_a_handshake_holds_up_nobody() {
         let (end, ended) = std::sync::mpsc::channel();
         let work = Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -648,6 +652,6 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(50)).await;
             end.send(7).unwrap();
         };
-        assert_eq!(tokio::join!(Arc::<Processors>::default().apart(work), neighbour).0, Some(Ok(7)));
+        assert_eq!(tokio::join!(Arc::<Processors>::default().handshake(work), neighbour).0, Some(Ok(7)));
     }
 }

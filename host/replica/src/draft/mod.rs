@@ -58,6 +58,8 @@ pub struct Draft {
     system: bool,
     /// Whether it takes nothing but removals.
     full: bool,
+    /// See [`Draft::stored_at_last_addition`].
+    added_at: Option<usize>,
     /// What counters go up and down by.
     counters: BTreeMap<(Kind, Key), (u64, u64)>,
     /// What was written to all other values but texts.
@@ -86,6 +88,7 @@ impl Draft {
             inline: false,
             system: false,
             full: false,
+            added_at: None,
             counters: BTreeMap::new(),
             values: BTreeMap::new(),
             moved: BTreeMap::new(),
@@ -115,8 +118,19 @@ impl Draft {
         self.full = full;
     }
 
-    fn may_add(&self, adds: bool) -> Result<(), DraftError> {
-        if self.full && adds { Err(DraftError::Full) } else { Ok(()) }
+    /// What [`Draft::stored`] was before the last write that was no removal.
+    pub fn stored_at_last_addition(&self) -> Option<usize> {
+        self.added_at
+    }
+
+    fn may_add(&mut self, adds: bool) -> Result<(), DraftError> {
+        if adds {
+            if self.full {
+                return Err(DraftError::Full);
+            }
+            self.added_at = Some(self.stored());
+        }
+        Ok(())
     }
 
     fn may_name(&self, key: &Key) -> Result<(), DraftError> {
@@ -189,7 +203,7 @@ impl Draft {
         self.moved.clear();
         self.drop_texts();
         self.local.clear();
-        self.usage = Usage::default();
+        (self.usage, self.added_at) = (Usage::default(), None);
         self.keep_pages_below(0);
     }
 

@@ -31,15 +31,10 @@ impl Holders {
         Holders { names: PerKey::new(1), clients: PerKey::new(LEAST.max(PER_PROCESSOR * processors)) }
     }
 
-    /// Waits until no other call of the client queues for this name or holds it.
-    pub(crate) async fn queue(&self, client: ClientId, name: &str) -> Option<OwnedSemaphorePermit> {
-        self.names.acquire((client, name.to_owned()), 1).await
-    }
-
     /// Waits until a turn that holds nothing yet may ask for this name.
     pub(crate) async fn admit(&self, cpu: &Arc<CpuMeter>, name: &str) -> Holder {
         // In this order, or those that wait for one name would keep their client from all others.
-        let name = self.queue(cpu.client(), name).await;
+        let name = self.names.acquire((cpu.client(), name.to_owned()), 1).await;
         let place = self.clients.acquire(cpu.client(), 1).await;
         cpu.set_holder(true);
         Holder { cpu: cpu.clone(), _permits: [name, place] }

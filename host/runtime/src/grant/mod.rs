@@ -99,6 +99,8 @@ struct Lasting {
     crowded: Bucket,
     committing: FairQueue,
     holders: Holders,
+    /// Those of the keys of atomic calls. Apart, since no guest runs while one is held, and guests may take long.
+    atomics: Holders,
     locks: Arc<Locks>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
@@ -151,6 +153,7 @@ impl ModuleGrant {
             loads: FairQueue::new(LOADS),
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
+            atomics: Holders::new(processors.number()),
             locks: Arc::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
@@ -279,6 +282,10 @@ impl ModuleGrant {
 
     pub(crate) fn holders(&self) -> &Holders {
         &self.module.holders
+    }
+
+    pub(crate) fn atomics(&self) -> &Holders {
+        &self.module.atomics
     }
 
     pub(crate) fn locks(&self) -> &Arc<Locks> {

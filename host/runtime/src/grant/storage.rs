@@ -52,13 +52,21 @@ pub(crate) struct Storage {
     /// Bytes that may be written before the next count.
     allowance: AtomicU64,
     /// Bytes up to which one batch may grow.
-    room: AtomicU64,
+    largest: AtomicU64,
     /// Bytes of the module's batches at the committer, which no count of rows finds.
     committing: AtomicU64,
-    /// Until when it counts as full, and of what. Held while rows are counted.
-    full: Arc<tokio::sync::Mutex<Option<(Instant, String)>>>,
+    /// The last refusal. Held while rows are counted.
+    refused: Arc<tokio::sync::Mutex<Option<Refused>>>,
     /// Bytes of the rows, if they were counted, and their limit: at the last look.
     seen: Mutex<[Option<u64>; 2]>,
+}
+
+/// Why batches from a size on get no allowance, and until when that is not looked into again.
+#[derive(Debug)]
+struct Refused {
+    from: u64,
+    until: Instant,
+    why: String,
 }
 
 impl Storage {
@@ -69,16 +77,16 @@ impl Storage {
             max_mb: policy.quotas().storage_max_mb,
             deterministic,
             allowance: AtomicU64::new(0),
-            room: AtomicU64::new(0),
+            largest: AtomicU64::new(0),
             committing: AtomicU64::new(0),
-            full: Arc::default(),
+            refused: Arc::default(),
             seen: Mutex::default(),
         }))
     }
 
     /// Whether a turn with a batch of so many bytes may add something without [`Storage::renew`].
     pub(crate) fn has_allowance(&self, open: u64) -> bool {
-        self.allowance.load(Ordering::Relaxed) > 0 && open < self.room.load(Ordering::Relaxed)
+        self.allowance.load(Ordering::Relaxed) > 0 && open < self.largest.load(Ordering::Relaxed)
     }
 
     /// Counts a batch that goes to the committer.
@@ -86,8 +94,10 @@ impl Storage {
         let bytes = bytes as u64;
         self.committing.fetch_add(bytes, Ordering::Relaxed);
         let less = |left: u64| Some(left.saturating_sub(bytes));
-        // It fails only where `less` gives none.
-        let _ = self.allowance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        for left in [&self.allowance, &self.largest] {
+            // It fails only where `less` gives none.
+            let _ = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        }
         Committing { storage: self.clone(), bytes }
     }
 
@@ -101,32 +111,32 @@ impl Storage {
         backend: Arc<dyn Backend>,
         open: u64,
     ) -> Result<(), SessionError> {
-        let (mut full, storage) = (self.full.clone().lock_owned().await, self.clone());
+        let (mut refused, storage) = (self.refused.clone().lock_owned().await, self.clone());
         if self.has_allowance(open) {
             return Ok(());
         }
-        if let Some((_, limit)) = full.as_ref().filter(|(until, _)| Instant::now() < *until) {
-            return Err(SessionError::Quota(limit.clone()));
+        if let Some(refused) =
+            refused.as_ref().filter(|refused| open >= refused.from && Instant::now() < refused.until)
+        {
+            return Err(SessionError::Quota(refused.why.clone()));
         }
         // It goes on when the call is dropped, so it has the lock and leaves its result.
         let counting = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
             let disk = backend.disk().filter(|_| !storage.deterministic);
             let counted = storage.count(&reader, disk.map(|disk| disk.total), open);
-            if let (Err(SessionError::Quota(limit)), false) = (&counted, storage.deterministic) {
-                *full = Some((Instant::now() + REST * began.elapsed(), limit.clone()));
+            if let (Err(SessionError::Quota(why)), false) = (&counted, storage.deterministic) {
+                let (from, until) =
+                    (storage.largest.load(Ordering::Relaxed), Instant::now() + REST * began.elapsed());
+                *refused = Some(Refused { from, until, why: why.clone() });
             }
             counted
         });
-        let limit = counting.await.map_err(|error| SessionError::Unavailable(error.to_string()))??;
-        if open >= self.room.load(Ordering::Relaxed) {
-            return Err(SessionError::Quota(self.refusal(limit)));
-        }
-        Ok(())
+        counting.await.unwrap_or_else(|error| Err(SessionError::Unavailable(error.to_string())))
     }
 
-    /// Gives a new allowance if there is room, and answers the limit. Blocking.
-    fn count(&self, reader: &Reader, disk: Option<u64>, open: u64) -> Result<u64, SessionError> {
+    /// Gives a new allowance if there is room. Blocking.
+    fn count(&self, reader: &Reader, disk: Option<u64>, open: u64) -> Result<(), SessionError> {
         let unavailable = |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
         let mut known =
             self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / PARTS_FOR_MOST));
@@ -153,14 +163,11 @@ impl Storage {
         }
         *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [(!is_far).then_some(rows), known];
         let limit = known.unwrap_or(u64::MAX);
-        if stored >= limit {
-            self.allowance.store(0, Ordering::Relaxed);
-            return Err(SessionError::Quota(self.refusal(limit)));
-        }
-        let allowance = ((limit - stored) / PART).max(limit / LEAST).min(assured.max(1));
-        self.room.store((limit - stored).max(allowance), Ordering::Relaxed);
+        let left = limit.saturating_sub(stored);
+        let allowance = if left == 0 { 0 } else { (left / PART).max(limit / LEAST).min(assured).max(1) };
+        self.largest.store(left.max(allowance), Ordering::Relaxed);
         self.allowance.store(allowance, Ordering::Relaxed);
-        Ok(limit)
+        if open < left.max(allowance) { Ok(()) } else { Err(SessionError::Quota(self.refusal(limit))) }
     }
 
     fn refusal(&self, limit: u64) -> String {

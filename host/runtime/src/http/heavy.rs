@@ -23,7 +23,7 @@ impl HeavyThreads {
     fn runtime(&self) -> Option<&Runtime> {
         let start = || {
             let mut threads = Builder::new_multi_thread();
-            // A module's work on other threads, and its stalls, can take one and a half times as many as there are processors.
+            // One module's stalls, and its work on other threads, can take twice as many as there are processors.
             let processors = std::thread::available_parallelism().map_or(1, usize::from);
             let started = threads
                 .thread_name("numax-heavy")

@@ -5,13 +5,14 @@
 //! So a connection reads a little at will. For each further portion it waits for the next round, in which only a few connections of
 //! its client get one. A worker that has nothing else to do goes round at once.
 //!
-//! The same holds for what it writes, and for each request after its first: an answer of a megabyte takes hundreds of rounds, so no
+//! The same holds for what it writes, and for the requests of a client with many: an answer of a megabyte takes hundreds of rounds, so no
 //! client may make them long.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io::{IoSlice, Result};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
@@ -28,8 +29,11 @@ const PORTION: usize = 32 << 10;
 /// Bytes that are written before it waits a round.
 const OUTPUT: usize = 64 << 10;
 
-/// Further requests of HTTP/1 that one client begins in a round of a worker.
+/// Requests of HTTP/1 that one client begins in a round of a worker.
 const REQUESTS: usize = 32;
+
+/// Reads of files for one client of a worker at a time.
+const READS: usize = 4;
 
 /// Connections of one client that get a portion in a round of a worker, and streams that begin.
 const PER_ROUND: usize = 4;
@@ -41,14 +45,13 @@ pub(super) struct Rounds {
     streams: Semaphore,
     requests: Semaphore,
     /// Threads that read files for it.
-    readers: Semaphore,
+    readers: Arc<Semaphore>,
 }
 
 impl Default for Rounds {
     fn default() -> Self {
-        let [portions, streams, requests, readers] =
-            [PER_ROUND, PER_ROUND, REQUESTS, PER_ROUND].map(Semaphore::new);
-        Rounds { portions, streams, requests, readers }
+        let [portions, streams, requests] = [PER_ROUND, PER_ROUND, REQUESTS].map(Semaphore::new);
+        Rounds { portions, streams, requests, readers: Arc::new(Semaphore::new(READS)) }
     }
 }
 
@@ -63,9 +66,12 @@ impl Rounds {
         next_round(&self.streams).await;
     }
 
-    /// The same among its requests that follow another on their connection.
-    pub(super) async fn next_for_request(&self) {
-        next_round(&self.requests).await;
+    /// The same among its requests of HTTP/1, for one that was sent in advance, and for all if it has many connections. Each of those
+    /// holds these rounds.
+    pub(super) async fn next_for_request(self: &Arc<Self>, was_sent_in_advance: bool) {
+        if was_sent_in_advance || Arc::strong_count(self) > 2 * REQUESTS {
+            next_round(&self.requests).await;
+        }
     }
 
     /// Reads from a file on another thread, of which the client has few at a time.
@@ -73,8 +79,9 @@ impl Rounds {
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> std::result::Result<T, JoinError> {
-        let _place = self.readers.acquire().await;
-        spawn_blocking(read).await
+        let place = self.readers.clone().acquire_owned().await;
+        // It goes on when its request is cancelled.
+        spawn_blocking(move || (read(), place).0).await
     }
 }
 
@@ -195,7 +202,6 @@ impl AsyncWrite for PacedOutput<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
     use tokio::io::AsyncWriteExt;
     use tokio::net::{TcpListener, TcpStream};
     use tokio::task::JoinSet;
@@ -235,6 +241,36 @@ mod tests {
         for (bytes, greeted) in [(4 * LITTLE, true), (200, false)] {
             let (before, all) = before_another(bytes, greeted).await;
             assert!(before < all / 2, "{before} of {all} bytes");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_client_with_many_connections_begins_few_requests_in_a_round() {
+        let (rounds, begun) = (Arc::new(Rounds::default()), Arc::new(AtomicUsize::new(0)));
+        for (rounds, begun) in vec![(rounds.clone(), begun.clone()); 1000] {
+            tokio::spawn(async move {
+                rounds.next_for_request(false).await;
+                begun.fetch_add(1, Relaxed);
+            });
+        }
+        let another = tokio::spawn(async move { begun.load(Relaxed) });
+        assert!(another.await.unwrap() < 500);
+    }
+
+    #[tokio::test]
+    async fn output_waits_for_a_round_after_each_portion() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut client = listener.accept().await.unwrap().0;
+        tokio::spawn(async move { tokio::io::copy(&mut client, &mut tokio::io::sink()).await });
+        let (pace, rounds, bytes) = (Pace::default(), Rounds::default(), vec![0; OUTPUT]);
+        let mut output = PacedOutput { output: socket.split().1, pace: &pace };
+        output.write_all(&bytes).await.unwrap();
+        assert!(poll_fn(|cx| Poll::Ready(Pin::new(&mut output).poll_write(cx, b"more"))).await.is_pending());
+        tokio::select! {
+            biased;
+            done = output.write_all(b"more") => done.unwrap(),
+            never = pace.fetch(&rounds) => match never {},
         }
     }
 }

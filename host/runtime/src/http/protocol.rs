@@ -131,7 +131,7 @@ async fn serve_http1(
     worker: &Arc<Worker>,
     stream: TimedStream<Transport<'_>>,
     connection: &Arc<Connection>,
-    rounds: &Rounds,
+    rounds: &Arc<Rounds>,
     last: &LastRequest,
     stop: &CancellationToken,
 ) -> hyper::Result<()> {
@@ -147,10 +147,7 @@ async fn serve_http1(
         last.has_body.store(!request.body().is_end_stream(), Ordering::Relaxed);
         let (worker, busy) = (worker.clone(), asked.begin());
         async move {
-            // Its client may have sent thousands in advance, or have thousands of connections.
-            if busy.follows_another() {
-                rounds.next_for_request().await;
-            }
+            rounds.next_for_request(busy.follows_another()).await;
             let answer = worker.answer(request, &busy).await;
             Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
         }

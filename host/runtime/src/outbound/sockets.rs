@@ -45,18 +45,13 @@ impl Sockets {
         if policy.tcp().is_empty() && policy.udp().is_empty() {
             return Sockets::default();
         }
-        let filter = Arc::new(Filter { network: network.clone(), names: Mutex::default() });
+        let filter =
+            Arc::new(Filter { network: network.clone(), names: Mutex::default(), last: Mutex::default() });
         let sockets = Sockets { filter: Some(filter.clone()), ..Sockets::default() };
         context.allow_tcp(true).allow_udp(true);
         context.socket_addr_check(move |address, how| {
-            let (filter, processors) = (filter.clone(), filter.network.grant.processors().clone());
-            let allows = async move { filter.allows(address, how) };
-            // A task of wasmtime's receives until a datagram is allowed, whatever the guest does meanwhile.
-            if matches!(how, SocketAddrUse::UdpReceive) {
-                Box::pin(processors.beside(allows))
-            } else {
-                Box::pin(allows)
-            }
+            let filter = filter.clone();
+            Box::pin(async move { filter.check(address, how).await })
         });
         sockets
     }
@@ -72,6 +67,8 @@ pub(super) struct Filter {
     network: Network,
     /// Public addresses that the instance has looked up, the newest last.
     names: Mutex<VecDeque<(IpAddr, String)>>,
+    /// Whom a datagram was last allowed to go to or come from.
+    last: Mutex<Option<SocketAddr>>,
 }
 
 impl Filter {
@@ -92,6 +89,22 @@ impl Filter {
             .map(|(_, name)| format!("{name}:{}", to.port()))
             .find(|subject| self.network.grant.policy().allows(capability, subject))
             .unwrap_or_else(|| Endpoint { host: Host::Address(to.ip()), port: to.port() }.to_string())
+    }
+
+    async fn check(&self, address: SocketAddr, how: SocketAddrUse) -> bool {
+        let last = || self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let allowed = match how {
+            SocketAddrUse::UdpReceive if *last() == Some(address) => true,
+            // A task of wasmtime's receives until a datagram is allowed, whatever the guest does meanwhile.
+            SocketAddrUse::UdpReceive => {
+                self.network.grant.processors().clone().beside(async { self.allows(address, how) }).await
+            }
+            _ => self.allows(address, how),
+        };
+        if allowed && matches!(how, SocketAddrUse::UdpSend | SocketAddrUse::UdpReceive) {
+            *last() = Some(address);
+        }
+        allowed
     }
 
     fn allows(&self, address: SocketAddr, how: SocketAddrUse) -> bool {

@@ -32,7 +32,7 @@ impl Tls {
         let connector = self.0.get_or_try_init(|| connector(backend.clone())).await?;
         // A server can send certificates among which the search for a chain takes many seconds.
         let secured =
-            processors.apart(connector.connect(name, stream)).await.ok_or(Error::TlsProtocolError)?;
+            processors.handshake(connector.connect(name, stream)).await.ok_or(Error::TlsProtocolError)?;
         secured.map_err(|error| match error.downcast() {
             Ok(rustls::Error::InvalidCertificate(_)) => Error::TlsCertificateError,
             _ => Error::TlsProtocolError,

@@ -29,7 +29,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
 
 /// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
 /// this is many turns' worth; what may take longer is a turn that computes on, up to its CPU quota, and then it is better to
@@ -77,8 +76,6 @@ pub struct Session {
     open: Option<Open>,
     /// The batch counts as the module's memory.
     memory: Lent,
-    /// What it had of bytes to store when the turn was last allowed to add to it.
-    cleared: Option<u64>,
     /// What the turn has published.
     outbox: Vec<Message>,
     cpu: Arc<CpuMeter>,
@@ -95,9 +92,9 @@ pub struct Session {
 }
 
 /// Memory that the host holds for a call.
-pub(crate) struct Held(Lent);
+pub(crate) struct CallMemory(Lent);
 
-impl Held {
+impl CallMemory {
     pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), SessionError> {
         if self.0.resize((bytes - bytes % SMALL_BATCH) as u64) { Ok(()) } else { Err(no_memory()) }
     }
@@ -120,7 +117,6 @@ impl Session {
         let (gate, writer) = (Gate::new(), next_writer());
         Session {
             memory: Lent::nothing(shares, grant.clone()),
-            cleared: None,
             grant,
             backend,
             cpu,
@@ -151,6 +147,10 @@ impl Session {
         self.writer
     }
 
+    pub(crate) fn cpu(&self) -> &Arc<CpuMeter> {
+        &self.cpu
+    }
+
     pub(crate) fn backend(&self) -> &Arc<dyn Backend> {
         &self.backend
     }
@@ -179,7 +179,6 @@ impl Session {
 
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
-        let cleared = self.cleared.take();
         let Some(open) = &mut self.open else { return Ok(()) };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
@@ -196,18 +195,13 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append(holder, cleared, (locks, held))).await
+        Box::pin(self.append(holder, (locks, held))).await
     }
 
-    async fn append(
-        &mut self,
-        holder: Option<Holder>,
-        cleared: Option<u64>,
-        held: impl Send + 'static,
-    ) -> Result<(), RunError> {
-        let grant = self.grant.clone();
+    async fn append(&mut self, holder: Option<Holder>, held: impl Send + 'static) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let (stored, weight) = (open.draft.stored(), open.draft.weight());
+        let added_at = open.draft.stored_at_last_addition();
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
@@ -219,20 +213,13 @@ impl Session {
             }
             false => open.draft.take(),
         };
-        let Some(open) = &self.open else { return Ok(()) };
         // Only now, or all commits of the module would wait for this one's turn on another thread.
-        let room = grant
-            .room_to_commit(self.cpu.client(), stored.max(batch.bytes()), weight, || open.reader.is_crowded())
-            .await;
+        let room = self.room_to_commit(stored.max(batch.bytes()), weight, added_at).await;
+        let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
-        if let Some(cleared) = cleared {
-            // Others may have filled the quota meanwhile.
-            let allowed = self.may_store(open.reader.clone(), cleared).await;
-            allowed.map_err(|error| self.stopped(&error.to_string()))?;
-        }
-        let stored = grant.storage().map(|storage| storage.charge(stored));
         self.memory.resize(0);
-        let committed = open.replica.commit_holding(batch, (held, room, stored)).await;
+        let Some(open) = &self.open else { return Ok(()) };
+        let committed = open.replica.commit_holding(batch, (held, room)).await;
         match committed {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
@@ -244,6 +231,22 @@ impl Session {
             }
             Err(e) => Err(self.stopped(&e.to_string())),
         }
+    }
+
+    /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it
+    /// was before that, since others may have filled it meanwhile.
+    async fn room_to_commit(
+        &mut self,
+        bytes: usize,
+        weight: usize,
+        added_at: Option<usize>,
+    ) -> Result<impl Send + use<>, SessionError> {
+        let reader = self.open().await?.reader.clone();
+        let room = self.grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
+        if let Some(stored) = added_at {
+            self.may_add_to(stored).await?;
+        }
+        Ok((room, self.grant.storage().map(|storage| storage.charge(bytes))))
     }
 
     /// Waits until all is durable that it has committed or seen: for output that the host cannot hold back.
@@ -261,7 +264,7 @@ impl Session {
     /// must have read that value. `held` is kept as in [`Session::commit_holding`].
     ///
     /// # Errors
-    /// As [`Session::commit`].
+    /// The outer one as [`Session::commit`]; the inner one if the module may not store it.
     pub(crate) async fn compare_and_set(
         &mut self,
         map: &Key,
@@ -269,25 +272,25 @@ impl Session {
         expected: Option<Bytes>,
         value: Bytes,
         held: impl Send + 'static,
-    ) -> Result<bool, RunError> {
-        let grant = self.grant.clone();
+    ) -> Result<Result<bool, SessionError>, RunError> {
         let bytes = map.as_bytes().len() + field.len() + value.len();
-        let Some(open) = &mut self.open else { return Ok(false) };
-        let (weight, reader) = (bytes + expected.as_ref().map_or(0, Bytes::len), &open.reader);
-        let room = grant.room_to_commit(self.cpu.client(), bytes, weight, || reader.is_crowded()).await;
-        let stored = grant.storage().map(|storage| storage.charge(bytes));
+        let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
+        let room = match self.room_to_commit(bytes, weight, Some(0)).await {
+            Ok(room) => room,
+            Err(refused) => return Ok(Err(refused)),
+        };
+        let Some(open) = &mut self.open else { return Ok(Ok(false)) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
         let row = (Kind::Map, map.clone(), field);
-        let compared =
-            open.replica.compare_and_set(row, expected, value, self.writer, (held, room, stored)).await;
+        let compared = open.replica.compare_and_set(row, expected, value, self.writer, (held, room)).await;
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
             self.gate.wrote(batch);
             self.grant.committed();
         }
-        Ok(written)
+        Ok(Ok(written))
     }
 
     /// A commit that did not succeed.
@@ -304,7 +307,6 @@ impl Session {
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
-        self.cleared = None;
     }
 
     /// Whether storage has failed under a call of this session.
@@ -347,11 +349,6 @@ impl Session {
             self.locks.insert(name, lock);
         }
         Ok(())
-    }
-
-    /// Waits until no other call of this client queues for this name or holds it.
-    pub(crate) async fn queue_for(&mut self, name: &str) -> Option<OwnedSemaphorePermit> {
-        self.grant.holders().queue(self.cpu.client(), name).await
     }
 
     /// Waits until the turn may ask for something of this name that others need too.
@@ -507,9 +504,6 @@ impl Session {
         self.count_memory()?;
         let stored = self.open.as_ref().map_or(0, |open| open.draft.stored() as u64);
         let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance(stored));
-        if !full {
-            self.cleared = Some(stored);
-        }
         let open = self.open().await?;
         open.draft.set_full(full);
         Ok(open.reader.mark())
@@ -559,7 +553,7 @@ impl Session {
     ///
     /// # Errors
     /// If the module has no room for it.
-    pub(crate) fn hold_list(&self, entries: impl Iterator<Item = usize>) -> Result<Held, SessionError> {
+    pub(crate) fn hold_list(&self, entries: impl Iterator<Item = usize>) -> Result<CallMemory, SessionError> {
         // An entry has its place in the list, and may be copied once more.
         let bytes: usize = entries.map(|bytes| 2 * (bytes + size_of::<String>())).sum();
         let mut held = self.hold();
@@ -567,40 +561,20 @@ impl Session {
     }
 
     /// The same for an answer that grows while its call waits.
-    pub(crate) fn hold(&self) -> Held {
-        Held(self.memory.another())
+    pub(crate) fn hold(&self) -> CallMemory {
+        CallMemory(self.memory.another())
     }
 
-    /// Finds out whether the turn may add to its batch.
-    ///
-    /// # Errors
-    /// If it may not.
-    pub(crate) async fn may_add(&mut self) -> Result<(), SessionError> {
-        let open = self.open().await?;
-        open.draft.set_full(false);
-        let (reader, stored) = (open.reader.clone(), open.draft.stored() as u64);
-        self.may_store(reader, stored).await?;
-        self.cleared = Some(stored);
-        Ok(())
-    }
-
-    /// The same for a batch of so many bytes.
-    fn may_store(
-        &self,
-        reader: Reader,
-        bytes: u64,
-    ) -> impl Future<Output = Result<(), SessionError>> + use<> {
-        let (grant, backend) = (self.grant.clone(), self.backend.clone());
-        async move {
-            let Some(storage) = grant.storage().filter(|storage| !storage.has_allowance(bytes)) else {
-                return Ok(());
-            };
-            let room = storage.renew(reader, backend, bytes).await;
-            if let Err(SessionError::Quota(_)) = room {
-                grant.exceeded(Quota::Storage);
-            }
-            room
+    /// Finds out whether the turn may add to a batch of so many bytes.
+    async fn may_add_to(&mut self, stored: usize) -> Result<(), SessionError> {
+        let lacking = self.grant.storage().filter(|storage| !storage.has_allowance(stored as u64));
+        let Some(storage) = lacking.cloned() else { return Ok(()) };
+        let reader = self.open().await?.reader.clone();
+        let allowed = storage.renew(reader, self.backend.clone(), stored as u64).await;
+        if let Err(SessionError::Quota(_)) = allowed {
+            self.grant.exceeded(Quota::Storage);
         }
+        allowed
     }
 
     /// Gets what a step has lacked, or gives its error.
@@ -608,8 +582,12 @@ impl Session {
         let (grant, client) = (self.grant.clone(), self.cpu.client());
         let draft = &mut self.open().await?.draft;
         match error {
-            // Boxed, since every call holds this future and few come here.
-            DraftError::Full => Box::pin(self.may_add()).await?,
+            DraftError::Full => {
+                draft.set_full(false);
+                let stored = draft.stored();
+                // Boxed, since every call holds this future and few come here.
+                Box::pin(self.may_add_to(stored)).await?;
+            }
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());

@@ -5,23 +5,28 @@
 
 use super::Answer;
 use super::bucket::{Bucket, Entry, Id, number};
+use crate::grant::Holder;
 use crate::in_use::InUse;
 use crate::instance::Data;
 use crate::session::{Cost, Session, SessionError};
 use crate::shares::Lent;
 use bytes::Bytes;
 use std::sync::LazyLock;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// Commits the turn, and then locks a key against other atomic calls. No guest runs while it holds the lock, but it waits behind
 /// its module's other commits. So no two keys share one.
-async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<impl Send + use<>> {
+async fn exclusive(
+    session: &mut Session,
+    bucket: &Bucket,
+    key: &str,
+) -> Answer<(Holder, OwnedMutexGuard<()>)> {
     static LOCKS: LazyLock<InUse<blake3::Hash, Mutex<()>>> = LazyLock::new(InUse::default);
     session.commit().await?;
-    let place = session.queue_for(key).await;
+    let holder = session.grant().atomics().admit(session.cpu(), key).await;
     let store = blake3::hash(bucket.map.as_bytes());
     let name = blake3::keyed_hash(store.as_bytes(), key.as_bytes());
-    Ok((LOCKS.get(name, Mutex::default).lock_owned().await, place))
+    Ok((holder, LOCKS.get(name, Mutex::default).lock_owned().await))
 }
 
 /// Adds to a number, and answers the sum as this node knows it. `N` is the draft's type of numbers.
@@ -31,7 +36,7 @@ where
 {
     let invalid = |why: &str| SessionError::Invalid(format!("{key:?} cannot be incremented: {why}"));
     let overflow = || invalid("the result is out of range");
-    let lock = exclusive(session, bucket, key).await?;
+    let (_holder, lock) = exclusive(session, bucket, key).await?;
     let entry = bucket.entry(session, key).await?;
     let (id, before) = match &entry {
         Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is no decimal number"))?),
@@ -86,13 +91,12 @@ impl Cas {
     /// Writes the value if the key has not changed. Otherwise answers a new attempt.
     pub(super) async fn swap(self, data: &mut Data, value: &[u8]) -> Answer<Option<Cas>> {
         let Cas { bucket, key, seen, .. } = self;
-        let lock = exclusive(&mut data.session, &bucket, &key).await?;
+        let (_holder, lock) = exclusive(&mut data.session, &bucket, &key).await?;
         let entry = bucket.entry(&mut data.session, &key).await?;
         let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
         if now == seen {
             let new = bucket.new_field(data, &key, value)?;
-            data.session.may_add().await?;
-            if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new, lock).await? {
+            if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new, lock).await?? {
                 return Ok(None);
             }
         }

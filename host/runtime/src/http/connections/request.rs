@@ -54,7 +54,7 @@ impl Request {
         true
     }
 
-    /// Whether its connection has had a request before. To be asked once.
+    /// Whether its connection has had a request in this poll already. To be asked once.
     pub(in crate::http) fn follows_another(&self) -> bool {
         self.connection.state.answered.swap(true, Ordering::Relaxed)
     }
