@@ -1,5 +1,6 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
+use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -108,6 +109,11 @@ impl Shares {
         self.memory.total
     }
 
+    /// The error of a call for which there is none of that.
+    pub(crate) fn used_up(&self) -> RunError {
+        RunError::Busy(format!("{} MiB of guests' memory", self.memory() >> 20))
+    }
+
     /// How many instances there are.
     pub(crate) fn instances(&self) -> u64 {
         self.places.total.saturating_sub(self.places.free.load(Ordering::Relaxed))
@@ -143,6 +149,11 @@ impl Shares {
     /// Whether one more instance of a module could grow to twice what any has wanted, or to a quarter of what the module has, and
     /// leave room for so many others. Its own idle instances end for that.
     pub(crate) fn has_headroom(&self, grant: &ModuleGrant, others: u64) -> bool {
+        self.has_headroom_beside(grant, others, 0)
+    }
+
+    /// The same, with the memory of so many more instances to spare, or of an eighth of those that it has.
+    pub(crate) fn has_headroom_beside(&self, grant: &ModuleGrant, others: u64, spare: u64) -> bool {
         let fits = || {
             let held = grant.held();
             let [places, has, largest] =
@@ -150,7 +161,7 @@ impl Shares {
             let more = largest
                 .saturating_mul(2)
                 .min(has / 4)
-                .saturating_add(others.saturating_mul(has / places.max(1)));
+                .saturating_add((others + spare.min(places / 8)).saturating_mul(has / places.max(1)));
             self.memory.has_room(has, more) && (others == 0 || self.places.has_room(places, others + 1))
         };
         while !fits() {

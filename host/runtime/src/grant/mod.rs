@@ -17,7 +17,7 @@ pub(crate) use storage::{STORES, list_ids};
 use crate::audit::AuditLog;
 use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
-use crate::fair::{ClientId, FairQueue};
+use crate::fair::{ClientId, FairQueue, PerKey};
 use bucket::Bucket;
 use holders::Holders;
 use locks::Locks;
@@ -53,10 +53,10 @@ const LOOKUPS: usize = 4;
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
 const LOADS: usize = 8;
 
-/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), and how often one that
-/// waits looks whether it still is.
+/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), and how many of them
+/// one client gets before the next.
 const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
-const CROWDED_PAUSE: Duration = Duration::from_millis(20);
+const CROWDED_PART: u64 = 16 << 10;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
@@ -96,7 +96,9 @@ pub struct ModuleGrant {
 struct Lasting {
     log: Bucket,
     messages: Bucket,
-    crowded: Bucket,
+    crowded: tokio::sync::Mutex<Bucket>,
+    /// One batch of a client at a time waits for that.
+    payers: PerKey<ClientId>,
     committing: FairQueue,
     holders: Holders,
     /// Those of the keys of atomic calls. Apart, since no guest runs while one is held, and guests may take long.
@@ -149,7 +151,8 @@ impl ModuleGrant {
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
-            crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now),
+            crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now).into(),
+            payers: PerKey::new(1),
             loads: FairQueue::new(LOADS),
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
@@ -244,12 +247,23 @@ impl ModuleGrant {
     ) -> Option<OwnedSemaphorePermit> {
         let weight = u32::try_from(weight).unwrap_or(u32::MAX).clamp(LEAST_WEIGHT, COMMITTING);
         let room = self.module.committing.acquire_many(client, weight).await;
-        while is_crowded()
-            && let Err(wait) = self.module.crowded.take(bytes as u64, Instant::now())
-        {
-            tokio::time::sleep(wait.min(CROWDED_PAUSE)).await;
+        if !is_crowded() {
+            return room;
         }
-        room
+        // In parts and without the room, or all would wait for one client's megabytes.
+        drop(room);
+        let _own = self.module.payers.acquire(client, 1).await;
+        let mut owed = bytes as u64;
+        while owed > 0 && is_crowded() {
+            let (crowded, part) = (self.module.crowded.lock().await, owed.min(CROWDED_PART));
+            while is_crowded()
+                && let Err(wait) = crowded.take(part, Instant::now())
+            {
+                tokio::time::sleep(wait).await;
+            }
+            owed -= part;
+        }
+        self.module.committing.acquire_many(client, weight).await
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
@@ -473,17 +487,20 @@ mod tests {
         assert!(commits(&neighbour));
         drop(large);
         assert!(commits(&flooding));
-        drop(flooding.room_to_commit(ClientId(0), 1 << 30, 1, || true).await);
-        for (grant, goes) in [(&flooding, false), (&neighbour, true)] {
-            assert_eq!(
-                is_ready(std::pin::pin!(async {
-                    drop(grant.room_to_commit(ClientId(0), 1, 1, || true).await)
-                })),
-                goes
-            );
+        // While the log is crowded, a gibibyte waits and holds up nobody else.
+        let is_crowded = std::sync::atomic::AtomicBool::new(true);
+        let waits =
+            flooding.room_to_commit(ClientId(0), 1 << 30, 1 << 30, || is_crowded.load(Ordering::Relaxed));
+        let mut waits = std::pin::pin!(waits);
+        for grant in [&flooding, &neighbour] {
+            tokio::select! {
+                biased;
+                _ = &mut waits => panic!("it has not waited"),
+                _ = grant.room_to_commit(ClientId(1), 1, 1, || true) => {}
+            }
         }
-        let until = Instant::now() + CROWDED_PAUSE;
-        drop(flooding.room_to_commit(ClientId(0), 1, 1, || Instant::now() < until).await);
+        is_crowded.store(false, Ordering::Relaxed);
+        drop(waits.await);
         flooding.pace_message(1 << 30).await;
         assert!(!sends(&flooding));
         assert!(sends(&neighbour));

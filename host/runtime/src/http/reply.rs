@@ -41,7 +41,7 @@ pub(super) fn refused(error: &Error) -> Response<WasiBody> {
 pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
     match error {
         RunError::Commit(_) => {
-            plain(StatusCode::SERVICE_UNAVAILABLE, "the write could not be committed; try again")
+            plain(StatusCode::SERVICE_UNAVAILABLE, "the write is not confirmed, and may or may not be kept")
         }
         RunError::Unavailable(_) => {
             plain(StatusCode::SERVICE_UNAVAILABLE, "the node cannot do this at present")

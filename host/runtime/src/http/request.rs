@@ -223,14 +223,19 @@ impl Worker {
                 let task = self.guests.spawn(async move {
                     let late = async {
                         after.notified().await;
-                        let since = Instant::now();
-                        timeout(limit, asker.displaced(&grant)).await.map_or(limit, |()| since.elapsed())
+                        match timeout(limit, asker.displaced(&grant)).await {
+                            Ok(()) => RunError::Unavailable(
+                                "its guest went on after the answer, and new requests needed its room"
+                                    .to_owned(),
+                            ),
+                            Err(_) => RunError::Late(limit),
+                        }
                     };
                     let ended = tokio::select! {
                         biased;
                         ended = run => ended,
                         error = drained(&withdrawn, drain) => Err(error),
-                        had = late => Err(RunError::Late(had)),
+                        error = late => Err(error),
                     };
                     if let Err(e) = ended {
                         say(&grant, &target, &e, &busy);

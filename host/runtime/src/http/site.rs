@@ -29,6 +29,9 @@ const RELIEF: usize = 8;
 /// How often a request waits for what others have ended, if it finds nobody to give way itself.
 const RETRIES: usize = 3;
 
+/// Instances whose memory a client with many requests leaves free.
+const SPARE: u64 = 16;
+
 /// What a guest hands over as its response, with the number of the batch before it.
 pub(super) struct Head {
     pub(super) tag: Tag,
@@ -158,10 +161,18 @@ impl Site {
             retries = less;
             tokio::time::sleep(RETRY).await;
         }
-        // A guest that has begun cannot wait for memory.
-        while let Some(asker) = asker.filter(|_| !shares.has_headroom(grant, 0))
-            && asker.make_room(grant, true).await
-        {}
+        // A guest that has begun cannot wait for memory. A client with many requests leaves it to those of others.
+        let spare = if asker.is_some_and(Asker::has_many_requests) { SPARE } else { 0 };
+        while let Some(asker) = asker.filter(|_| !shares.has_headroom_beside(grant, 0, spare)) {
+            match asker.make_room(grant, true).await {
+                true => {}
+                false if spare == 0 => break,
+                false => {
+                    grant.exceeded(Quota::NodeMemory);
+                    return Err(shares.used_up());
+                }
+            }
+        }
         loop {
             let fresh = self.fresh(asker).await;
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {

@@ -55,7 +55,7 @@ impl MemoryLimit {
         }
         self.grant.held().largest.fetch_max(total, Ordering::Relaxed);
         if !self.shares.take_memory(&self.grant, more) {
-            return Err(used_up(&self.shares));
+            return Err(self.shares.used_up());
         }
         self.used = total;
         Ok(())
@@ -64,12 +64,8 @@ impl MemoryLimit {
     /// Takes memory for what the host holds on the instance's behalf.
     pub(crate) fn lend(&self, bytes: u64) -> Result<Lent, RunError> {
         let mut lent = Lent::nothing(self.shares.clone(), self.grant.clone());
-        if lent.resize(bytes) { Ok(lent) } else { Err(used_up(&self.shares)) }
+        if lent.resize(bytes) { Ok(lent) } else { Err(self.shares.used_up()) }
     }
-}
-
-fn used_up(shares: &Shares) -> RunError {
-    RunError::Busy(format!("{} MiB of guests' memory", shares.memory() >> 20))
 }
 
 impl Drop for MemoryLimit {

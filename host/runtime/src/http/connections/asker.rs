@@ -37,6 +37,11 @@ impl Asker {
         ClientId(Arc::as_ptr(&self.client).addr())
     }
 
+    /// Whether it has far more requests than a browser makes.
+    pub(in crate::http) fn has_many_requests(&self) -> bool {
+        self.client.size_by_requests() > 2
+    }
+
     /// Its request has an instance for as long as the answer is held.
     pub(in crate::http) fn has_guest(&self) -> HasGuest {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
