@@ -360,4 +360,14 @@ mod tests {
         places.pop();
         assert!(shares.has_headroom(&grant, 1) && !shares.has_headroom(&grant, 2));
     }
+
+    #[test]
+    fn headroom_for_one_is_none_for_who_has_to_spare_more() {
+        let shares = Arc::new(Shares::new(1000, 1000, 0));
+        let grant =
+            Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+        let _places: Vec<_> = (0..75).map(|_| shares.place(&grant)).collect();
+        assert!(shares.take_memory(&grant, 750));
+        assert!(shares.has_headroom_beside(&grant, 0, 4) && !shares.has_headroom_beside(&grant, 0, 16));
+    }
 }

@@ -68,7 +68,8 @@ impl Quota {
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
             Quota::Disk => Some(
-                "a folder's disk is nearly full, or is the datastore's and has half as much free as at the start; make room, or set guests.disk_reserve",
+                "a folder's disk is nearly full, or is the datastore's and has half as much free as at the start; \
+                 make room, or set guests.disk_reserve",
             ),
             _ => None,
         }

@@ -1,6 +1,6 @@
-//! Clients take turns at being read and answered. What they send is work for a worker before it is any module's: a signature for a handshake,
-//! frames and chunks of a few bytes each, heads. One that keeps a thousand sockets full would have the worker for seconds in each
-//! round of its event loop.
+//! Clients take turns at being read and answered. What they send is work for a worker before it is any module's: a signature for a
+//! handshake, frames and chunks of a few bytes each, heads. One that keeps a thousand sockets full would have the worker for seconds in
+//! each round of its event loop.
 //!
 //! So a connection reads a little at will. For each further portion it waits for the next round, in which only a few connections of
 //! its client get one. A worker that has nothing else to do goes round at once.
