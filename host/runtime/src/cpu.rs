@@ -61,7 +61,7 @@ pub(crate) struct Processors {
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
     handshakes: FairQueue,
     /// See [`BESIDE`].
-    beside: Semaphore,
+    beside: FairQueue,
     /// Nanoseconds of all calls.
     spent: AtomicU64,
     /// The most that one has had of its quota.
@@ -87,7 +87,7 @@ impl Default for Processors {
             first: FairQueue::new(count),
             offloaded: FairQueue::new(count.div_ceil(2)),
             handshakes: FairQueue::new(count.div_ceil(2)),
-            beside: Semaphore::new(BESIDE),
+            beside: FairQueue::new(BESIDE),
             spent: 0.into(),
             longest: 0.into(),
             heavy: 0.into(),
@@ -162,10 +162,10 @@ impl Processors {
 
     /// Runs what the host does for the module beside its calls, in polls that are short: they count as its time, and however many
     /// there are, its neighbours have their turn after a few.
-    pub(crate) async fn beside<F: Future>(self: Arc<Self>, work: F) -> F::Output {
+    pub(crate) async fn beside<F: Future>(self: Arc<Self>, client: ClientId, work: F) -> F::Output {
         let mut work = pin!(work);
         loop {
-            let turn = self.beside.acquire().await;
+            let turn = self.beside.acquire(client).await;
             tokio::task::yield_now().await;
             let watch = Stopwatch::start();
             let polled = poll_fn(|cx| Poll::Ready(work.as_mut().poll(cx))).await;
@@ -182,7 +182,7 @@ impl Processors {
     }
 
     /// The same for a handshake of TLS, of which one poll can take seconds: that is done on another thread. None if it has panicked.
-    pub(crate) async fn handshake<F>(self: Arc<Self>, mut work: F) -> Option<F::Output>
+    pub(crate) async fn handshake<F>(self: Arc<Self>, client: ClientId, mut work: F) -> Option<F::Output>
     where
         F: Future<Output: Send> + Unpin + Send + 'static,
     {
@@ -190,7 +190,7 @@ impl Processors {
         loop {
             let waker = Waker::from(woken.clone());
             let poll = move || (Pin::new(&mut work).poll(&mut Context::from_waker(&waker)), work);
-            let permit = self.handshakes.acquire(ClientId::default()).await;
+            let permit = self.handshakes.acquire(client).await;
             work = match self.offload(permit, poll).await.ok()?.0 {
                 (Poll::Ready(done), _) => return Some(done),
                 (Poll::Pending, work) => work,
@@ -595,7 +595,7 @@ mod tests {
         let mut all = tokio::task::JoinSet::new();
         for _ in 0..1000 {
             let polls = polls.clone();
-            all.spawn(processors.clone().beside(async move {
+            all.spawn(processors.clone().beside(ClientId(1), async move {
                 for _ in 0..3 {
                     polls.fetch_add(1, Ordering::Relaxed);
                     tokio::task::yield_now().await;
@@ -652,6 +652,9 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(50)).await;
             end.send(7).unwrap();
         };
-        assert_eq!(tokio::join!(Arc::<Processors>::default().handshake(work), neighbour).0, Some(Ok(7)));
+        assert_eq!(
+            tokio::join!(Arc::<Processors>::default().handshake(ClientId(1), work), neighbour).0,
+            Some(Ok(7))
+        );
     }
 }

@@ -72,13 +72,6 @@ impl Bucket {
         Ok(())
     }
 
-    /// Takes that many tokens when they are there.
-    pub(crate) async fn wait(&self, tokens: u64) {
-        while let Err(wait) = self.take(tokens, Instant::now()) {
-            tokio::time::sleep(wait).await;
-        }
-    }
-
     /// Tokens that were taken in the last whole second.
     pub(crate) fn used(&self, now: Instant) -> u64 {
         let mut s = self.state.lock().unwrap_or_else(PoisonError::into_inner);

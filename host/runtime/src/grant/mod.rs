@@ -5,6 +5,7 @@ mod error;
 mod holders;
 mod locks;
 mod quota;
+mod rate;
 mod storage;
 
 pub use error::SessionError;
@@ -17,7 +18,7 @@ pub(crate) use storage::{STORES, list_ids};
 use crate::audit::AuditLog;
 use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
-use crate::fair::{ClientId, FairQueue, PerKey};
+use crate::fair::{ClientId, FairQueue};
 use bucket::Bucket;
 use holders::Holders;
 use locks::Locks;
@@ -25,13 +26,14 @@ use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
 use quota::Held;
+use rate::Rate;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use storage::Storage;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
 /// must not fill the log.
@@ -53,10 +55,8 @@ const LOOKUPS: usize = 4;
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
 const LOADS: usize = 8;
 
-/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), and how many of them
-/// one client gets before the next.
+/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded).
 const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
-const CROWDED_PART: u64 = 16 << 10;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
@@ -95,10 +95,8 @@ pub struct ModuleGrant {
 #[derive(Debug)]
 struct Lasting {
     log: Bucket,
-    messages: Bucket,
-    crowded: tokio::sync::Mutex<Bucket>,
-    /// One batch of a client at a time waits for that.
-    payers: PerKey<ClientId>,
+    messages: Rate,
+    crowded: Rate,
     committing: FairQueue,
     holders: Holders,
     /// Those of the keys of atomic calls. Apart, since no guest runs while one is held, and guests may take long.
@@ -109,7 +107,7 @@ struct Lasting {
     failed: Seldom,
     held: Held,
     processors: Arc<Processors>,
-    lookups: Arc<Semaphore>,
+    lookups: FairQueue,
     loads: FairQueue,
 }
 
@@ -150,9 +148,8 @@ impl ModuleGrant {
         let processors = Arc::<Processors>::default();
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
-            messages: Bucket::new(MESSAGE_BYTES_PER_SECOND, now),
-            crowded: Bucket::new(CROWDED_BYTES_PER_SECOND, now).into(),
-            payers: PerKey::new(1),
+            messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
+            crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             loads: FairQueue::new(LOADS),
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
@@ -162,7 +159,7 @@ impl ModuleGrant {
             failed: Seldom::default(),
             held: Held::default(),
             processors,
-            lookups: Arc::new(Semaphore::new(LOOKUPS)),
+            lookups: FairQueue::new(LOOKUPS),
         };
         ModuleGrant {
             storage: Storage::new(&policy, deterministic.is_some()),
@@ -250,25 +247,15 @@ impl ModuleGrant {
         if !is_crowded() {
             return room;
         }
-        // In parts and without the room, or all would wait for one client's megabytes.
+        // Without the room, or all would wait for one client's megabytes.
         drop(room);
-        let _own = self.module.payers.acquire(client, 1).await;
-        let mut owed = bytes as u64;
-        while owed > 0 && is_crowded() {
-            let (crowded, part) = (self.module.crowded.lock().await, owed.min(CROWDED_PART));
-            while is_crowded()
-                && let Err(wait) = crowded.take(part, Instant::now())
-            {
-                tokio::time::sleep(wait).await;
-            }
-            owed -= part;
-        }
+        self.module.crowded.wait(client, bytes, is_crowded).await;
         self.module.committing.acquire_many(client, weight).await
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
-    pub(crate) async fn pace_message(&self, bytes: usize) {
-        self.module.messages.wait(bytes as u64).await;
+    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize) {
+        self.module.messages.wait(client, bytes, || true).await;
     }
 
     /// The places of its loads of rows.
@@ -277,7 +264,7 @@ impl ModuleGrant {
     }
 
     /// The turns of its name look-ups.
-    pub(crate) fn lookups(&self) -> &Arc<Semaphore> {
+    pub(crate) fn lookups(&self) -> &FairQueue {
         &self.module.lookups
     }
 
@@ -479,7 +466,6 @@ mod tests {
         let commits = |grant: &ModuleGrant| {
             is_ready(std::pin::pin!(async { drop(grant.room_to_commit(ClientId(0), 1, 1, || false).await) }))
         };
-        let sends = |grant: &ModuleGrant| is_ready(std::pin::pin!(grant.pace_message(1)));
         let [flooding, neighbour] =
             [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
         let large = flooding.room_to_commit(ClientId(0), 1, 4 << 20, || false).await;
@@ -501,8 +487,13 @@ mod tests {
         }
         is_crowded.store(false, Ordering::Relaxed);
         drop(waits.await);
-        flooding.pace_message(1 << 30).await;
-        assert!(!sends(&flooding));
-        assert!(sends(&neighbour));
+        let mut sends = std::pin::pin!(flooding.pace_message(ClientId(0), 1 << 30));
+        for grant in [&flooding, &neighbour] {
+            tokio::select! {
+                biased;
+                () = &mut sends => panic!("it has not waited"),
+                () = grant.pace_message(ClientId(1), 60_000) => {}
+            }
+        }
     }
 }

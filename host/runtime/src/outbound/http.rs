@@ -53,11 +53,9 @@ pub(crate) fn send(
         let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
         let addresses =
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
-        let (stream, processors) =
-            (sips::socket(connect(&addresses, end).await?), network.grant.processors());
+        let stream = sips::socket(connect(&addresses, end).await?);
         let stream = if origin.tls {
-            let secure =
-                network.uplink.tls.secure(&network.uplink.backend, &origin.host, stream, processors.clone());
+            let secure = network.uplink.tls.secure(&network, &origin.host, stream);
             Either::Left(timeout_at(end, secure).await.map_err(|_| Error::ConnectionTimeout)??)
         } else {
             Either::Right(stream)
@@ -65,7 +63,8 @@ pub(crate) fn send(
         let (mut sender, connection) =
             http1::Builder::new().max_buf_size(HEADERS).handshake(TokioIo::new(stream)).await?;
         // Errors of the connection show in the answer or in its body.
-        let connection = AbortOnDropHandle::new(tokio::spawn(processors.clone().beside(connection)));
+        let connection = network.grant.processors().clone().beside(network.cpu.client(), connection);
+        let connection = AbortOnDropHandle::new(tokio::spawn(connection));
         let answer = timeout(options.first_byte_timeout.unwrap_or(SILENCE), sender.send_request(request));
         let answer = answer.await.map_err(|_| Error::HttpResponseTimeout)??;
         let limit = options.between_bytes_timeout.unwrap_or(SILENCE);

@@ -14,6 +14,7 @@ pub(crate) use http::{Exchange, send};
 pub(crate) use tls::Tls;
 
 use crate::backend::Backend;
+use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
 use crate::shares::{Open, Shares};
 use numax_os::ports::{self, Protocol};
@@ -36,11 +37,13 @@ pub(crate) struct Uplink {
     pub(crate) deterministic: bool,
 }
 
-/// The network as one module reaches it.
+/// The network as one instance reaches it.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) uplink: Arc<Uplink>,
     pub(crate) grant: Arc<ModuleGrant>,
+    /// It knows whom the instance serves.
+    pub(crate) cpu: Arc<CpuMeter>,
 }
 
 impl Network {
@@ -73,7 +76,7 @@ impl Network {
 
     /// The addresses of a name that was authorised.
     async fn resolve(&self, name: String) -> io::Result<Vec<IpAddr>> {
-        let turn = self.grant.lookups().clone().acquire_owned().await;
+        let turn = self.grant.lookups().acquire(self.cpu.client()).await;
         let backend = self.uplink.backend.clone();
         let found = tokio::task::spawn_blocking(move || {
             // The thread stays taken when the guest gives up, and so does the turn.

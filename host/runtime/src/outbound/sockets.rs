@@ -97,7 +97,8 @@ impl Filter {
             SocketAddrUse::UdpReceive if *last() == Some(address) => true,
             // A task of wasmtime's receives until a datagram is allowed, whatever the guest does meanwhile.
             SocketAddrUse::UdpReceive => {
-                self.network.grant.processors().clone().beside(async { self.allows(address, how) }).await
+                let Network { grant, cpu, .. } = &self.network;
+                grant.processors().clone().beside(cpu.client(), async { self.allows(address, how) }).await
             }
             _ => self.allows(address, how),
         };

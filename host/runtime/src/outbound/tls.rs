@@ -1,8 +1,8 @@
 //! TLS for the requests of guests.
 
+use super::Network;
 use super::sips::Socket;
 use crate::backend::Backend;
-use crate::cpu::Processors;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
@@ -20,20 +20,22 @@ impl Tls {
     /// Shakes hands with a server that must prove to be this host.
     pub(super) async fn secure(
         &self,
-        backend: &Arc<dyn Backend>,
+        network: &Network,
         host: &Host,
         stream: Socket,
-        processors: Arc<Processors>,
     ) -> Result<TlsStream<Socket>, Error> {
         let name = match host {
             Host::Address(address) => ServerName::from(*address),
             name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,
         };
-        let connector = self.0.get_or_try_init(|| connector(backend.clone())).await?;
+        let connector = self.0.get_or_try_init(|| connector(network.uplink.backend.clone())).await?;
         // A server can send certificates among which the search for a chain takes many seconds.
-        let secured =
-            processors.handshake(connector.connect(name, stream)).await.ok_or(Error::TlsProtocolError)?;
-        secured.map_err(|error| match error.downcast() {
+        let secured = network
+            .grant
+            .processors()
+            .clone()
+            .handshake(network.cpu.client(), connector.connect(name, stream));
+        secured.await.ok_or(Error::TlsProtocolError)?.map_err(|error| match error.downcast() {
             Ok(rustls::Error::InvalidCertificate(_)) => Error::TlsCertificateError,
             _ => Error::TlsProtocolError,
         })

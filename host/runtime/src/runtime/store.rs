@@ -38,7 +38,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         Session::new(grant.clone(), runtime.backend().clone(), runtime.shares().clone(), cpu.clone());
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
-    let network = Network { uplink: runtime.inner.uplink.clone(), grant: grant.clone() };
+    let network = Network { uplink: runtime.inner.uplink.clone(), grant: grant.clone(), cpu: cpu.clone() };
     let errors = LineLog::new(grant.clone(), "stderr");
     let mut context = wasi::context(grant, stdio, &errors, deterministic.as_ref());
     context.envs(module.env()).args(module.args());

@@ -79,7 +79,8 @@ impl Session {
         if self.gate.wait(self.gate.tag()).await {
             for message in messages {
                 if self.backend.bus().is_clustered() {
-                    self.grant.pace_message(OVERHEAD + message.topic.len() + message.payload.len()).await;
+                    let bytes = OVERHEAD + message.topic.len() + message.payload.len();
+                    self.grant.pace_message(self.cpu.client(), bytes).await;
                 }
                 self.backend.bus().publish(message).await;
                 // Each is compared with all subscriptions of the node.

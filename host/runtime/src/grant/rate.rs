@@ -1,0 +1,38 @@
+//! Bytes a second for which calls of a module wait, and at which its clients take turns.
+
+use super::bucket::Bucket;
+use crate::fair::{ClientId, PerKey};
+use std::time::Instant;
+use tokio::sync::Mutex;
+
+/// Bytes that one client gets before the next, so that nobody waits for another's megabytes.
+const PART: u64 = 16 << 10;
+
+#[derive(Debug)]
+pub(super) struct Rate {
+    /// Held by whoever's turn it is.
+    bucket: Mutex<Bucket>,
+    /// One call of a client at a time waits for that.
+    lines: PerKey<ClientId>,
+}
+
+impl Rate {
+    pub(super) fn new(per_second: u64, now: Instant) -> Rate {
+        Rate { bucket: Bucket::new(per_second, now).into(), lines: PerKey::new(1) }
+    }
+
+    /// Waits until so many bytes may pass, or the rate no longer `applies`.
+    pub(super) async fn wait(&self, client: ClientId, bytes: usize, applies: impl Fn() -> bool) {
+        let _first = self.lines.acquire(client, 1).await;
+        let mut owed = bytes as u64;
+        while owed > 0 && applies() {
+            let (bucket, part) = (self.bucket.lock().await, owed.min(PART));
+            while applies()
+                && let Err(wait) = bucket.take(part, Instant::now())
+            {
+                tokio::time::sleep(wait).await;
+            }
+            owed -= part;
+        }
+    }
+}
