@@ -406,9 +406,12 @@ impl Core {
         }
     }
 
-    /// Whether all that a transfer brings is here, and not all of it in its engine.
+    /// Whether all that a transfer brings is here, and not all of it in its engine. From then on flushes must not be hurried: rows
+    /// are replaced only between two.
     pub(crate) fn waits_for_engine(&self) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| incoming.until >= end())
+        self.incoming
+            .as_ref()
+            .is_some_and(|incoming| incoming.until >= end() && incoming.flushed.until < end())
     }
 
     /// Whether all that a transfer brings is in its engine, synced, and nothing is on its way to either.

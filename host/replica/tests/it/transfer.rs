@@ -10,6 +10,7 @@ use bytes::Bytes;
 use numax_crdt::{Kind, VersionVector};
 use numax_replica::{
     Ask, CommitError, Core, CoreConfig, Draft, Durability, Health, PageRequest, Request, StateError,
+    core::machine::{Event, Machine, Task},
 };
 use numax_store::{Generations, KvBackend, KvError, KvRead, MemGenerations, Survives};
 
@@ -469,4 +470,21 @@ fn a_page_that_waits_for_batches_gives_way_to_another() {
     assert!(taker.transfer(Request::Peer(Ask::TakePage(page))).unwrap().unwrap().waits);
     taker.take_state(&mut other, 200);
     assert_eq!(taker.hash(), other.hash());
+}
+
+#[test]
+fn writes_hurry_no_flush_that_would_keep_a_whole_transfer_from_becoming_current() {
+    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    write(&mut old, 0, 5);
+    let page = new.page(&mut old, 1 << 20);
+    new.transfer(Request::Peer(Ask::TakePage(page))).unwrap();
+    for _ in 0..10 {
+        assert!(new.transfer(Request::Peer(Ask::FinishTransfer)).unwrap().is_some());
+    }
+    new.core.flush(true).unwrap();
+    let batch = new.batch(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+    let mut machine = Machine::new(new.core);
+    let mut ask = |request| machine.step(0, Event::Requests { requests: vec![request], unix_ms: NOW });
+    assert!(!ask(Request::Commit(batch)).times.contains(&(Task::Flush, 0)));
+    assert_eq!(ask(Request::Peer(Ask::FinishTransfer)).applied.len(), 1, "the rows are replaced");
 }
