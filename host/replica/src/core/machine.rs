@@ -170,9 +170,9 @@ impl Machine {
                 self.leaving.extend(outcome.applied.iter().cloned());
                 (effects.results, effects.applied) = (outcome.results, outcome.applied);
                 self.unflushed = true;
-                self.urgent |= self.core.unflushed_rows() >= self.core.config.flush_rows
-                    || self.core.unflushed_bytes() >= FLUSH_BYTES
-                    || self.core.waits_for_engine();
+                let is_much = self.core.unflushed_rows() >= self.core.config.flush_rows
+                    || self.core.unflushed_bytes() >= FLUSH_BYTES;
+                self.urgent |= (is_much && !self.core.is_transferred()) || self.core.waits_for_engine();
             }
             Event::Begin(Task::Sync) if self.sync.begins(now) => {
                 effects.job = self.core.begin_sync().map(Job::Sync);

@@ -406,18 +406,21 @@ impl Core {
         }
     }
 
-    /// Whether all that a transfer brings is here, and not all of it in its engine. From then on flushes must not be hurried: rows
-    /// are replaced only between two.
+    /// Whether all that a transfer brings is here, and not all of it in its engine.
     pub(crate) fn waits_for_engine(&self) -> bool {
-        self.incoming
-            .as_ref()
-            .is_some_and(|incoming| incoming.until >= end() && incoming.flushed.until < end())
+        self.incoming.as_ref().is_some_and(|incoming| incoming.until >= end()) && !self.is_transferred()
     }
 
-    /// Whether all that a transfer brings is in its engine, synced, and nothing is on its way to either.
+    /// Whether all that a transfer brings is in its engine, synced. From then on flushes must not be hurried: rows are replaced only
+    /// between two.
+    pub(crate) fn is_transferred(&self) -> bool {
+        self.incoming.as_ref().is_some_and(|incoming| incoming.flushed.until >= end())
+    }
+
+    /// Whether a transfer is in its engine, and no flush is on its way to either engine.
     fn may_replace_rows(&self) -> bool {
-        let is_whole = |incoming: &Incoming| incoming.flushed.until >= end() && incoming.flushed.may_end();
-        self.incoming.as_ref().is_some_and(is_whole) && self.flushed.may_end()
+        let may_end = self.incoming.as_ref().is_some_and(|incoming| incoming.flushed.may_end());
+        self.is_transferred() && may_end && self.flushed.may_end()
     }
 
     /// Makes the new generation current, if it is complete.

@@ -474,7 +474,8 @@ fn a_page_that_waits_for_batches_gives_way_to_another() {
 
 #[test]
 fn writes_hurry_no_flush_that_would_keep_a_whole_transfer_from_becoming_current() {
-    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let mut old = Node::new(1);
+    let mut new = Node::with(CoreConfig { flush_rows: 1, ..config(2, Durability::Fsync) });
     write(&mut old, 0, 5);
     let page = new.page(&mut old, 1 << 20);
     new.transfer(Request::Peer(Ask::TakePage(page))).unwrap();
