@@ -55,6 +55,8 @@ pub struct Config {
     pub join_patience_ms: u64,
     /// To how many peers that listen a batch is pushed at most. None: max(3, ceil(log2 N) + 1) for N members.
     pub fanout: Option<usize>,
+    /// Whether writers are to hear of a peer that lags.
+    pub flow_control: bool,
 }
 
 impl Default for Config {
@@ -74,6 +76,7 @@ impl Default for Config {
             transfer_patience_ms: 60_000,
             join_patience_ms: 10_000,
             fanout: None,
+            flow_control: true,
         }
     }
 }

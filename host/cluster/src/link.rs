@@ -52,6 +52,8 @@ pub(crate) struct Link {
     pub(crate) backlog: u64,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
+    /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
+    pub(crate) lags_until: Millis,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -135,6 +137,7 @@ impl Link {
             no_state_until: Millis(0),
             backlog: 0,
             dropped: false,
+            lags_until: Millis(0),
             ingesting: 0,
             serving: Serving::default(),
         }

@@ -83,6 +83,7 @@ impl Cluster {
         let mending = state.backlog > self.config.backlog_bytes / 8 || state.serving.has_more();
         state.dropped = state.backlog > self.config.backlog_bytes || (state.dropped && mending);
         if state.dropped {
+            state.lags_until = self.now.plus(self.config.sync_interval_ms);
             let batches = batches.len() as u64;
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }

@@ -2,17 +2,35 @@
 
 use super::Cluster;
 use crate::event::{Effect, LinkId, Report};
-use crate::link::Wanted;
+use crate::link::{Link, Wanted};
 use bytes::Bytes;
-use numax_crdt::{LogPage, PageRequest, Read};
+use numax_crdt::{LogPage, NodeId, PageRequest, Read};
+use numax_swim::State;
 use numax_wire::{Answer, End, Vectors};
 use rand::seq::SliceRandom;
 
 impl Cluster {
+    /// A peer that is alive, and takes batches more slowly than they come. None without [`flow_control`](crate::Config::flow_control).
+    #[must_use]
+    pub fn lagging_peer(&self) -> Option<NodeId> {
+        let lags = |link: &&Link| {
+            let is_full = link.backlog > self.config.backlog_bytes / 4;
+            // Pushes come before pages, and would keep the link as full as it is.
+            let page_waits = link.serving.sending.is_some();
+            is_full || page_waits || link.lags_until > self.now
+        };
+        let is_alive = |peer: &NodeId| self.swim.member(*peer).is_none_or(|it| it.state() == State::Alive);
+        let links = self.links.values().filter(|_| self.config.flow_control);
+        links.filter(lags).map(|link| link.peer).find(is_alive)
+    }
+
     /// A peer asks for a page.
     pub(super) fn asked(&mut self, link: LinkId, id: u64, wanted: Wanted, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link).filter(|link| link.serving.last < id) else { return };
         state.serving.last = id;
+        if matches!(wanted, Wanted::Log(None)) {
+            state.lags_until = self.now.plus(self.config.sync_interval_ms);
+        }
         state.serving.waiting = Some((id, wanted));
         self.serve(link, fx);
     }
@@ -60,6 +78,9 @@ impl Cluster {
         };
         if let Some(state) = self.links.get_mut(&link) {
             state.serving.cursor = next;
+            if next.is_none() {
+                state.lags_until = self.now;
+            }
             if batches.is_empty() && end == End::More {
                 // A long stretch of log that the peer has. It waits for batches, so read on.
                 state.serving.waiting.get_or_insert((id, Wanted::Log(None)));

@@ -118,6 +118,7 @@ fn a_large_answer_goes_as_the_transport_has_room() {
     let mut pieces = sent(&node.carry_out(read).unwrap()).len();
     assert_eq!(pieces, 3);
     assert_eq!(node.step(Event::Backlog(vec![(LinkId(2), 2_001)])), []);
+    assert!(node.core.lagging_peer().is_some(), "or writers would keep the link as full as it is");
     while pieces < 10 {
         let more = node.step(Event::Backlog(vec![(LinkId(2), 0)]));
         assert!((1..=3).contains(&more.len()));
@@ -223,5 +224,28 @@ fn an_answer_nobody_asked_for_ends_the_link() {
         node.ready(2, 2, &[]);
         let effects = node.frame(2, page(id, vec![], End::Done));
         assert!(matches!(closed(&effects), Some(WireError::Malformed { .. })), "{effects:?}");
+    }
+}
+
+#[test]
+fn a_peer_lags_while_it_reads_on_or_much_waits_for_its_link() {
+    let mut node = small_pages();
+    node.ready(2, 2, &[]);
+    let pull = |node: &mut Node, id, from| {
+        let effects = node.frame(2, Message::Pull { id, from });
+        let (_, end) = served(node, effects);
+        (end, node.core.lagging_peer().is_some())
+    };
+    assert_eq!(pull(&mut node, 1, Some(vector(&[(1, 1)]))), (End::More, false), "one page mends a loss");
+    assert_eq!(pull(&mut node, 2, None), (End::More, true));
+    assert_eq!(pull(&mut node, 3, None), (End::Done, false));
+    pull(&mut node, 4, Some(vector(&[(1, 1)])));
+    assert_eq!(pull(&mut node, 5, None), (End::More, true));
+    node.pass(1_000);
+    node.step(Event::Timer);
+    assert_eq!(node.core.lagging_peer(), None, "it has got the rest elsewhere");
+    for (bytes, lags) in [(3 << 20, true), (1 << 20, false)] {
+        node.step(Event::Backlog(vec![(LinkId(2), bytes)]));
+        assert_eq!(node.core.lagging_peer().is_some(), lags);
     }
 }

@@ -79,6 +79,7 @@ fn a_long_queue_drops_pushes_in_both_directions() {
     node.step(Event::Backlog(vec![(LinkId(2), 99)]));
     assert_eq!(node.apply(&[batch(1, 2, 5)]), [dropped()], "the line is left to what fills the gap");
     node.step(Event::Backlog(vec![(LinkId(2), 0)]));
+    assert!(node.core.lagging_peer().is_some(), "what is dropped fills no link");
     assert_eq!(pushed_to(&node.apply(&[batch(1, 3, 5)])), [2]);
 
     // One may always be under way, however large; a second one waits for the first.
