@@ -87,10 +87,14 @@ fn number(value: &Value) -> u64 {
 /// Adds what came in to this node's own field. It removes just what it has read: requests go on meanwhile.
 fn add_up() -> Result {
     let own = format!("2026-12-17T08/{}", info::node()?);
-    for entry in local::entries(Range { prefix: "in:".into(), ..Range::default() }) {
+    for (entry, count) in local::entries(Range { prefix: "in:".into(), ..Range::default() }).zip(1..) {
         let (key, value) = entry?;
         HOURS.set(&own, (number(&HOURS.get(&own)?.unwrap_or_default()) + number(&value)).to_string())?;
         local::remove(key)?;
+        // A burst may be more than one turn takes.
+        if count % 1000 == 0 {
+            numax::turn::commit();
+        }
     }
     Ok(())
 }
