@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Client sends requests to servers that may be silent for so long; 0 is 30 s. Redirects are not followed.
+// Client sends requests that may take so long, their whole answers included. With 0 they end only when a server is silent for 30 s.
+// Redirects are not followed.
 func Client(timeout time.Duration) *http.Client {
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &http.Client{Transport: transport{timeout}, CheckRedirect: stay}

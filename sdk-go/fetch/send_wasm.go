@@ -95,12 +95,26 @@ func receive(request *http.Request, in *wasi.IncomingResponse) *http.Response {
 	defer fields.Drop()
 	response := &http.Response{
 		Status: fmt.Sprint(status, " ", http.StatusText(status)), StatusCode: status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: http.Header{}, ContentLength: -1, Body: bodies.NewReader(in.Consume()), Request: request,
+		Header: http.Header{}, ContentLength: -1, Body: answerBody{bodies.NewReader(in.Consume()), request.URL.Host}, Request: request,
 	}
 	for _, field := range fields.Entries() {
 		response.Header.Add(field.F0, string(field.F1))
 	}
 	return response
+}
+
+// answerBody fails as its request would.
+type answerBody struct {
+	io.ReadCloser
+	host string
+}
+
+func (b answerBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil && err != io.EOF {
+		err = &call.Error{Kind: call.ErrUnavailable, Detail: b.host + ": the answer broke off: " + err.Error()}
+	}
+	return n, err
 }
 
 func failed(origin string, code uint8) error {

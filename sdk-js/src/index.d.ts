@@ -320,7 +320,7 @@ export const passwords: {
 
 /**
  * Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer. Redirects are
- * not followed. The server may be silent for `timeout` milliseconds, by default 30,000. Errors are `denied`, `invalid` and
+ * not followed. It may take `timeout` milliseconds, by default 30,000. Errors are `denied`, `invalid` and
  * `unavailable`. Nothing else runs meanwhile: for streams, and requests side by side, there is the global `fetch`. Tests use that.
  */
 export function fetch(url: string | URL | Request, init?: RequestInit & { timeout?: number }): Promise<Response>;

@@ -124,7 +124,7 @@ class Response:
 
 def fetch(url: str, method: str = "GET", headers: Mapping[str, str] | None = None, body: Data = b"", timeout: float = 30) -> Response:
     """Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer, with
-    the names of its headers in lower case. Redirects are not followed. The server may be silent for `timeout` seconds. Raises
+    the names of its headers in lower case. Redirects are not followed. It may take `timeout` seconds. Raises
     `Denied`, `Invalid` or `Unavailable`."""
     if not 0 < timeout < 2**31:
         raise Invalid(f"a timeout of {timeout} s")

@@ -96,6 +96,9 @@ pub struct ModuleFacts {
     pub since_ms: u64,
     /// Why it failed last.
     pub trouble: Option<String>,
+    /// Only in the answer to a reload: that its project's policy has edits which do not count yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     /// How often it was started again.
     pub restarts: u64,
     /// How often another version took its place.

@@ -196,7 +196,9 @@ impl RuntimeControl for Modules {
         })?;
         let status = self.status(&module);
         let status = status.ok_or_else(|| problem(ModuleError::Stopped { name: module.clone() }))?;
-        Ok(facts(module, &status))
+        let config = status.config.clone();
+        let warning = tokio::task::spawn_blocking(move || config?.policy_warning()).await.unwrap_or_default();
+        Ok(ModuleFacts { warning, ..facts(module, &status) })
     }
 }
 
@@ -243,6 +245,7 @@ fn facts(name: String, status: &Status) -> ModuleFacts {
         state: status.state.name(),
         since_ms: ms(status.since),
         trouble: status.trouble.clone(),
+        warning: None,
         restarts: status.restarts,
         reloads: status.reloads,
         routes: routes.into_iter().flatten().map(ToString::to_string).collect(),

@@ -1,6 +1,7 @@
 //! What lifts a denial: the very line to add.
 
 use crate::capability::{Capability, Subject};
+use crate::network::{Endpoint, Host, Outbound, is_metadata};
 use crate::text::quote;
 
 /// What a denial says instead of a line, if every line would grant more than was denied.
@@ -36,4 +37,15 @@ pub fn exact_line(capability: Capability, subject: Subject<'_>) -> Option<String
         _ => name.contains('*'),
     };
     (!unfit).then(|| line(capability, &name))
+}
+
+/// Whether what a guest has called is the metadata service of a cloud.
+#[must_use]
+pub fn is_metadata_service(capability: Capability, subject: &str) -> bool {
+    let host = match capability {
+        Capability::Outbound => Outbound::parse(subject).map(|origin| origin.host),
+        Capability::Tcp | Capability::Udp => Endpoint::parse(subject).map(|endpoint| endpoint.host),
+        _ => return false,
+    };
+    matches!(host, Ok(Host::Address(address)) if is_metadata(address))
 }

@@ -16,35 +16,42 @@ const fn v6([first, second, last]: [u16; 3], prefix: u8) -> IpNet {
     IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, last), prefix))
 }
 
-/// What is not the public internet: IANA's special-purpose registries, and the metadata services of clouds. Those stand
-/// here even where a wider range has them, so that a grant of that range leaves them out.
-const SPECIAL: &[IpNet] = &[
-    v4([0, 0, 0, 0], 8),             // this network
-    v4([10, 0, 0, 0], 8),            // private
-    v4([100, 64, 0, 0], 10),         // carrier-grade NAT
-    v4([100, 100, 100, 200], 32),    // metadata
-    v4([127, 0, 0, 0], 8),           // loopback
-    v4([168, 63, 129, 16], 32),      // metadata
-    v4([169, 254, 0, 0], 16),        // link-local
-    v4([169, 254, 169, 254], 32),    // metadata
-    v4([172, 16, 0, 0], 12),         // private
-    v4([192, 0, 0, 0], 24),          // protocol assignments
-    v4([192, 0, 2, 0], 24),          // documentation
-    v4([192, 88, 99, 0], 24),        // 6to4 relays
-    v4([192, 168, 0, 0], 16),        // private
-    v4([198, 18, 0, 0], 15),         // benchmarks
-    v4([198, 51, 100, 0], 24),       // documentation
-    v4([203, 0, 113, 0], 24),        // documentation
-    v4([224, 0, 0, 0], 3),           // multicast, reserved, broadcast
-    v6([0, 0, 0], 3),                // loopback, IPv4-compatible, local NAT64
-    v6([0x2001, 0, 0], 23),          // protocol assignments, Teredo
-    v6([0x2001, 0xdb8, 0], 32),      // documentation
-    v6([0x2002, 0, 0], 16),          // 6to4
-    v6([0x3fff, 0, 0], 20),          // documentation
-    v6([0x4000, 0, 0], 2),           // reserved
-    v6([0x8000, 0, 0], 1),           // unique local, link-local, multicast
-    v6([0xfd00, 0xec2, 0x254], 128), // metadata
+/// The metadata services of clouds. They are special even where a wider range has them, so that a grant of that range leaves them out.
+const METADATA: &[IpNet] = &[
+    v4([100, 100, 100, 200], 32),
+    v4([168, 63, 129, 16], 32),
+    v4([169, 254, 169, 254], 32),
+    v6([0xfd00, 0xec2, 0x254], 128),
 ];
+
+/// What else is not the public internet: IANA's special-purpose registries.
+const SPECIAL: &[IpNet] = &[
+    v4([0, 0, 0, 0], 8),        // this network
+    v4([10, 0, 0, 0], 8),       // private
+    v4([100, 64, 0, 0], 10),    // carrier-grade NAT
+    v4([127, 0, 0, 0], 8),      // loopback
+    v4([169, 254, 0, 0], 16),   // link-local
+    v4([172, 16, 0, 0], 12),    // private
+    v4([192, 0, 0, 0], 24),     // protocol assignments
+    v4([192, 0, 2, 0], 24),     // documentation
+    v4([192, 88, 99, 0], 24),   // 6to4 relays
+    v4([192, 168, 0, 0], 16),   // private
+    v4([198, 18, 0, 0], 15),    // benchmarks
+    v4([198, 51, 100, 0], 24),  // documentation
+    v4([203, 0, 113, 0], 24),   // documentation
+    v4([224, 0, 0, 0], 3),      // multicast, reserved, broadcast
+    v6([0, 0, 0], 3),           // loopback, IPv4-compatible, local NAT64
+    v6([0x2001, 0, 0], 23),     // protocol assignments, Teredo
+    v6([0x2001, 0xdb8, 0], 32), // documentation
+    v6([0x2002, 0, 0], 16),     // 6to4
+    v6([0x3fff, 0, 0], 20),     // documentation
+    v6([0x4000, 0, 0], 2),      // reserved
+    v6([0x8000, 0, 0], 1),      // unique local, link-local, multicast
+];
+
+pub(crate) fn is_metadata(address: IpAddr) -> bool {
+    METADATA.contains(&destination(address).into())
+}
 
 /// Where packets for an address end up: the IPv4 address inside of one that is IPv4-mapped or of NAT64.
 fn destination(address: IpAddr) -> IpAddr {
@@ -62,7 +69,7 @@ fn destination(address: IpAddr) -> IpAddr {
 #[must_use]
 pub fn is_public(address: IpAddr) -> bool {
     let address = destination(address);
-    !SPECIAL.iter().any(|special| special.contains(&address))
+    !SPECIAL.iter().chain(METADATA).any(|special| special.contains(&address))
 }
 
 /// One host or many.
@@ -117,11 +124,11 @@ impl Host {
             (Self::Address(own), Self::Address(address)) => destination(*own) == destination(*address),
             (Self::Range(range), Self::Address(address)) => {
                 let address = destination(*address);
-                let mut around = SPECIAL.iter().filter(|special| special.contains(&address));
+                let mut around = SPECIAL.iter().chain(METADATA).filter(|special| special.contains(&address));
                 range.contains(&address) && around.all(|special| special.contains(range))
             }
             (Self::Range(own), Self::Range(range)) => {
-                let mut around = SPECIAL.iter().filter(|special| special.contains(range));
+                let mut around = SPECIAL.iter().chain(METADATA).filter(|special| special.contains(range));
                 own.contains(range) && around.all(|special| special.contains(own))
             }
             _ => false,

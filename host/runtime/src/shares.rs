@@ -1,6 +1,7 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
 use crate::error::RunError;
+use crate::fair::ClientId;
 use crate::grant::{ModuleGrant, Quota};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -22,6 +23,9 @@ pub(crate) fn largest_share(total: u64) -> u64 {
 
 /// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
 pub(crate) const BUFFERS: u64 = 256 << 10;
+
+/// For so many sockets and files that a client has, it leaves one to the module's other clients.
+const OPEN_FOR_SPARE: u64 = 8;
 
 /// One thing that there is a limited number of.
 #[derive(Debug)]
@@ -104,14 +108,9 @@ impl Shares {
         }
     }
 
-    /// Bytes of memory that all instances may have together.
-    pub(crate) fn memory(&self) -> u64 {
-        self.memory.total
-    }
-
-    /// The error of a call for which there is none of that.
+    /// The error of a call for which there is no memory.
     pub(crate) fn used_up(&self) -> RunError {
-        RunError::Busy(format!("{} MiB of guests' memory", self.memory() >> 20))
+        RunError::Busy(format!("{} MiB of guests' memory", self.memory.total >> 20))
     }
 
     /// How many instances there are.
@@ -210,17 +209,43 @@ impl Shares {
     }
 
     /// Room for a socket or a file for which the host holds so many bytes beside its buffers, unless the node or the module
-    /// has too many.
-    pub(crate) fn open(self: &Arc<Self>, grant: &Arc<ModuleGrant>, bytes: u64) -> Option<Open> {
-        if self.open.take(&grant.held().open, 1) {
+    /// has too many, or the client so many of the module's that too few would be left to others.
+    pub(crate) fn open(
+        self: &Arc<Self>,
+        grant: &Arc<ModuleGrant>,
+        client: ClientId,
+        bytes: u64,
+    ) -> Option<Open> {
+        let of_client = grant.held().open_of.get(client, || ());
+        let spare = (Arc::strong_count(&of_client) as u64 - 1) / OPEN_FOR_SPARE;
+        if self.make_spare(grant, spare) && self.open.take(&grant.held().open, 1) {
             let bytes = bytes.saturating_add(BUFFERS);
             if self.take_memory(grant, bytes) {
-                return Some(Open { shares: self.clone(), grant: grant.clone(), bytes });
+                return Some(Open {
+                    shares: self.clone(),
+                    grant: grant.clone(),
+                    bytes,
+                    _of_client: of_client,
+                });
             }
             self.open.give_back(&grant.held().open, 1);
         }
         grant.exceeded(Quota::Open);
         None
+    }
+
+    /// Ends idle instances until a module has room for so many sockets or files after the next. False if that is not enough.
+    fn make_spare(&self, grant: &ModuleGrant, spare: u64) -> bool {
+        let has = |held: &AtomicU64| held.load(Ordering::Relaxed);
+        if !self.open.has_room(has(&grant.held().open), spare + 1) {
+            return false;
+        }
+        while spare > 0 && !self.memory.has_room(has(&grant.held().memory), (spare + 1) * BUFFERS) {
+            if !self.let_one_go(grant) {
+                return false;
+            }
+        }
+        true
     }
 
     fn take(
@@ -303,6 +328,7 @@ pub(crate) struct Open {
     shares: Arc<Shares>,
     grant: Arc<ModuleGrant>,
     bytes: u64,
+    _of_client: Arc<()>,
 }
 
 impl Drop for Open {
@@ -369,5 +395,18 @@ mod tests {
         let _places: Vec<_> = (0..75).map(|_| shares.place(&grant)).collect();
         assert!(shares.take_memory(&grant, 750));
         assert!(shares.has_headroom_beside(&grant, 0, 4) && !shares.has_headroom_beside(&grant, 0, 16));
+    }
+
+    #[test]
+    fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
+        for shares in [Shares::new(1, 1 << 40, 1000), Shares::new(1, 1000 * BUFFERS, 1 << 20)] {
+            let shares = Arc::new(shares);
+            let grant =
+                Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+            let fill =
+                |client| Vec::from_iter(std::iter::from_fn(|| shares.open(&grant, ClientId(client), 0)));
+            let (first, second) = (fill(1), fill(2));
+            assert_eq!((first.len(), second.len()), (712, 79));
+        }
     }
 }

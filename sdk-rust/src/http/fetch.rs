@@ -45,7 +45,7 @@ impl Fetch {
         Self { body: body.into_value(), ..self }
     }
 
-    /// How long the server may be silent, instead of 30 s.
+    /// How long it may take, its whole answer included, instead of 30 s.
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }

@@ -25,7 +25,7 @@ pub(super) fn send(request: Request<Vec<u8>>, timeout: Duration) -> Result<Respo
         raw::ErrorCode::DestinationIpProhibited => {
             Error::Denied(format!("the address of {origin}; see the node's log"))
         }
-        code => failed(&code),
+        code => failed(&reason(&code)),
     })?;
     let mut response = Response::builder().status(answer.status());
     for (name, value) in answer.headers().entries() {
@@ -35,6 +35,22 @@ pub(super) fn send(request: Request<Vec<u8>>, timeout: Duration) -> Result<Respo
     let mut bytes = Vec::new();
     body.read_to_end(&mut bytes).map_err(|e| failed(&e))?;
     response.body(Value(bytes)).map_err(|e| failed(&e))
+}
+
+fn reason(code: &raw::ErrorCode) -> String {
+    use raw::ErrorCode as Code;
+    String::from(match code {
+        Code::DnsTimeout => "looking up its name took too long",
+        Code::DnsError(_) => "its name has no address",
+        Code::DestinationIpUnroutable => "there is no route to it",
+        Code::ConnectionRefused => "the connection was refused",
+        Code::ConnectionTimeout => "connecting took too long",
+        Code::ConnectionLimitReached => "the module has too many connections",
+        Code::TlsProtocolError => "the TLS handshake failed",
+        Code::TlsCertificateError => "its certificate is not trusted",
+        Code::HttpResponseTimeout => "its answer took too long",
+        other => return other.to_string(),
+    })
 }
 
 /// Sends the head; gives the body that is to be written, and the answer that is to come.

@@ -7,11 +7,13 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::time::Duration;
 
 /// Bytes of a body: more than the host takes or gives at once.
 const LENGTH: usize = 300_000;
 
-/// Answers a request that is as the guests should send it, with its body. To any other it says nothing.
+/// Answers a request that is as the guests should send it, with its body, and one for `/drip` without end. To any other it
+/// says nothing.
 fn answer(mut stream: &TcpStream) -> io::Result<u64> {
     let (mut reader, mut head) = (BufReader::new(stream), String::new());
     while reader.read_line(&mut head)? > 2 {}
@@ -21,10 +23,18 @@ fn answer(mut stream: &TcpStream) -> io::Result<u64> {
         write!(stream, "HTTP/1.1 201 Created\r\nx-answered: yes\r\ncontent-length: {LENGTH}\r\n\r\n")?;
         stream.write_all(&body)?;
     }
+    if head.starts_with("PUT /drip ") {
+        reader.read_exact(&mut vec![0; LENGTH])?;
+        stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
+        loop {
+            stream.write_all(b"x")?;
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
     io::copy(&mut reader, &mut io::sink())
 }
 
-/// An answer, a denial, a server that is silent, and what is no request.
+/// An answer, a denial, a server that is silent, one that never ends, and what is no request.
 pub fn every_language(bench: &Bench) -> Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let origin = format!("http://{}", listener.local_addr()?);
@@ -46,6 +56,7 @@ pub fn every_language(bench: &Bench) -> Result<()> {
             ("fetch", echo.as_str(), "60000", echoed.as_str()),
             ("fetch", "https://example.com", "60000", r#""network.outbound = [\"https://example.com\"]""#),
             ("fetch", &origin, "20", "\"unavailable\""),
+            ("fetch", &format!("{origin}/drip"), "500", "\"unavailable\""),
             ("fetch", "ftp://example.com/", "60000", "\"invalid\""),
         ];
         let global =

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use numax_node::config::ModuleConfig;
 use numax_policy::{Handler, Policy, PolicyError};
 use numax_runtime::{Artifact, LoadError, ModuleOptions};
 use serde_json::json;
@@ -10,6 +11,9 @@ use super::{print, print_json};
 use crate::exit::Failure;
 
 pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
+    if let Some(warning) = ModuleConfig::file(module).policy_warning() {
+        eprintln!("warning: {warning}");
+    }
     let policy = match Policy::load_beside(module) {
         Err(missing @ PolicyError::Missing { .. }) => {
             eprintln!("warning: {missing}");

@@ -58,6 +58,11 @@ pub(crate) fn reload(args: &ReloadArgs) -> Result<(), Failure> {
             let text = format!("{} did not reload {module}: {error}{unasked}", datastore.display());
             Failure::new(code(&error), text)
         })?;
+        if let Some(warning) =
+            serde_json::from_str::<serde_json::Value>(&facts).unwrap_or_default()["warning"].as_str()
+        {
+            eprintln!("warning: {warning}");
+        }
         match args.node.json {
             true => print(facts.trim_end()),
             false => print(&format!("{module} is reloaded on {}", datastore.display())),

@@ -68,6 +68,30 @@ fn a_running_node_says_how_it_is() {
 }
 
 #[test]
+fn who_has_edited_a_policy_that_does_not_count_yet_is_told() {
+    let project = tempfile::tempdir().unwrap();
+    let folder = &project.path().join("dist");
+    std::fs::create_dir(folder).unwrap();
+    guests(folder);
+    let (built, source) = (folder.join("web.policy.toml"), project.path().join("policy.toml"));
+    let policy = std::fs::read_to_string(&built).unwrap();
+    std::fs::write(&built, format!("{}\n{policy}", numax_policy::BUILT)).unwrap();
+    std::fs::write(&source, policy).unwrap();
+    let _node = node(folder, "d");
+    let commands: [&[&str]; 3] = [
+        &["reload", "web", "--data", "d"],
+        &["check", "web.wasm"],
+        &["policy", "sign", "web.wasm", "--data", "d"],
+    ];
+    let told = || {
+        commands.map(|args| run(folder, args).expect(0, &[]).err.contains("policy.toml was changed since"))
+    };
+    assert_eq!(told(), [false; 3]);
+    std::fs::write(&source, "version = 1\n").unwrap();
+    assert_eq!(told(), [true; 3]);
+}
+
+#[test]
 fn a_module_is_reloaded_on_one_node_after_the_other_until_one_refuses() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

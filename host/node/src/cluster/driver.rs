@@ -58,6 +58,7 @@ struct Said {
     ingest: Seldom,
     read: Seldom,
     too_large: Seldom,
+    lag: Seldom,
 }
 
 impl Driver {
@@ -104,6 +105,7 @@ impl Driver {
             if self.cluster.wake() <= self.now() {
                 self.step(Event::Timer);
             }
+            self.tell_lag();
             // Seldom: setting a timer takes a lock, and may wake another thread.
             let wake = self.wake().into();
             if timer.deadline() != wake {
@@ -143,6 +145,7 @@ impl Driver {
                 () = &mut timer => {}
             }
         };
+        self.bus.set_lagging(false);
         // What modules did last still leaves.
         self.applied(None, &mut feed);
         self.published.close();
@@ -176,6 +179,15 @@ impl Driver {
         let waiting: Vec<(LinkId, u64)> = waiting.collect();
         self.waits = waiting.iter().any(|(_, bytes)| *bytes > 0);
         self.step(Event::Backlog(waiting));
+    }
+
+    /// Tells modules whether a peer lags.
+    fn tell_lag(&mut self) {
+        let peer = self.cluster.lagging_peer();
+        self.bus.set_lagging(peer.is_some());
+        if let Some(peer) = peer.filter(|_| self.said.lag.due(Instant::now()).is_some()) {
+            tracing::info!(peer = %peer.short(), "a peer is behind; modules that write much are slowed until it has caught up (network.flow_control)");
+        }
     }
 
     /// Hands over what was applied by now, so that a busy replica costs few steps.

@@ -63,7 +63,11 @@ impl ClusterHandle {
         let began = u64::try_from(began.as_millis()).unwrap_or_default();
         let identity = Identity { node: open.node, cluster_id, name, addresses, began };
         let cluster = Cluster::new(
-            Config { fanout: config.fanout.value, ..Config::default() },
+            Config {
+                fanout: config.fanout.value,
+                flow_control: config.flow_control.value,
+                ..Config::default()
+            },
             identity,
             rand::random(),
         );

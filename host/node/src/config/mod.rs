@@ -106,6 +106,17 @@ impl ModuleConfig {
         self.policy.as_deref().map_or_else(|| Policy::load_beside(&self.path), Policy::load_regular)
     }
 
+    /// What to tell somebody who has edited its project's policy, and takes that for the one that counts. Blocking.
+    #[must_use]
+    pub fn policy_warning(&self) -> Option<String> {
+        let source = Policy::newer_source(&self.path).filter(|_| self.policy.is_none())?;
+        let source = std::fs::canonicalize(&source).unwrap_or(source);
+        Some(format!(
+            "{} was changed since the last `numax build` and counts from the next one on; `--policy` takes it now",
+            source.display()
+        ))
+    }
+
     /// What the module is called.
     #[must_use]
     pub fn name(&self) -> String {

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_policy::Policy;
 use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
 use tokio::sync::{Mutex, OnceCell};
 
@@ -117,14 +116,8 @@ pub async fn load(
     let loading = blocking(move || {
         let name = config.name();
         let (policy, policy_path) = (config.read_policy(), config.policy_path());
-        if config.policy.is_none()
-            && let Some(source) = Policy::newer_source(&config.path)
-        {
-            let source = std::fs::canonicalize(&source).unwrap_or(source);
-            tracing::warn!(
-                "{name}: {} was changed since the last `numax build` and counts from the next one on; `--policy` takes it now",
-                source.display()
-            );
+        if let Some(warning) = config.policy_warning() {
+            tracing::warn!("{name}: {warning}");
         }
         let options = ModuleOptions {
             name: name.clone(),

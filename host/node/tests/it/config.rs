@@ -14,6 +14,7 @@ const ALL: &str = r#"
 listen        = "127.0.0.1:9000"
 peers         = ["10.0.0.1:9000", "10.0.0.2:9000"]
 fanout        = 4
+flow_control  = false
 allowed_peers = []
 node_name     = "one"
 advertise = "a.example:9000"

@@ -14,6 +14,7 @@ use crate::backend::PeerView;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -47,6 +48,7 @@ struct Shared {
     outgoing: OnceLock<mpsc::Sender<Message>>,
     candidacies: Mutex<Vec<election::Mark>>,
     facts: watch::Sender<Bytes>,
+    is_lagging: AtomicBool,
 }
 
 impl Bus {
@@ -77,6 +79,16 @@ impl Bus {
             members.entry(id).and_modify(|peer| peer.rtt = rtt);
             false
         });
+    }
+
+    /// Notes whether a peer takes batches more slowly than they are written. Modules that write much are slowed then: batches travel
+    /// in one order, so those of their neighbours would arrive ever later.
+    pub fn set_lagging(&self, is_lagging: bool) {
+        self.0.is_lagging.store(is_lagging, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_lagging(&self) -> bool {
+        self.0.is_lagging.load(Ordering::Relaxed)
     }
 
     pub(crate) fn members(&self) -> watch::Receiver<Members> {

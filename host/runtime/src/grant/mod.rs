@@ -19,6 +19,7 @@ use crate::audit::AuditLog;
 use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
 use crate::fair::{ClientId, FairQueue};
+use crate::wasi::DiskShare;
 use bucket::Bucket;
 use holders::Holders;
 use locks::Locks;
@@ -55,7 +56,11 @@ const LOOKUPS: usize = 4;
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
 const LOADS: usize = 8;
 
-/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded).
+/// Calls of one module on its files at a time. Each holds a thread until the disk is done, and those serve all modules.
+const FILE_CALLS: usize = 8;
+
+/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), or [a peer
+/// lags](crate::Bus::set_lagging).
 const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
@@ -84,7 +89,9 @@ pub struct ModuleGrant {
     ops: Option<Bucket>,
     bytes: Option<Bucket>,
     storage: Option<Arc<Storage>>,
-    denied: Mutex<BTreeSet<String>>,
+    disk_share: DiskShare,
+    /// Denials and warnings that are in the log.
+    logged: Mutex<BTreeSet<String>>,
     audit: Option<Arc<AuditLog>>,
     module: Arc<Lasting>,
     /// Whose clock rates are measured on; none is the machine's.
@@ -109,6 +116,7 @@ struct Lasting {
     processors: Arc<Processors>,
     lookups: FairQueue,
     loads: FairQueue,
+    file_calls: FairQueue,
 }
 
 /// What a module has done since it was started.
@@ -151,6 +159,7 @@ impl ModuleGrant {
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             loads: FairQueue::new(LOADS),
+            file_calls: FairQueue::new(FILE_CALLS),
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
             atomics: Holders::new(processors.number()),
@@ -163,11 +172,12 @@ impl ModuleGrant {
         };
         ModuleGrant {
             storage: Storage::new(&policy, deterministic.is_some()),
+            disk_share: DiskShare::default(),
             name,
             policy,
             ops,
             bytes,
-            denied: Mutex::default(),
+            logged: Mutex::default(),
             audit: None,
             module: Arc::new(module),
             deterministic,
@@ -229,6 +239,11 @@ impl ModuleGrant {
         self.storage.as_ref()
     }
 
+    /// What its folders share of the datastore's disk.
+    pub(crate) fn disk_share(&self) -> &DiskShare {
+        &self.disk_share
+    }
+
     /// The processors, as its calls share them.
     pub(crate) fn processors(&self) -> &Arc<Processors> {
         &self.module.processors
@@ -243,19 +258,27 @@ impl ModuleGrant {
         is_crowded: impl Fn() -> bool,
     ) -> Option<OwnedSemaphorePermit> {
         let weight = u32::try_from(weight).unwrap_or(u32::MAX).clamp(LEAST_WEIGHT, COMMITTING);
-        let room = self.module.committing.acquire_many(client, weight).await;
-        if !is_crowded() {
-            return room;
+        let mut owed = bytes;
+        loop {
+            // Asked with the room in hand, or all that have waited would go through in the first moment without a crowd.
+            let room = self.module.committing.acquire_many(client, weight).await;
+            if owed == 0 || !is_crowded() {
+                return room;
+            }
+            // Without the room, or all would wait for one client's megabytes.
+            drop(room);
+            owed = self.module.crowded.wait(client, owed, &is_crowded).await;
         }
-        // Without the room, or all would wait for one client's megabytes.
-        drop(room);
-        self.module.crowded.wait(client, bytes, is_crowded).await;
-        self.module.committing.acquire_many(client, weight).await
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
     pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize) {
         self.module.messages.wait(client, bytes, || true).await;
+    }
+
+    /// The places of its calls on files.
+    pub(crate) fn file_calls(&self) -> &FairQueue {
+        &self.module.file_calls
     }
 
     /// The places of its loads of rows.
@@ -329,10 +352,16 @@ impl ModuleGrant {
             return denial::NO_LINE.to_owned();
         };
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
-        let mut seen = self.denied.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         // Nothing that can be granted has a longer name, and this one would fill memory and log.
         let grantable = subject.text().len() <= MAX_KEY;
-        if grantable && seen.len() < MAX_LOGGED_DENIALS && seen.insert(line.clone()) {
+        if !grantable || seen.len() >= MAX_LOGGED_DENIALS || !seen.insert(line.clone()) {
+            return line;
+        }
+        if denial::is_metadata_service(capability, &subject.text()) {
+            // Whoever chooses a URL can cause this line, so it is no advice.
+            tracing::warn!(module = %self.name, "denied: a cloud's metadata service, which gives out the machine's credentials, would take {line}");
+        } else {
             // `numax dev` hears of this target, and takes what stands behind the colon.
             tracing::warn!(target: "numax::denied", module = %self.name, "denied; to allow it, add under [capabilities], to the line of this name if there is one: {line}");
         }
@@ -340,17 +369,27 @@ impl ModuleGrant {
     }
 
     /// Records a denial that comes before its subject is known, or that no policy decides.
-    pub(crate) fn audit_denial(&self, capability: Capability) {
-        self.audit.iter().for_each(|log| log.record(&self.name, capability, "", false));
+    pub(crate) fn audit_denial(&self, capability: Capability, subject: &str) {
+        self.audit.iter().for_each(|log| log.record(&self.name, capability, subject, false));
     }
 
     /// Notes a denial for which no exact policy line can be named, and logs it if it is new.
     pub(crate) fn refuse(&self, what: &'static str) {
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
-        let mut seen = self.denied.lock().unwrap_or_else(PoisonError::into_inner);
-        if seen.insert(what.to_owned()) {
+        if self.is_new(what) {
             tracing::warn!(module = %self.name, "denied: the module {what}");
         }
+    }
+
+    /// Tells of what is probably a mistake of the module's, once for each version.
+    pub(crate) fn warn_once(&self, warning: &'static str) {
+        if self.is_new(warning) {
+            tracing::warn!(module = %self.name, "{warning}");
+        }
+    }
+
+    fn is_new(&self, text: &str) -> bool {
+        self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
     }
 
     /// How many commits have failed since the last line about it, if one is due.
@@ -485,6 +524,14 @@ mod tests {
                 _ = grant.room_to_commit(ClientId(1), 1, 1, || true) => {}
             }
         }
+        // The crowd is back before the gibibyte has its room.
+        let before = flooding.room_to_commit(ClientId(1), 1, 1, || false).await;
+        is_crowded.store(false, Ordering::Relaxed);
+        let moment = Duration::from_millis(100);
+        assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
+        is_crowded.store(true, Ordering::Relaxed);
+        drop(before);
+        assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
         is_crowded.store(false, Ordering::Relaxed);
         drop(waits.await);
         let mut sends = std::pin::pin!(flooding.pace_message(ClientId(0), 1 << 30));

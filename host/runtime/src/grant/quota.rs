@@ -1,5 +1,7 @@
 //! Everything that a module can have too much of, and how much of it it has.
 
+use crate::fair::ClientId;
+use crate::in_use::InUse;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -66,9 +68,11 @@ impl Quota {
                 "writes were refused: the module stores its storage_max_mb, or its share of the datastore's disk",
             ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
-            Quota::Open => Some("the module has its share of sockets and files open; see guests.max_open"),
+            Quota::Open => Some(
+                "the module has its share of sockets and files open; see guests.max_open and guests.max_memory",
+            ),
             Quota::Disk => Some(
-                "a folder's disk is nearly full, or is the datastore's and has half as much free as at the start; \
+                "a folder's disk is nearly full, or is the datastore's, of which files may take half of what would be free without them; \
                  make room, or set guests.disk_reserve",
             ),
             _ => None,
@@ -103,6 +107,8 @@ pub(crate) struct Held {
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.
     pub(crate) open: AtomicU64,
+    /// A token for each client, held by each of its sockets and files: their number is that of its holders.
+    pub(crate) open_of: InUse<ClientId, ()>,
 }
 
 /// Requests that have each ended another, and wait for its room.

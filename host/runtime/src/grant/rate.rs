@@ -6,7 +6,7 @@ use std::time::Instant;
 use tokio::sync::Mutex;
 
 /// Bytes that one client gets before the next, so that nobody waits for another's megabytes.
-const PART: u64 = 16 << 10;
+const PART: usize = 16 << 10;
 
 #[derive(Debug)]
 pub(super) struct Rate {
@@ -21,18 +21,21 @@ impl Rate {
         Rate { bucket: Bucket::new(per_second, now).into(), lines: PerKey::new(1) }
     }
 
-    /// Waits until so many bytes may pass, or the rate no longer `applies`.
-    pub(super) async fn wait(&self, client: ClientId, bytes: usize, applies: impl Fn() -> bool) {
+    /// Waits until so many bytes may pass, or the rate no longer `applies`. Returns how many have not been waited for.
+    pub(super) async fn wait(&self, client: ClientId, bytes: usize, applies: impl Fn() -> bool) -> usize {
         let _first = self.lines.acquire(client, 1).await;
-        let mut owed = bytes as u64;
-        while owed > 0 && applies() {
+        let mut owed = bytes;
+        while owed > 0 {
             let (bucket, part) = (self.bucket.lock().await, owed.min(PART));
-            while applies()
-                && let Err(wait) = bucket.take(part, Instant::now())
-            {
+            loop {
+                if !applies() {
+                    return owed;
+                }
+                let Err(wait) = bucket.take(part as u64, Instant::now()) else { break };
                 tokio::time::sleep(wait).await;
             }
             owed -= part;
         }
+        0
     }
 }

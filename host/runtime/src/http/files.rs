@@ -10,7 +10,7 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty};
-use numax_os::files::open_canonical;
+use numax_os::files::{Stamp, open_canonical};
 use percent_encoding::percent_decode_str;
 use std::fs::Metadata;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -25,6 +25,9 @@ use wasmtime_wasi_http::{Error, WasiBody};
 
 /// Bytes that are read at once. A file is open only meanwhile: many slow clients must not take all that may be open.
 const PIECE: u64 = 64 << 10;
+
+/// How often a file is looked for: a build may replace it between finding and reading.
+const LOOKS: usize = 3;
 
 /// A hidden folder whose files are meant for everybody: certificates and contacts are looked up in it.
 const WELL_KNOWN: &str = ".well-known";
@@ -42,10 +45,21 @@ pub(super) async fn answer<B>(
     let (folder, name) = (folder.to_owned(), name(request.uri().path())?);
     let (uri, headers) = (request.uri().clone(), request.headers().clone());
     let readers = rounds.clone();
-    let found =
-        rounds.read(move || Some(Found::at(&folder, &name, &uri)?.answer(&headers, bodiless, readers)));
+    let look = move || {
+        let mut looks = 1;
+        loop {
+            match Found::at(&folder, &name, &uri)?.answer(&headers, bodiless, readers.clone()) {
+                Ok(response) => return Some(response),
+                Err(_) if looks < LOOKS => looks += 1,
+                Err(error) => {
+                    tracing::warn!(%error, file = %folder.join(name).display(), "a file cannot be served");
+                    return Some(plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read"));
+                }
+            }
+        }
+    };
     // An error would mean that reading panicked, or that the server ends.
-    found.await.ok().flatten()
+    rounds.read(look).await.ok().flatten()
 }
 
 /// The file's name within the folder. One that leads elsewhere, or is hidden, is none.
@@ -86,13 +100,18 @@ impl Found {
         HeaderValue::try_from(format!("{}/{query}", uri.path())).ok().map(Found::Folder)
     }
 
-    fn answer(self, headers: &HeaderMap, bodiless: bool, rounds: Arc<Rounds>) -> Response<WasiBody> {
+    fn answer(
+        self,
+        headers: &HeaderMap,
+        bodiless: bool,
+        rounds: Arc<Rounds>,
+    ) -> io::Result<Response<WasiBody>> {
         match self {
             Found::File(file) => file.answer(headers, bodiless, rounds),
             Found::Folder(path) => {
                 let mut response = empty(StatusCode::TEMPORARY_REDIRECT);
                 response.headers_mut().insert(header::LOCATION, path);
-                response
+                Ok(response)
             }
         }
     }
@@ -110,6 +129,8 @@ struct Stored {
     path: PathBuf,
     length: u64,
     modified: Option<SystemTime>,
+    /// Some builds give all files one time.
+    stamp: Stamp,
 }
 
 impl Stored {
@@ -117,7 +138,7 @@ impl Stored {
     fn at(folder: &Path, path: PathBuf) -> Option<Stored> {
         let about = std::fs::metadata(&path).ok().filter(Metadata::is_file)?;
         let (length, modified) = (about.len(), about.modified().ok());
-        path.starts_with(folder).then_some(Stored { path, length, modified })
+        path.starts_with(folder).then_some(Stored { path, length, modified, stamp: Stamp::of(&about) })
     }
 
     /// Names this version of the file.
@@ -126,7 +147,12 @@ impl Stored {
         format!("\"{:x}-{:x}\"", since.as_nanos(), self.length)
     }
 
-    fn answer(self, headers: &HeaderMap, bodiless: bool, rounds: Arc<Rounds>) -> Response<WasiBody> {
+    fn answer(
+        self,
+        headers: &HeaderMap,
+        bodiless: bool,
+        rounds: Arc<Rounds>,
+    ) -> io::Result<Response<WasiBody>> {
         let (tag, length) = (self.tag(), self.length);
         let said = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let known = |tags: &str| tags.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
@@ -136,15 +162,7 @@ impl Stored {
             } else {
                 // Of another version no part would fit to what the client has.
                 let part = said(header::RANGE).filter(|_| said(header::IF_RANGE).is_none_or(|of| of == tag));
-                let (path, part) =
-                    (self.path.clone(), part.map_or(Part::Whole, |part| Part::parse(part, length)));
-                match self.part(part, bodiless, rounds) {
-                    Ok(response) => response,
-                    Err(error) => {
-                        tracing::warn!(%error, file = %path.display(), "a file cannot be served");
-                        return plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read");
-                    }
-                }
+                self.part(part.map_or(Part::Whole, |part| Part::parse(part, length)), bodiless, rounds)?
             };
         let headers = response.headers_mut();
         let mut say =
@@ -154,7 +172,7 @@ impl Stored {
         let _ = say(header::ACCEPT_RANGES, "bytes");
         // A browser keeps it, and asks whether it is still the same: a new version is there at once.
         let _ = say(header::CACHE_CONTROL, "no-cache");
-        response
+        Ok(response)
     }
 
     fn part(self, part: Part, bodiless: bool, rounds: Arc<Rounds>) -> io::Result<Response<WasiBody>> {
@@ -186,8 +204,7 @@ impl Stored {
     /// The first piece of these bytes.
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {
         let mut file = open_canonical(&self.path)?;
-        let about = file.metadata()?;
-        if (about.len(), about.modified().ok()) != (self.length, self.modified) {
+        if Stamp::of(&file.metadata()?) != self.stamp {
             return Err(io::Error::other("it has changed while it was sent"));
         }
         file.seek(SeekFrom::Start(bytes.start))?;

@@ -5,7 +5,7 @@ use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
 use crate::module::Module;
-use crate::runtime::{Runtime, Slot, begin_call, classify};
+use crate::runtime::{FRAME, Runtime, Slot, begin_call, classify};
 use crate::shares::IdlePool;
 use crate::turn::{Gate, Tag};
 use crate::wasi::Stdio;
@@ -31,6 +31,9 @@ const RETRIES: usize = 3;
 
 /// Instances whose memory a client with many requests leaves free.
 const SPARE: u64 = 16;
+
+/// Bytes of a guest's standard error that stand beside its trap.
+const LAST_WORDS: usize = 512;
 
 /// What a guest hands over as its response, with the number of the batch before it.
 pub(super) struct Head {
@@ -108,6 +111,9 @@ impl Site {
             RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
                 RunError::Unavailable(format!("storage failed, and then the guest trapped: {trap}"))
             }
+            RunError::Trap(trap) => {
+                RunError::Trap(with_last_words(trap, &idle.slot.store.data().errors.take_said()))
+            }
             e => e,
         });
         drop(has_guest);
@@ -162,7 +168,7 @@ impl Site {
             tokio::time::sleep(RETRY).await;
         }
         // A guest that has begun cannot wait for memory. A client with many requests leaves it to those of others.
-        let spare = if asker.is_some_and(Asker::has_many_requests) { SPARE } else { 0 };
+        let spare = if asker.is_some_and(|asker| asker.has_many_requests(grant)) { SPARE } else { 0 };
         while let Some(asker) = asker.filter(|_| !shares.has_headroom_beside(grant, 0, spare)) {
             match asker.make_room(grant, true).await {
                 true => {}
@@ -213,6 +219,15 @@ impl IdlePool for Site {
         let longest = self.idle().pop_front();
         longest.is_some()
     }
+}
+
+/// A trap with what its guest has written to its standard error: a panic of Rust says nothing else.
+fn with_last_words(mut trap: String, said: &str) -> String {
+    let said = said[said.floor_char_boundary(said.len().saturating_sub(LAST_WORDS))..].trim();
+    if !said.is_empty() {
+        trap.insert_str(trap.find(FRAME).unwrap_or(trap.len()), &format!(", after it said {said:?}"));
+    }
+    trap
 }
 
 async fn call(

@@ -59,7 +59,7 @@ pub(crate) struct Outputs {
     open: BTreeMap<u32, Open>,
 }
 
-/// Where a stream without a gate leads.
+/// Where a stream without a gate leads, or comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direct {
     Socket,

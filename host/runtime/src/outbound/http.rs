@@ -5,13 +5,13 @@ use crate::grant::Cost;
 use crate::turn::Gate;
 use crate::wasi::heads::HEADERS;
 use bytes::Bytes;
+use http::header::{CONNECTION, HeaderValue};
 use http::{Request, Response, Uri};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use numax_os::ports::Protocol;
 use numax_policy::Capability;
 use numax_policy::network::{Host, Outbound, is_public};
 use std::io::ErrorKind;
@@ -43,6 +43,8 @@ pub(crate) fn send(
     // At once, so that requests which wait are counted too, and refused ones hold nothing.
     let admitted = origin(&network, request.uri()).and_then(|origin| {
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        // Whoever closes first cannot use that pair of ports for a minute, and a machine has few for its calls of one server.
+        request.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         Ok((origin, request, network.room().ok_or(Error::ConnectionLimitReached)?))
     });
     async move {
@@ -50,6 +52,7 @@ pub(crate) fn send(
             return Err(Error::InternalError(Some("the log failed".to_owned())));
         }
         let (origin, request, room) = admitted?;
+        let deadline = total(&options).and_then(|total| Instant::now().checked_add(total));
         let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
         let addresses =
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
@@ -65,15 +68,31 @@ pub(crate) fn send(
         // Errors of the connection show in the answer or in its body.
         let connection = network.grant.processors().clone().beside(network.cpu.client(), connection);
         let connection = AbortOnDropHandle::new(tokio::spawn(connection));
-        let answer = timeout(options.first_byte_timeout.unwrap_or(SILENCE), sender.send_request(request));
+        let answer = timeout(within(deadline, options.first_byte_timeout), sender.send_request(request));
         let answer = answer.await.map_err(|_| Error::HttpResponseTimeout)??;
-        let limit = options.between_bytes_timeout.unwrap_or(SILENCE);
+        let silence = options.between_bytes_timeout;
         let held = async move {
             let _held = (connection, room);
             std::future::pending().await
         };
-        Ok((answer.map(|body| Timed { body, limit, end: None }.boxed_unsync()), Box::new(held) as _))
+        Ok((
+            answer.map(|body| Timed { body, silence, deadline, end: None }.boxed_unsync()),
+            Box::new(held) as _,
+        ))
     }
+}
+
+/// The time for the whole of a request, if its guest has given one time for all three of its parts. wasi:http has no other way to say
+/// it, a guest may have no clock, and a server that sends a byte now and then would hold it for ever.
+fn total(options: &RequestOptions) -> Option<Duration> {
+    let time = options.connect_timeout;
+    time.filter(|_| options.first_byte_timeout == time && options.between_bytes_timeout == time)
+}
+
+/// How long a server may be silent from now on.
+fn within(deadline: Option<Instant>, silence: Option<Duration>) -> Duration {
+    let left = deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+    silence.unwrap_or(SILENCE).min(left)
 }
 
 /// The origin of a request, if the policy grants it.
@@ -82,6 +101,11 @@ fn origin(network: &Network, uri: &Uri) -> Result<Outbound, Error> {
     let origin = Outbound::parse(&format!("{scheme}://{authority}")).ok();
     let origin = origin.filter(|origin| matches!(origin.host, Host::Name(_) | Host::Address(_)));
     let origin = origin.ok_or(Error::HttpRequestUriInvalid)?;
+    // Before the policy, which would name a line that does not help.
+    if matches!(origin.host, Host::Address(ip) if network.is_own(Capability::Outbound, (ip, origin.port).into()))
+    {
+        return Err(Error::DestinationIpProhibited);
+    }
     match network.grant.authorise(Capability::Outbound, &origin.to_string(), Cost::Free).is_ok()
         && network.exists()
     {
@@ -92,22 +116,25 @@ fn origin(network: &Network, uri: &Uri) -> Result<Outbound, Error> {
 
 /// Those addresses of a granted origin to which the module may connect.
 async fn addresses(network: &Network, origin: &Outbound) -> Result<Vec<SocketAddr>, Error> {
-    let found = match &origin.host {
+    let mut found = match &origin.host {
         Host::Address(address) => vec![*address],
         name => network.resolve(name.to_string()).await.unwrap_or_default(),
     };
-    let first = *found.first().ok_or(Error::DnsError { rcode: None, info_code: None })?;
+    if found.is_empty() {
+        return Err(Error::DnsError { rcode: None, info_code: None });
+    }
+    found.retain(|ip| !network.is_own(Capability::Outbound, (*ip, origin.port).into()));
+    let first = *found.first().ok_or(Error::DestinationIpProhibited)?;
     let subject = |address: IpAddr| Outbound { host: Host::Address(address), ..*origin }.to_string();
     let granted =
         |ip: &IpAddr| is_public(*ip) || network.grant.policy().allows(Capability::Outbound, &subject(*ip));
-    let mut open: Vec<_> =
-        found.into_iter().filter(granted).map(|ip| SocketAddr::new(ip, origin.port)).collect();
+    let open: Vec<_> = found.into_iter().filter(granted).map(|ip| SocketAddr::new(ip, origin.port)).collect();
     if open.is_empty() {
         // So that the log names the line that is missing.
         let _denied = network.grant.authorise(Capability::Outbound, &subject(first), Cost::Free);
+        return Err(Error::DestinationIpProhibited);
     }
-    open.retain(|address| !network.is_own(Protocol::Tcp, *address));
-    if open.is_empty() { Err(Error::DestinationIpProhibited) } else { Ok(open) }
+    Ok(open)
 }
 
 /// Connects to the first address that answers. Each but the last gets half of the time that is left.
@@ -127,6 +154,7 @@ async fn connect(addresses: &[SocketAddr], end: Instant) -> Result<TcpStream, Er
                 return Ok(stream);
             }
             Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Error::ConnectionRefused,
+            Ok(Err(e)) if e.kind() == ErrorKind::AddrNotAvailable => Error::ConnectionLimitReached,
             Ok(Err(_)) => Error::DestinationIpUnroutable,
             Err(_) => Error::ConnectionTimeout,
         };
@@ -134,10 +162,11 @@ async fn connect(addresses: &[SocketAddr], end: Instant) -> Result<TcpStream, Er
     Err(error)
 }
 
-/// An answer's body that ends with an error when its server is silent for too long.
+/// An answer's body that ends with an error when its server is silent for too long, or at its deadline.
 struct Timed {
     body: Incoming,
-    limit: Duration,
+    silence: Option<Duration>,
+    deadline: Option<Instant>,
     end: Option<Pin<Box<Sleep>>>,
 }
 
@@ -147,11 +176,16 @@ impl Body for Timed {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         let me = self.get_mut();
+        if me.deadline.is_some_and(|at| at <= Instant::now()) && !me.body.is_end_stream() {
+            return Poll::Ready(Some(Err(Error::ConnectionReadTimeout)));
+        }
         if let Poll::Ready(frame) = Pin::new(&mut me.body).poll_frame(cx) {
             me.end = None;
             return Poll::Ready(frame.map(|frame| frame.map_err(|_| Error::HttpResponseIncomplete)));
         }
-        ready!(me.end.get_or_insert_with(|| Box::pin(sleep(me.limit))).as_mut().poll(cx));
+        ready!(
+            me.end.get_or_insert_with(|| Box::pin(sleep(within(me.deadline, me.silence)))).as_mut().poll(cx)
+        );
         Poll::Ready(Some(Err(Error::ConnectionReadTimeout)))
     }
 }

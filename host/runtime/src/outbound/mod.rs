@@ -57,17 +57,18 @@ impl Network {
     }
 
     /// Whether this is a port of the node itself; if so, the denial is noted.
-    fn is_own(&self, protocol: Protocol, to: SocketAddr) -> bool {
+    fn is_own(&self, capability: Capability, to: SocketAddr) -> bool {
+        let protocol = if capability == Capability::Udp { Protocol::Udp } else { Protocol::Tcp };
         let own = ports::is_own(protocol, to);
         if own {
             self.grant.refuse("calls a port of its own node, which no policy can allow");
-            self.grant.audit_denial(Capability::Outbound);
+            self.grant.audit_denial(capability, &to.to_string());
         }
         own
     }
 
     fn room(&self) -> Option<Open> {
-        self.uplink.shares.open(&self.grant, 0)
+        self.uplink.shares.open(&self.grant, self.cpu.client(), 0)
     }
 
     fn timeout(&self) -> Duration {

@@ -110,13 +110,13 @@ impl Filter {
 
     fn allows(&self, address: SocketAddr, how: SocketAddrUse) -> bool {
         let grant = &self.network.grant;
-        let reaches = |protocol, capability| {
-            !self.network.is_own(protocol, address)
+        let reaches = |capability| {
+            !self.network.is_own(capability, address)
                 && grant.authorise(capability, &self.subject(capability, address), Cost::Free).is_ok()
         };
         match how {
-            SocketAddrUse::TcpConnect => reaches(Protocol::Tcp, Capability::Tcp),
-            SocketAddrUse::UdpSend => reaches(Protocol::Udp, Capability::Udp),
+            SocketAddrUse::TcpConnect => reaches(Capability::Tcp),
+            SocketAddrUse::UdpSend => reaches(Capability::Udp),
             // What strangers send is dropped without a word: it is no fault of the module's.
             SocketAddrUse::UdpReceive => {
                 grant.policy().allows(Capability::Udp, &self.subject(Capability::Udp, address))
@@ -187,7 +187,7 @@ fn admit(network: &Network, protocol: Protocol) -> SocketResult<Open> {
         ),
     };
     if granted.is_empty() {
-        network.grant.audit_denial(capability);
+        network.grant.audit_denial(capability, "");
         network.grant.refuse(denial);
     }
     if granted.is_empty() || !network.exists() {

@@ -15,10 +15,13 @@ use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
 use std::convert::Infallible;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Bytes of a handler's error that go to the log.
 const MAX_LOGGED: usize = 1024;
+
+/// How long a handler may take without a word.
+const LONG: Duration = Duration::from_secs(60);
 
 /// One instance with the handlers that it has.
 pub(super) struct Instance {
@@ -30,6 +33,25 @@ pub(super) struct Instance {
     change: Option<change::WithChange>,
     message: Option<message::WithMessage>,
     peer: Option<peer::WithPeer>,
+}
+
+/// Tells of a handler that takes long, which nothing else would show.
+async fn watched<F: Future + Unpin>(module: &str, mut call: F) -> F::Output {
+    let mut waited = Duration::ZERO;
+    loop {
+        // Ever more seldom: it may be meant.
+        let patience = waited.max(LONG);
+        if let Ok(done) = tokio::time::timeout(patience, &mut call).await {
+            return done;
+        }
+        waited += patience;
+        let seconds = waited.as_secs();
+        tracing::warn!(
+            module,
+            seconds,
+            "a handler has not returned; the module's timers, changes and messages wait for it"
+        );
+    }
 }
 
 /// Calls a handler under the CPU meter; returning from it is a commit point, but an error takes the turn back.
@@ -46,7 +68,7 @@ macro_rules! handler {
             $store.data_mut().session.commit().await?;
             wasmtime::Result::Ok(result)
         });
-        let result = metered(&meter, call).await;
+        let result = watched($self.module.name(), metered(&meter, call)).await;
         result.map_err(|e| classify(e, &$self.module))
     }};
 }

@@ -15,10 +15,13 @@ pub(crate) struct Wraps<'a> {
 /// point!(linker, "wasi:io/poll", "[method]pollable.block", |data, p: Resource<DynPollable>| HostPollable::block(&mut data.table, p).await.map(|()| ((),)))
 /// ```
 /// A function that is synchronous in WASI may be linked like this too; for the guest nothing changes. An optional
-/// `unless` condition says when the call is no commit point.
+/// `unless` condition says when the call is no commit point, and `before` is done while the turn is still open.
 macro_rules! point {
     ($linker:ident, $interface:literal, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {
         point!($linker, $interface, $function, unless false, |$data $(, $arg: $ty)*| $body)
+    };
+    ($linker:ident, $interface:literal, $function:literal, before $before:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {
+        point!($linker, $interface, $function, unless { $before; false }, |$data $(, $arg: $ty)*| $body)
     };
     ($linker:ident, $interface:literal, $function:literal, unless $exempt:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
         $linker.points.push(($interface, $function));

@@ -4,7 +4,7 @@ use super::point::{Wraps, point};
 use crate::error::RunError;
 use crate::instance::{Data, Direct};
 use crate::outbound::sockets;
-use crate::wasi::folders::may_grow;
+use crate::wasi::folders::{may_grow, stream_permit};
 use wasmtime::Result;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::I32Exit;
@@ -70,6 +70,15 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     exit(l)
 }
 
+/// Few expect that reading ends a turn, and what its locks were to guard is then lost without a sign.
+fn warn_of_locks(data: &Data) {
+    if data.session.has_locks() {
+        data.session.grant().warn_once(
+            "a turn with a lock has read a body, a file or a socket, which ends the turn and lets the lock go; read before locking",
+        );
+    }
+}
+
 fn waits(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/poll", "poll", |d, list: Vec<Resource<DynPollable>>| Ok((poll(d, list).await?,)));
     point!(l, "wasi:io/poll", "[method]pollable.block", |d, p: Resource<DynPollable>| {
@@ -78,11 +87,13 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
             None => HostPollable::block(&mut d.table, p).await,
         }
     });
-    point!(l, "wasi:io/streams", "[method]input-stream.blocking-read", |d, i: Input, n: u64| {
+    point!(l, "wasi:io/streams", "[method]input-stream.blocking-read", before warn_of_locks(d), |d, i: Input, n: u64| {
+        let _permit = stream_permit(d, i.rep()).await;
         let r = In::blocking_read(&mut d.table, i, n).await;
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]input-stream.blocking-skip", |d, i: Input, n: u64| {
+        let _permit = stream_permit(d, i.rep()).await;
         let r = In::blocking_skip(&mut d.table, i, n).await;
         stream(&mut d.table, r)
     });
@@ -108,16 +119,23 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         written!(d, o, Out::write_zeroes(&mut d.table, o, n))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        written!(d, o, Out::blocking_write_and_flush(&mut d.table, o, b).await)
+        written!(d, o, {
+            let _permit = stream_permit(d, o.rep()).await;
+            Out::blocking_write_and_flush(&mut d.table, o, b).await
+        })
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
-        written!(d, o, Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await)
+        written!(d, o, {
+            let _permit = stream_permit(d, o.rep()).await;
+            Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await
+        })
     });
     point!(l, "wasi:io/streams", "[method]output-stream.flush", unless stdio(d, &o), |d, o: Output| {
         let r = Out::flush(&mut d.table, o);
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-flush", unless stdio(d, &o), |d, o: Output| {
+        let _permit = stream_permit(d, o.rep()).await;
         let r = Out::blocking_flush(&mut d.table, o).await;
         stream(&mut d.table, r)
     });

@@ -1,9 +1,9 @@
-//! Commit points of wasi:filesystem: whatever changes a file or a folder. Reading is none, and streams are covered by
-//! wasi:io.
+//! Commit points of wasi:filesystem: whatever changes a file or a folder. Streams, by which standard libraries read too, are
+//! covered by wasi:io.
 
 use super::point::{Wraps, point};
 use crate::instance::Data;
-use crate::wasi::folders::{answer, may_grow, room};
+use crate::wasi::folders::{answer, counted, file_permit, may_grow, room};
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView};
@@ -23,6 +23,7 @@ macro_rules! change {
             $(if $grows && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
+            let _permit = file_permit(d).await;
             let r = HostDescriptor::$method(&mut d.filesystem(), $fd $(, $arg)*).await;
             answer(d, r)
         })
@@ -56,7 +57,18 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     );
     change!(l, "[method]descriptor.link-at", link_at, GROWS, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
-    change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|);
+    point!(
+        l,
+        "wasi:filesystem/types",
+        "[method]descriptor.rename-at",
+        |d, fd: Fd, from: String, new: Fd, to: String| {
+            d.session.wait_durable().await?;
+            counted(d).await;
+            let _permit = file_permit(d).await;
+            let r = HostDescriptor::rename_at(&mut d.filesystem(), fd, from, new, to).await;
+            answer(d, r)
+        }
+    );
     // No guest gets out through a link, but other programs that read the folder would.
     point!(
         l,
@@ -80,6 +92,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
             if open.contains(OpenFlags::CREATE) && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             }
+            let _permit = file_permit(d).await;
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.
             if is_special(d, &fd, flags, &path).await {
                 return Ok((Err(ErrorCode::NotPermitted),));

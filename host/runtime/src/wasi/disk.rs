@@ -1,12 +1,13 @@
 //! Guests do not fill a disk, which the datastore may be on: their files stop growing while a reserve is still free.
 //!
-//! The file system is asked, and nothing is counted here. A count would miss files that are removed and still open, and a walk
-//! over a folder would take as long as the guest likes.
+//! The file system is asked how much is free: a count of bytes would miss files that are removed and still open. Only what a module's
+//! folders hold before it first adds to them is counted, or each start would give it half of the rest.
 
 use crate::grant::{ModuleGrant, Quota};
-use numax_os::files::{Space, files_left};
-use std::path::Path;
-use std::sync::Arc;
+use numax_os::files::{Space, files_left, taken};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 /// The most that is kept free unless the operator says otherwise: room for a full log and for rewriting rows.
 const RESERVE: u64 = 4 << 30;
@@ -24,19 +25,61 @@ pub(crate) struct DiskReserve {
 }
 
 impl DiskReserve {
-    fn of(&self, disk: Space) -> u64 {
+    /// For a module that shares so much of the datastore's disk with the rows.
+    fn of(&self, disk: Space, shared: u64) -> u64 {
         // The rows of modules are held to shares of that disk, which files must not have taken before.
-        let for_rows =
-            self.datastore.filter(|then| then.device == disk.device).map_or(0, |then| then.free / 2);
+        let for_rows = self.datastore.filter(|then| then.device == disk.device);
+        let for_rows = for_rows.map_or(0, |then| then.free.max(shared) / 2);
         // An eighth is twice what a datastore keeps free of a small disk.
         self.set.unwrap_or(RESERVE.min(disk.total / 8).max(for_rows))
     }
+
+    /// What is free of the datastore's disk, with what these folders hold there. Blocking.
+    fn shared(&self, folders: &[PathBuf]) -> u64 {
+        let Some(datastore) = self.datastore.filter(|_| self.set.is_none()) else { return 0 };
+        let (mut free, mut there) = (0, Vec::new());
+        for folder in folders {
+            if let Some(disk) = Space::of(folder).ok().filter(|disk| disk.device == datastore.device) {
+                free = disk.free;
+                there.push(folder.clone());
+            }
+        }
+        there.sort();
+        there.dedup_by(|inner, outer| inner.starts_with(outer));
+        free.saturating_add(bytes_in(there, datastore.device)).min(datastore.total)
+    }
+}
+
+/// [`DiskReserve::shared`] for one module's folders.
+#[derive(Debug, Default)]
+pub(crate) struct DiskShare {
+    bytes: OnceLock<u64>,
+    /// Calls wait for the count here, and not on threads. The count holds it, since it goes on when its call is dropped.
+    counting: Arc<tokio::sync::Mutex<()>>,
+}
+
+fn writable(grant: &ModuleGrant) -> Vec<PathBuf> {
+    grant.policy().fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
+}
+
+/// [`DiskReserve::shared`] for a module, counted when that is first asked.
+pub(super) async fn shared(grant: &Arc<ModuleGrant>, reserve: DiskReserve) -> u64 {
+    if let Some(bytes) = grant.disk_share().bytes.get() {
+        return *bytes;
+    }
+    let (counting, grant) = (grant.disk_share().counting.clone().lock_owned().await, grant.clone());
+    let count = move || {
+        let _counting = counting;
+        *grant.disk_share().bytes.get_or_init(|| reserve.shared(&writable(&grant)))
+    };
+    tokio::task::spawn_blocking(count).await.unwrap_or(u64::MAX)
 }
 
 /// Whether the module may add to its folders. A handle does not say which of them it is in, so all must have room.
-pub(crate) async fn has_room(grant: Arc<ModuleGrant>, reserve: DiskReserve) -> bool {
+pub(super) async fn has_room(grant: Arc<ModuleGrant>, reserve: DiskReserve) -> bool {
+    let shared = shared(&grant, reserve).await;
     let ask = move || {
-        let full = grant.policy().fs().iter().any(|folder| folder.write && is_full(&folder.path(), reserve));
+        let full = writable(&grant).iter().any(|folder| is_full(folder, |disk| reserve.of(disk, shared)));
         if full {
             grant.exceeded(Quota::Disk);
         }
@@ -45,12 +88,34 @@ pub(crate) async fn has_room(grant: Arc<ModuleGrant>, reserve: DiskReserve) -> b
     tokio::task::spawn_blocking(ask).await.unwrap_or(false)
 }
 
-fn is_full(folder: &Path, reserve: DiskReserve) -> bool {
+fn is_full(folder: &Path, reserve: impl Fn(Space) -> u64) -> bool {
     // A guest can rename a folder that lies within another one of its own.
     let Some((path, space)) = folder.ancestors().find_map(|path| Some((path, Space::of(path).ok()?))) else {
         return false;
     };
-    space.free < reserve.of(space) || files_left(path).is_some_and(|left| left < FILES)
+    space.free < reserve(space) || files_left(path).is_some_and(|left| left < FILES)
+}
+
+/// Bytes that these folders take of one disk; no link is followed. What lies deeper than a path can say may be of any size.
+fn bytes_in(mut folders: Vec<PathBuf>, device: u64) -> u64 {
+    let mut bytes = 0u64;
+    while let Some(folder) = folders.pop() {
+        let entries = match folder.read_dir() {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == ErrorKind::InvalidFilename => return u64::MAX,
+            // What this process cannot read, no guest has written.
+            Err(_) => continue,
+        };
+        for entry in entries.flatten() {
+            let Ok(about) = entry.metadata() else { continue };
+            let Some(more) = taken(&about, device) else { continue };
+            bytes = bytes.saturating_add(more);
+            if about.is_dir() {
+                folders.push(entry.path());
+            }
+        }
+    }
+    bytes
 }
 
 #[cfg(test)]
@@ -61,8 +126,26 @@ mod tests {
     fn files_leave_the_datastore_half_of_what_was_free() {
         let disk = Space { free: 600, total: 800, device: 1 };
         let reserve = DiskReserve { set: None, datastore: Some(disk) };
-        assert_eq!(reserve.of(Space { free: 10, ..disk }), 300);
-        assert_eq!(reserve.of(Space { device: 2, ..disk }), 100);
-        assert_eq!(DiskReserve { set: Some(7), ..reserve }.of(disk), 7);
+        assert_eq!(reserve.of(Space { free: 10, ..disk }, 0), 300);
+        assert_eq!(reserve.of(disk, 700), 350);
+        assert_eq!(reserve.of(Space { device: 2, ..disk }, 700), 100);
+        assert_eq!(DiskReserve { set: Some(7), ..reserve }.of(disk, 700), 7);
+    }
+
+    #[test]
+    fn files_count_once_by_what_they_take_of_the_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        let inner = folder.path().join("inner");
+        std::fs::create_dir(&inner).unwrap();
+        let device = Space::of(&inner).unwrap().device;
+        // Bytes that no file system compresses.
+        let bytes = Vec::from_iter((0..1 << 20).map(|_| rand::random::<u8>()));
+        let mut file = std::fs::File::create(inner.join("file")).unwrap();
+        std::io::Write::write_all(&mut file, &bytes).unwrap();
+        file.set_len(1 << 30).and_then(|()| file.sync_all()).unwrap();
+        std::fs::hard_link(inner.join("file"), folder.path().join("same")).unwrap();
+        numax_os::files::symlink(folder.path(), inner.join("circle")).unwrap();
+        assert_eq!(bytes_in(vec![folder.path().to_owned()], device) >> 20, 1);
+        assert_eq!(bytes_in(vec![folder.path().to_owned()], !device), 0);
     }
 }

@@ -8,6 +8,7 @@ use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_os::files::without_links;
 use numax_policy::Policy;
 use std::path::Path;
+use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemCtx, WasiFilesystemView};
@@ -60,12 +61,33 @@ pub(crate) fn answer<T>(
 /// Room for one more handle, for which the host holds so many bytes. Streams need their own: they keep a file open after
 /// its descriptor is dropped.
 pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
-    Ok(data.memory.shares.open(data.session.grant(), bytes).ok_or(ErrorCode::Quota)?)
+    Ok(data.memory.shares.open(data.session.grant(), data.cpu.client(), bytes).ok_or(ErrorCode::Quota)?)
 }
 
 /// Whether the guest may make files and write to them now.
 pub(crate) async fn may_grow(data: &mut Data) -> bool {
     super::disk::has_room(data.session.grant().clone(), data.disk_reserve).await
+}
+
+/// Waits until its files are counted: those that move would escape that.
+pub(crate) async fn counted(data: &mut Data) {
+    super::disk::shared(data.session.grant(), data.disk_reserve).await;
+}
+
+/// Waits until the module may have one more call on a file.
+pub(crate) async fn file_permit(data: &mut Data) -> Option<OwnedSemaphorePermit> {
+    data.session.grant().clone().file_calls().acquire(data.cpu.client()).await
+}
+
+/// The same, if the stream with this handle is one of a file.
+pub(crate) async fn stream_permit(data: &mut Data, stream: u32) -> Option<OwnedSemaphorePermit> {
+    if data.outputs.direct.get(&stream) == Some(&Direct::File) { file_permit(data).await } else { None }
+}
+
+fn reader(data: &mut Data, fd: Fd, offset: u64) -> FsResult<Resource<DynInputStream>> {
+    let (room, stream) = (room(data, 0)?, data.filesystem().read_via_stream(fd, offset)?);
+    data.outputs.direct.insert(stream.rep(), Direct::File);
+    Ok(data.outputs.opened(stream, room))
 }
 
 /// A stream that writes from an offset on, or appends.
@@ -91,9 +113,7 @@ async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>>
 /// All but the commit points.
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     wrap!(l, TYPES, "[method]descriptor.read-via-stream", |d, fd: Fd, offset: u64| {
-        let made = room(d, 0).and_then(|room| {
-            d.filesystem().read_via_stream(fd, offset).map(|made| d.outputs.opened(made, room))
-        });
+        let made = reader(d, fd, offset);
         answer(d, made)
     });
     wrap!(l, TYPES, "[method]descriptor.write-via-stream", |d, fd: Fd, offset: u64| {

@@ -1,6 +1,6 @@
 //! The interfaces of other hosts, through a guest whose bindings are generated from `wit/compat/`.
 
-use crate::node::{Node, engine, key, policy, soon};
+use crate::node::{Node, engine, engine_with, key, policy, soon};
 use crate::{built, handlers, logs};
 use numax_runtime::turn::table::COMPAT;
 use numax_runtime::{Module, ModuleOptions, Runtime};
@@ -87,6 +87,14 @@ async fn until(what: &str, holds: impl Fn() -> bool) {
 async fn every_draft_shows_the_same_store() {
     run(&Node::new(), "drafts, fill 2500, count 2501").await;
     run(&Node::with(|config| config.core.cache_rows = 0), "drafts, limits").await;
+}
+
+#[tokio::test]
+async fn an_answer_counts_as_memory_while_it_is_gathered() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 16 << 20));
+    let options = ModuleOptions { args: vec!["much".to_owned()], ..ModuleOptions::default() };
+    let module = Module::load(&engine, &*GUEST, policy(POLICY), options).unwrap();
+    assert_eq!(Runtime::new(engine, node.backend()).run_command(&module).await.unwrap(), 0);
 }
 
 #[tokio::test]

@@ -138,12 +138,22 @@ async fn large_files_come_whole_or_are_cut_off() {
     let bytes: Vec<u8> = (0..=250).cycle().take(20 << 20).collect();
     fs::write(&large, &bytes).unwrap();
     assert!(soon("a file", get(server.addr(), "/large")).await.body == bytes, "other bytes came");
-    // More of it than the system holds for a client who does not read.
-    let mut client = Client::connect(server.addr()).await;
-    client.request("GET", "/large").await;
-    client.head().await.unwrap();
-    fs::write(&large, "another").unwrap();
-    assert!(soon("the end", client.rest()).await.len() < bytes.len(), "two versions in one answer");
+    let written = fs::metadata(&large).unwrap().modified().unwrap();
+    let replace_by_its_like = || {
+        let new = large.with_extension("new");
+        fs::write(&new, vec![0; bytes.len()]).unwrap();
+        fs::File::options().write(true).open(&new).unwrap().set_modified(written).unwrap();
+        fs::rename(new, &large).unwrap();
+    };
+    let overwrite = || fs::write(&large, "another").unwrap();
+    for change in [&replace_by_its_like as &dyn Fn(), &overwrite] {
+        // More of it than the system holds for a client who does not read.
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/large").await;
+        client.head().await.unwrap();
+        change();
+        assert!(soon("the end", client.rest()).await.len() < bytes.len(), "two versions in one answer");
+    }
 }
 
 #[tokio::test]

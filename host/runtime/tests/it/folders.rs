@@ -57,6 +57,17 @@ async fn files_are_read_and_written_inside_of_their_folders_only() {
 }
 
 #[tokio::test]
+async fn a_lock_that_ends_by_reading_is_told_of() {
+    let (node, (_root, grants)) = (Node::new(), folders());
+    let server = outside(&node, "folders-lock", &grants).await;
+    let told = || crate::logs::of("folders-lock").concat().matches("read before locking").count();
+    does(&server, "read /ro/file\nlock").await;
+    assert_eq!(told(), 0);
+    does(&server, "lock\nread /ro/file\nlock\nread /ro/file").await;
+    assert_eq!(told(), 1);
+}
+
+#[tokio::test]
 async fn no_file_changes_before_the_batch_is_durable() {
     let (root, grants) = folders();
     for steps in ["count\nwrite /rw/file", "count\nremove /rw/file", "write /rw/new"] {

@@ -208,6 +208,7 @@ async fn fresh_instances_share_nothing() {
     let server = web(&node, "http-fresh").await;
     for _ in 0..3 {
         assert_eq!(get(server.addr(), "/instance").await.text(), "1");
+        assert_eq!(get(server.addr(), "/residue").await.text(), "0");
     }
     server.idle().await;
 }
@@ -479,7 +480,8 @@ async fn a_500_has_the_id_under_which_the_log_has_the_stack() {
         let id = text.lines().next().unwrap().split_once("the id ").unwrap().1;
         let lines = logs::of(id);
         assert!(lines.len() == 1 && lines[0].contains("at web::give_up; at "), "{lines:?}");
-        assert_eq!(text.contains("give_up"), shown, "{text}");
+        assert!(lines[0].contains("as asked"), "{lines:?}");
+        assert_eq!([text.contains("give_up"), text.contains("as asked")], [shown; 2], "{text}");
     }
 }
 

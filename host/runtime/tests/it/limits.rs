@@ -190,6 +190,32 @@ async fn one_client_fills_a_module(instances: u32) {
 }
 
 #[tokio::test]
+async fn a_client_that_fills_a_module_with_a_few_dozen_requests_leaves_memory_for_another() {
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 48 << 20);
+    let module = load_with(&engine, Guest::Web, "limits-dozens", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module.clone()], |_| {}).await;
+    let mut clients = Vec::new();
+    loop {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/stall").await;
+        if client.head().await.unwrap().status != 200 {
+            break;
+        }
+        clients.push(client);
+    }
+    assert!(
+        (16..56).contains(&clients.len()),
+        "{}: the guest's size has changed; change max_memory",
+        clients.len()
+    );
+    let mut other = Client::connect_as_another(server.addr()).await;
+    other.request("GET", "/stall").await;
+    assert_eq!(other.head().await.unwrap().status, 200);
+    assert_eq!(module.grant().counters().instances, clients.len() as u64 + 1, "one had to give way");
+}
+
+#[tokio::test]
 async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
     let (node, engine) = (Node::new(), new_engine(100));
     let module = |route: &str| {
@@ -306,7 +332,7 @@ async fn event_streams_leave_memory_for_a_request_that_grows() {
             clients.push(client);
         }
         let mut client = Client::connect(server.addr()).await;
-        client.begin("POST", "/keep?8").await;
+        client.begin("POST", "/keep?16").await;
         statuses.push(client.head().await.unwrap().status);
     }
     assert_eq!(statuses, [503, 200], "the first shows how much it takes");

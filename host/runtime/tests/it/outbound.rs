@@ -35,7 +35,9 @@ async fn a_request_goes_to_a_granted_origin_and_to_no_other() {
     let (node, port) = (Node::new(), upstream(false, None).await.port());
     let grants = format!("network.outbound = ['http://localhost:{port}', 'http://127.0.0.0/8:{port}']");
     let server = outside(&node, "outbound-origin", &grants).await;
-    let heard = format!("200 POST /a?b HTTP/1.1\r\nhost: localhost:{port}\r\ncontent-length: 4\r\n\r\nping");
+    let heard = format!(
+        "200 POST /a?b HTTP/1.1\r\nhost: localhost:{port}\r\ncontent-length: 4\r\nconnection: close\r\n\r\nping"
+    );
     assert_eq!(does(&server, format!("http http://localhost:{port}/a?b")).await, heard);
     for url in [
         "https://localhost:PORT",
@@ -47,6 +49,7 @@ async fn a_request_goes_to_a_granted_origin_and_to_no_other() {
         assert_eq!(does(&server, format!("http {url}")).await, DENIED, "{url}");
         logged("outbound-origin", &format!("network.outbound = [\"{url}\"]"));
     }
+    logged("outbound-origin", "credentials, would take network.outbound = [\"http://169.254.169.254:");
     assert_eq!(asked("secret.test"), 0, "a query carries data out");
     let disguised = does(&server, format!("http http://localhost:{port}@secret.test")).await;
     assert_eq!(disguised, "ErrorCode::HttpRequestUriInvalid");
@@ -101,13 +104,14 @@ async fn no_grant_opens_the_nodes_own_port() {
     let own = serve(&node, load(Guest::Web, "outbound-target", OPEN)).await;
     let hosts = ["127.0.0.1", "0.0.0.0", "[::ffff:127.0.0.1]", "api.test"];
     let urls = hosts.map(|host| format!("http://{host}:{}", own.addr().port()));
-    let grants = format!("network.outbound = {urls:?}\nnetwork.tcp = ['{}']", own.addr());
+    let grants = format!("network.outbound = {:?}\nnetwork.tcp = ['{}']", &urls[1..], own.addr());
     let server = outside(&node, "outbound-own", &grants).await;
     for url in urls {
         assert_eq!(does(&server, format!("http {url}/visit")).await, PROHIBITED, "{url}");
     }
     assert_eq!(does(&server, format!("tcp {}", own.addr())).await, "PermissionDenied");
     logged("outbound-own", "a port of its own node");
+    assert!(!logs::of("outbound-own").concat().contains("to allow it"), "no line would");
 }
 
 #[tokio::test]
@@ -167,6 +171,13 @@ async fn sockets_reach_what_is_granted_and_do_not_listen() {
     logged("outbound-sockets", "network.udp = [\"127.0.0.1:9\"]");
     does(&server, "resolve unlisted.test").await;
     assert_eq!(asked("unlisted.test"), 0);
+}
+
+#[tokio::test]
+async fn a_socket_gets_no_larger_buffers_than_it_counts_as() {
+    let (node, policy) = (Node::new(), "network.tcp = ['127.0.0.1:9']\nnetwork.udp = ['127.0.0.1:9']");
+    let server = outside(&node, "outbound-buffers", policy).await;
+    assert_eq!(does(&server, "buffers").await, (128 << 10).to_string());
 }
 
 #[tokio::test]

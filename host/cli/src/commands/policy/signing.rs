@@ -65,6 +65,9 @@ impl SubjectArgs {
         let module = fs::read(&self.module)
             .map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.module.display())))?;
         let policy = config.read_policy().map_err(Failure::policy)?;
+        if let Some(warning) = config.policy_warning() {
+            eprintln!("warning: {warning}");
+        }
         let (name, policy_path) = (&config.name(), &config.policy_path());
         then(&node, Subject { name, module: &module, policy: &policy, policy_path })
     }

@@ -16,7 +16,11 @@ const LARGE_PART: u64 = WHOLE / 32;
 
 /// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
 fn burst(grant: &ModuleGrant) -> usize {
-    usize::try_from(grant.held().places.load(Ordering::Relaxed) / 4).unwrap_or(0)
+    places(grant) / 4
+}
+
+fn places(grant: &ModuleGrant) -> usize {
+    usize::try_from(grant.held().places.load(Ordering::Relaxed)).unwrap_or(0)
 }
 
 /// A client, where its request needs room.
@@ -37,9 +41,10 @@ impl Asker {
         ClientId(Arc::as_ptr(&self.client).addr())
     }
 
-    /// Whether it has far more requests than a browser makes.
-    pub(in crate::http) fn has_many_requests(&self) -> bool {
-        self.client.size_by_requests() > 2
+    /// Whether it has far more requests than a browser makes, or enough for most of a module's instances: a few dozen interpreters
+    /// fill a small machine.
+    pub(in crate::http) fn has_many_requests(&self, grant: &ModuleGrant) -> bool {
+        self.client.size_by_requests() > 2 || self.client.has_most_of(places(grant))
     }
 
     /// Its request has an instance for as long as the answer is held.

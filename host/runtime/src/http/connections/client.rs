@@ -50,6 +50,11 @@ impl Client {
         self.has_more_requests(other, FEW.min(requests / 4))
     }
 
+    /// Whether it has more requests than a few, and than half of so many, which are more than a few too.
+    pub(super) fn has_most_of(&self, all: usize) -> bool {
+        all > FEW && self.requests.load(Ordering::Relaxed) > FEW.max(all / 2)
+    }
+
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {
         self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + margin
     }

@@ -30,6 +30,12 @@ fn main() {
             ["swap-ticket"] => store().set(&add_by_swap(&store()), b"").unwrap(),
             ["drafts"] => drafts(),
             ["limits"] => limits(&store()),
+            ["much"] => {
+                store().set("large", &vec![0; 1_000_000]).unwrap();
+                let get = |times| draft2::batch::get_many(&store(), &vec!["large".to_owned(); times]);
+                assert!(matches!(get(15), Err(Error::Other(why)) if why.contains("node's memory")));
+                assert_eq!(get(1).unwrap().len(), 1);
+            }
             ["settings"] => settings(),
             ["denied"] => {
                 assert!(matches!(open("one"), Err(Error::AccessDenied)));

@@ -13,6 +13,7 @@ use wasip2::http::types::{
     ResponseOutparam, Scheme,
 };
 use wasip2::io::streams::StreamError;
+use wasip2::sockets::udp_create_socket::create_udp_socket;
 use wasip2::sockets::{network::IpAddressFamily, tcp_create_socket::create_tcp_socket};
 
 struct Outside;
@@ -34,6 +35,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Outside {
 fn step(words: &[&str]) -> io::Result<String> {
     match *words {
         ["count"] => incr("a"),
+        ["lock"] => numax::turn::lock_here("a").expect("lock"),
         ["http", url, ref rest @ ..] => {
             return Ok(http(url, rest.first()).unwrap_or_else(|e| format!("{e:?}")));
         }
@@ -56,6 +58,19 @@ fn step(words: &[&str]) -> io::Result<String> {
         ["bind", at] => drop(UdpSocket::bind(at)?),
         ["listen", at] => drop(TcpListener::bind(at)?),
         ["sockets"] => return Ok(all(|| create_tcp_socket(IpAddressFamily::Ipv4).ok())),
+        // The largest buffer that it gets.
+        ["buffers"] => {
+            let tcp = create_tcp_socket(IpAddressFamily::Ipv4).expect("tcp");
+            let udp = create_udp_socket(IpAddressFamily::Ipv4).expect("udp");
+            let much = 1 << 30;
+            let sizes = [
+                tcp.set_send_buffer_size(much).and_then(|()| tcp.send_buffer_size()),
+                tcp.set_receive_buffer_size(much).and_then(|()| tcp.receive_buffer_size()),
+                udp.set_send_buffer_size(much).and_then(|()| udp.send_buffer_size()),
+                udp.set_receive_buffer_size(much).and_then(|()| udp.receive_buffer_size()),
+            ];
+            return Ok(sizes.into_iter().map(|size| size.expect("size")).fold(0, u64::max).to_string());
+        }
         ["read", path] => return fs::read_to_string(path),
         ["write", path] => {
             let mut file = File::create(path)?;

@@ -29,6 +29,16 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let block = std::hint::black_box(vec![1_u8; mib << 20]);
                 answer(out, 200, &block.len().to_string());
             }
+            // How many bytes of new memory are not zero. It leaves none so.
+            "/residue" => {
+                let (pages, page) = (16, 1 << 16);
+                let start = std::arch::wasm32::memory_grow(0, pages) * page;
+                // SAFETY: these pages are new, and no allocator knows of them.
+                let new = unsafe { std::slice::from_raw_parts_mut(start as *mut u8, pages * page) };
+                let left = new.iter().filter(|byte| **byte != 0).count();
+                std::hint::black_box(new).fill(0xAA);
+                answer(out, 200, &left.to_string());
+            }
             "/keep" => {
                 let mib: usize = query.parse().expect("a number");
                 let block = std::hint::black_box(Vec::<u8>::with_capacity(mib << 20));

@@ -1,0 +1,158 @@
+//! How a turn's batch gets to the committer.
+
+use super::{DRAFT_LOST, Session, SessionError};
+use crate::error::RunError;
+use crate::grant::Holder;
+use bytes::Bytes;
+use numax_crdt::{Key, Kind};
+use numax_replica::Draft;
+
+impl Session {
+    /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
+    /// for more, see [`Gate`].
+    ///
+    /// Dropping the future does not take the batch back once it was handed over.
+    ///
+    /// # Errors
+    /// The batch could not be appended. The instance must then be dropped: it may not run on.
+    pub async fn commit(&mut self) -> Result<(), RunError> {
+        self.commit_holding(()).await
+    }
+
+    /// The same; `held` is kept, like the turn's locks, until others see the batch. A client that hangs up ends this call and not the
+    /// commit: whoever got a lock then would read what was there before.
+    pub(crate) async fn commit_holding(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+        self.commit_batch(held).await?;
+        if !self.outbox.is_empty() {
+            // Boxed, since every commit point holds this future and few turns publish.
+            Box::pin(self.send_outbox()).await;
+        }
+        Ok(())
+    }
+
+    async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
+        let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
+        let Some(open) = &mut self.open else { return Ok(()) };
+        // It has written or read what a failed sync has lost.
+        if self.gate.failed() {
+            return Err(self.stopped("the log failed before what it had written or seen was safe"));
+        }
+        if self.draft_lost {
+            return Err(self.stopped(DRAFT_LOST));
+        }
+        // The usual case: most calls that could end a turn end an empty one.
+        if open.draft.is_empty() {
+            // It may hold documents all the same, and pages that it has read.
+            open.draft.rollback();
+            self.memory.resize(0);
+            return Ok(());
+        }
+        // Boxed, since every commit point holds this future and most have nothing to commit.
+        Box::pin(self.append(holder, (locks, held))).await
+    }
+
+    async fn append(&mut self, holder: Option<Holder>, held: impl Send + 'static) -> Result<(), RunError> {
+        let Some(open) = &mut self.open else { return Ok(()) };
+        let (stored, weight) = (open.draft.stored(), open.draft.weight());
+        let added_at = open.draft.stored_at_last_addition();
+        let batch = match open.draft.holds_texts() {
+            // Edits are placed now.
+            true => {
+                let batch =
+                    self.apart(Draft::take).await.map_err(|error| self.stopped(&error.to_string()))?;
+                // What took longer than a call may would do so wherever the document is loaded.
+                self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
+                batch
+            }
+            false => open.draft.take(),
+        };
+        // Only now, or all commits of the module would wait for this one's turn on another thread.
+        let room = self.room_to_commit(stored.max(batch.bytes()), weight, added_at).await;
+        let room = room.map_err(|error| self.stopped(&error.to_string()))?;
+        drop(holder);
+        self.memory.resize(0);
+        let Some(open) = &self.open else { return Ok(()) };
+        let committed = open.replica.commit_holding(batch, (held, room)).await;
+        match committed {
+            Ok(ticket) => {
+                self.gate.reach(ticket.position);
+                if let Some(batch) = ticket.dot {
+                    self.gate.wrote(batch);
+                }
+                self.grant.committed();
+                Ok(())
+            }
+            Err(e) => Err(self.stopped(&e.to_string())),
+        }
+    }
+
+    /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it
+    /// was before that, since others may have filled it meanwhile.
+    async fn room_to_commit(
+        &mut self,
+        bytes: usize,
+        weight: usize,
+        added_at: Option<usize>,
+    ) -> Result<impl Send + use<>, SessionError> {
+        let reader = self.open().await?.reader.clone();
+        let bus = self.backend.bus();
+        let is_crowded = || reader.is_crowded() || bus.is_lagging();
+        let room = self.grant.room_to_commit(self.cpu.client(), bytes, weight, is_crowded).await;
+        if let Some(stored) = added_at {
+            self.may_add_to(stored).await?;
+        }
+        Ok((room, self.grant.storage().map(|storage| storage.charge(bytes))))
+    }
+
+    /// Waits until all is durable that it has committed or seen: for output that the host cannot hold back.
+    ///
+    /// # Errors
+    /// As [`Session::commit`].
+    pub(crate) async fn wait_durable(&mut self) -> Result<(), RunError> {
+        match self.gate.wait(self.gate.tag()).await {
+            true => Ok(()),
+            false => Err(self.stopped("the log failed before what it had written or seen was safe")),
+        }
+    }
+
+    /// Writes a map's field as a batch of its own, if the committer finds what is expected there. The turn must be empty, and
+    /// must have read that value. `held` is kept as in [`Session::commit_holding`].
+    ///
+    /// # Errors
+    /// The outer one as [`Session::commit`]; the inner one if the module may not store it.
+    pub(crate) async fn compare_and_set(
+        &mut self,
+        map: &Key,
+        field: Bytes,
+        expected: Option<Bytes>,
+        value: Bytes,
+        held: impl Send + 'static,
+    ) -> Result<Result<bool, SessionError>, RunError> {
+        let bytes = map.as_bytes().len() + field.len() + value.len();
+        let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
+        let room = match self.room_to_commit(bytes, weight, Some(0)).await {
+            Ok(room) => room,
+            Err(refused) => return Ok(Err(refused)),
+        };
+        let Some(open) = &mut self.open else { return Ok(Ok(false)) };
+        // Rows that were loaded for the turn are out of date after this.
+        open.draft.rollback();
+        let row = (Kind::Map, map.clone(), field);
+        let compared = open.replica.compare_and_set(row, expected, value, self.writer, (held, room)).await;
+        let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
+        self.gate.reach(ticket.position);
+        if let Some(batch) = ticket.dot {
+            self.gate.wrote(batch);
+            self.grant.committed();
+        }
+        Ok(Ok(written))
+    }
+
+    /// A commit that did not succeed.
+    pub(super) fn stopped(&self, error: &str) -> RunError {
+        if let Some(times) = self.grant.commit_failed() {
+            tracing::error!(module = %self.grant.name(), times, error, "a commit failed; the guest is stopped");
+        }
+        RunError::Commit(error.to_owned())
+    }
+}
