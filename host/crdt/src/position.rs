@@ -69,6 +69,11 @@ impl Position {
         &self.0
     }
 
+    /// Whether it leaves room on both sides at every level. One that does not was made up, or put beside one that was.
+    pub fn leaves_room(&self) -> bool {
+        steps(Some(self)).iter().all(|step| step.number.unsigned_abs() < 1 << 62)
+    }
+
     /// The position for a new element. `mine` says whether the same turn inserted an element.
     ///
     /// None when there is no room, which only positions that somebody made up can bring about, or when it would be longer

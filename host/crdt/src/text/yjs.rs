@@ -132,7 +132,7 @@ impl Yjs {
 }
 
 fn apply(txn: &mut TransactionMut<'_>, state: &State) -> Result<(), String> {
-    let update = Update::decode_v1(&state.write_update()).map_err(|error| error.to_string())?;
+    let update = Update::decode_v1(&state.write_update_in_pieces()).map_err(|error| error.to_string())?;
     txn.apply_update(update).map_err(|error| error.to_string())?;
     if txn.has_missing_updates() { Err("an update was taken in part".to_string()) } else { Ok(()) }
 }

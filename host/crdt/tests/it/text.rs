@@ -173,6 +173,17 @@ fn pairs_that_others_cut_become_replacement_characters() {
 }
 
 #[test]
+fn a_paste_with_many_edits_in_it_is_loaded_as_it_was() {
+    let mut wanted = String::new();
+    let (_, state) = edited(1, |document| {
+        document.insert(0, &"a😀".repeat(100_000)).unwrap();
+        (0..3_000).rev().for_each(|at| document.insert(at * 99, "b").unwrap());
+        wanted = document.text().unwrap();
+    });
+    assert!(wanted.matches('b').count() == 3_000 && shown(state) == wanted);
+}
+
+#[test]
 fn what_builds_on_missing_edits_waits_for_them() {
     let (mut one, first) = edited(1, |doc| doc.insert(0, "first ").unwrap());
     let (mut two, second) = edited(2, |doc| {

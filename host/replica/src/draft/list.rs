@@ -170,7 +170,22 @@ impl Draft {
     }
 
     /// A new place. `moving` is the element that goes there, which is no neighbour of itself.
-    fn new_place(&self, key: &Key, place: &Place, moving: Option<&Position>) -> Result<Position, DraftError> {
+    fn new_place(
+        &mut self,
+        key: &Key,
+        place: &Place,
+        moving: Option<&Position>,
+    ) -> Result<Position, DraftError> {
+        // Ids come from clients, and an element beside such a one could close an end of the list for everybody.
+        if let Place::Before(id) | Place::Behind(id) = place
+            && !id.leaves_room()
+            && self.list_get(key, id)?.is_none()
+        {
+            return Err(DraftError::Invalid(format!(
+                "the list {} has no such element, and no room beside its id",
+                named(key)
+            )));
+        }
         // The next element in a direction, from one on or from an end.
         let next_from = |at: Option<(&Position, &Position)>, back: bool| {
             let order = at.map(|(place, id)| lists::order(place, id));

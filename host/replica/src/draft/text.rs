@@ -186,15 +186,14 @@ impl Draft {
     ) -> Result<(), DraftError> {
         self.may_add(grows)?;
         let (open, cost) = self.text_held(key)?;
-        // The commit may fold all of it.
         let replaces = usize::try_from(open.stored).unwrap_or(usize::MAX);
-        let mut new = Cost::text(key.as_bytes(), bytes).plus(cost.without_op()).replacing(replaces);
+        let mut new = Cost::text(key.as_bytes(), bytes).plus(cost.without_op()).folding(replaces);
         let stored = open.stored.saturating_add(new.bytes() as u64);
         if new.bytes() > MAX_TEXT_UPDATE || stored > MAX_TEXT as u64 || self.usage.replace(cost, new).is_err()
         {
             // The bound is generous: count what is really there.
             let exact = self.text_written(key)?;
-            new = Cost::text(key.as_bytes(), exact.saturating_add(bytes)).replacing(replaces);
+            new = Cost::text(key.as_bytes(), exact.saturating_add(bytes)).folding(replaces);
             let edits = new.bytes();
             if edits > MAX_TEXT_UPDATE {
                 return Err(DraftError::Invalid(format!(

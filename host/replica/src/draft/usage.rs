@@ -23,7 +23,10 @@ pub(super) struct Cost {
 /// How many bytes of rows count as one of a batch: a removal takes few, and all writers wait while its row is read.
 const REPLACED_PER_BYTE: usize = 16;
 
-/// Bytes of rows that a turn may overwrite or remove, and of texts that it may edit.
+/// How many bytes of rows count as one of a text: all writers wait while a commit folds it, which takes far longer than reading.
+const REPLACED_PER_TEXT_BYTE: usize = 16;
+
+/// Bytes of rows that a turn may overwrite or remove.
 const MAX_REPLACED: usize = REPLACED_PER_BYTE * MAX_BATCH_BYTES;
 
 /// What a counter's totals take.
@@ -57,6 +60,11 @@ impl Cost {
     /// The same where so many bytes are stored. The largest row can still be written.
     pub(super) fn replacing(self, bytes: usize) -> Self {
         Self { replaces: bytes.min(CROWDED_ROW), ..self }
+    }
+
+    /// The same for a text, all of which the commit may fold. The largest can still be edited.
+    pub(super) fn folding(self, bytes: usize) -> Self {
+        Self { replaces: bytes.saturating_mul(REPLACED_PER_TEXT_BYTE).min(MAX_REPLACED / 2), ..self }
     }
 
     /// The edits of a text, of so many bytes.
@@ -113,7 +121,11 @@ impl Usage {
             (sum.ops, MAX_BATCH_OPS, "operations"),
             (sum.bytes, MAX_BATCH_BYTES, "bytes"),
             (sum.dots, MAX_BATCH_DOTS, "writes that its removals take out"),
-            (sum.replaces, MAX_REPLACED, "bytes of stored values that it changes or removes"),
+            (
+                sum.replaces,
+                MAX_REPLACED,
+                "bytes of stored values that it changes or removes, a text's sixteen times",
+            ),
         ];
         // What shrinks a batch is always allowed.
         if let Some((size, limit, what)) = limits.into_iter().find(|(size, limit, _)| size > limit)

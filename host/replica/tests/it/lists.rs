@@ -73,6 +73,19 @@ fn one_that_is_gone_says_where_it_stood() {
 }
 
 #[test]
+fn an_id_that_is_made_up_closes_no_end_of_the_list() {
+    let mut draft = Node::new(1).draft();
+    // Steps with the greatest number, and with the least.
+    for (number, named) in [
+        (*b"\xc7\x7f\xff\xff\xff\xff\xff\xff\xff", Place::Behind as fn(_) -> _),
+        (*b"\x38\x80\0\0\0\0\0\0\0", Place::Before),
+    ] {
+        let id = Position::parse([&number[..], b"writer\x80\x80"].concat().repeat(239).into()).unwrap();
+        assert!(matches!(draft.list_insert(&key("l"), &named(id), bytes("x")), Err(DraftError::Invalid(_))));
+    }
+}
+
+#[test]
 fn who_is_moved_keeps_its_id_and_its_value() {
     let (mut one, mut two) = (Node::new(1), Node::new(2));
     let mut ids = Vec::new();

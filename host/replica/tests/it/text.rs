@@ -330,6 +330,18 @@ fn limits_refuse_the_call_and_leave_the_text_as_it_was() {
 }
 
 #[test]
+fn one_turn_edits_few_large_texts() {
+    let (mut node, chunk) = (Node::new(1), "x".repeat(1_000_000));
+    let keys = ["a", "b", "c", "d", "e"].map(key);
+    for key in &keys {
+        node.commit(|draft| draft.text_insert(key, 0, &chunk).unwrap());
+    }
+    let mut draft = node.draft();
+    keys[..4].iter().for_each(|key| draft.text_insert(key, 0, "y").unwrap());
+    assert!(invalid(draft.text_insert(&keys[4], 0, "y")).contains("a text's sixteen times"));
+}
+
+#[test]
 fn a_full_text_that_is_made_smaller_takes_insertions_at_once() {
     let mut node = Node::new(1);
     let chunk = "x".repeat(limits::MAX_TEXT_UPDATE - 500);
