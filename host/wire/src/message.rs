@@ -13,7 +13,7 @@ pub enum Class {
     Control = 0,
     /// New operations, pushed as they happen.
     Ops = 1,
-    /// Answers to requests.
+    /// Answers to requests, and fleeting messages.
     Bulk = 2,
 }
 
@@ -192,8 +192,9 @@ impl Message {
     #[must_use]
     pub fn class(&self) -> Class {
         match self {
-            Self::Push(_) | Self::Fleeting(_) => Class::Ops,
-            Self::Piece { .. } => Class::Bulk,
+            Self::Push(_) => Class::Ops,
+            // In one line, or a flood of messages would keep a peer from catching up.
+            Self::Piece { .. } | Self::Fleeting(_) => Class::Bulk,
             _ => Class::Control,
         }
     }

@@ -82,7 +82,7 @@ fn version_1_keeps_its_bytes() {
     check(Message::Graft(vec![origin.node]), &format!("00 000e 01 {n11}"));
     let fleeting =
         Fleeting { publisher: origin, number: 7, relay: true, topic: "a".into(), payload: "bc".into() };
-    check(Message::Fleeting(fleeting), &format!("01 000f {spelled} 07 01 0161 026263"));
+    check(Message::Fleeting(fleeting), &format!("02 000f {spelled} 07 01 0161 026263"));
     check(Message::Skipped { kind: 0x8001 }, "00 8001");
 }
 
