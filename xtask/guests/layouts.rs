@@ -75,6 +75,8 @@ fn decide(_: &[Change]) -> Result {
                 TAKEN.set(table.text(), &id)?;
             }
             ANSWERS.set(id, if free { "yes" } else { "taken" })?;
+            // A burst may be more than one turn takes.
+            numax::turn::commit();
         }
     }
     Ok(())
