@@ -33,6 +33,9 @@ const BACKLOG_EVERY: Duration = Duration::from_millis(20);
 /// Bytes that may be sent before the queues are looked at. Far below all limits, and it spares a single push a timer.
 const BACKLOG_AFTER: usize = 16 * 1024;
 
+/// Bytes after which they are looked at without waiting: a large writer goes on until the protocol has heard of them.
+const BACKLOG_AT_ONCE: usize = 2 << 20;
+
 pub(super) struct Driver {
     pub(super) cluster: Cluster,
     pub(super) replica: Replica,
@@ -167,7 +170,8 @@ impl Driver {
 
     /// Tells the protocol how much waits for each link, which goes on with large answers then.
     fn tell_backlog(&mut self) {
-        if !self.waits || self.backlog_told.elapsed() < BACKLOG_EVERY {
+        let is_due = self.backlog_told.elapsed() >= BACKLOG_EVERY || self.sent >= BACKLOG_AT_ONCE;
+        if !self.waits || !is_due {
             return;
         }
         (self.backlog_told, self.sent) = (Instant::now(), 0);

@@ -24,6 +24,7 @@ use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::error::StartError;
 use crate::instance::Data;
+use crate::wasi::FolderDisks;
 use cache::{Code, CodeCache};
 use numax_os::process::raise_open_files;
 use profile::Profiles;
@@ -47,6 +48,7 @@ struct Inner {
     call_cpu: Duration,
     max_open: u64,
     disk_reserve: Option<u64>,
+    folder_disks: Arc<FolderDisks>,
     connect_timeout: Duration,
     profiles: Option<Profiles>,
     cache: Option<CodeCache>,
@@ -114,6 +116,7 @@ impl Engine {
                 call_cpu: config.call_cpu,
                 max_open: u64::try_from(config.max_open).unwrap_or(u64::MAX).min(raise_open_files() / 4),
                 disk_reserve: config.disk_reserve,
+                folder_disks: Arc::default(),
                 connect_timeout: config.connect_timeout,
                 profiles: config.profile_dir.map(Profiles::new),
                 cache,
@@ -179,6 +182,10 @@ impl Engine {
 
     pub(crate) fn disk_reserve(&self) -> Option<u64> {
         self.inner.disk_reserve
+    }
+
+    pub(crate) fn folder_disks(&self) -> &Arc<FolderDisks> {
+        &self.inner.folder_disks
     }
 
     /// Time for a guest's name look-up, and for making its connection.

@@ -19,7 +19,7 @@ use crate::audit::AuditLog;
 use crate::cpu::Processors;
 use crate::deterministic::Deterministic;
 use crate::fair::{ClientId, FairQueue};
-use crate::wasi::DiskShare;
+use crate::wasi::{DiskShare, FolderDisks};
 use bucket::Bucket;
 use holders::Holders;
 use locks::Locks;
@@ -56,7 +56,7 @@ const LOOKUPS: usize = 4;
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
 const LOADS: usize = 8;
 
-/// Calls of one module on its files at a time. Each holds a thread until the disk is done, and those serve all modules.
+/// Calls of one module on its files at a time, and reads of those that are served for it. Each holds a thread until the disk is done, and those serve all modules.
 const FILE_CALLS: usize = 8;
 
 /// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), or [a peer
@@ -90,6 +90,7 @@ pub struct ModuleGrant {
     bytes: Option<Bucket>,
     storage: Option<Arc<Storage>>,
     disk_share: DiskShare,
+    folder_disks: Arc<FolderDisks>,
     /// Denials and warnings that are in the log.
     logged: Mutex<BTreeSet<String>>,
     audit: Option<Arc<AuditLog>>,
@@ -117,6 +118,8 @@ struct Lasting {
     lookups: FairQueue,
     loads: FairQueue,
     file_calls: FairQueue,
+    syncs: FairQueue,
+    served_reads: FairQueue,
 }
 
 /// What a module has done since it was started.
@@ -160,6 +163,8 @@ impl ModuleGrant {
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             loads: FairQueue::new(LOADS),
             file_calls: FairQueue::new(FILE_CALLS),
+            syncs: FairQueue::new(FILE_CALLS / 2),
+            served_reads: FairQueue::new(FILE_CALLS),
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
             atomics: Holders::new(processors.number()),
@@ -173,6 +178,7 @@ impl ModuleGrant {
         ModuleGrant {
             storage: Storage::new(&policy, deterministic.is_some()),
             disk_share: DiskShare::default(),
+            folder_disks: Arc::default(),
             name,
             policy,
             ops,
@@ -188,6 +194,12 @@ impl ModuleGrant {
     #[must_use]
     pub(crate) fn audited(self, audit: Option<Arc<AuditLog>>) -> ModuleGrant {
         ModuleGrant { audit, ..self }
+    }
+
+    /// The same, among modules that have folders on these disks.
+    #[must_use]
+    pub(crate) fn beside(self, folder_disks: Arc<FolderDisks>) -> ModuleGrant {
+        ModuleGrant { folder_disks, ..self }
     }
 
     /// The same for the next version of a module: what this one has counted and used of its quotas goes on.
@@ -244,6 +256,10 @@ impl ModuleGrant {
         &self.disk_share
     }
 
+    pub(crate) fn folder_disks(&self) -> &Arc<FolderDisks> {
+        &self.folder_disks
+    }
+
     /// The processors, as its calls share them.
     pub(crate) fn processors(&self) -> &Arc<Processors> {
         &self.module.processors
@@ -279,6 +295,16 @@ impl ModuleGrant {
     /// The places of its calls on files.
     pub(crate) fn file_calls(&self) -> &FairQueue {
         &self.module.file_calls
+    }
+
+    /// The places of its syncs of files.
+    pub(crate) fn syncs(&self) -> &FairQueue {
+        &self.module.syncs
+    }
+
+    /// The places of the reads of its served files.
+    pub(crate) fn served_reads(&self) -> &FairQueue {
+        &self.module.served_reads
     }
 
     /// The places of its loads of rows.

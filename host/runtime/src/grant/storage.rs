@@ -8,7 +8,6 @@
 //! asked once more when it commits.
 
 use super::SessionError;
-use crate::backend::Backend;
 use crate::shares::largest_share;
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
@@ -101,14 +100,14 @@ impl Storage {
         Committing { storage: self.clone(), bytes }
     }
 
-    /// Counts the rows, unless that has just been done.
+    /// Counts the rows, unless that has just been done. `disk` gives the bytes that the datastore may have, and may block.
     ///
     /// # Errors
     /// If there are too many to add to a batch of `open` bytes, or storage cannot be read.
     pub(crate) async fn renew(
         self: &Arc<Self>,
         reader: Reader,
-        backend: Arc<dyn Backend>,
+        disk: impl FnOnce() -> Option<u64> + Send + 'static,
         open: u64,
     ) -> Result<(), SessionError> {
         let (mut refused, storage) = (self.refused.clone().lock_owned().await, self.clone());
@@ -123,8 +122,8 @@ impl Storage {
         // It goes on when the call is dropped, so it has the lock and leaves its result.
         let counting = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
-            let disk = backend.disk().filter(|_| !storage.deterministic);
-            let counted = storage.count(&reader, disk.map(|disk| disk.total), open);
+            let disk = disk().filter(|_| !storage.deterministic);
+            let counted = storage.count(&reader, disk, open);
             if let (Err(SessionError::Quota(why)), false) = (&counted, storage.deterministic) {
                 let (from, until) =
                     (storage.largest.load(Ordering::Relaxed), Instant::now() + REST * began.elapsed());

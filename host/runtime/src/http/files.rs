@@ -3,7 +3,7 @@
 //! The path of a request is looked for in the module's folder as it is; what is not there is the module's. Nothing outside
 //! of the folder is served, wherever a name or a link leads, nor what is hidden or no file at all.
 
-use super::paced::Rounds;
+use super::paced::Readers;
 use super::reply::plain;
 use bytes::Bytes;
 use http::header::{self, HeaderName, HeaderValue};
@@ -17,7 +17,6 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio_util::task::AbortOnDropHandle;
@@ -29,6 +28,9 @@ const PIECE: u64 = 64 << 10;
 /// How often a file is looked for: a build may replace it between finding and reading.
 const LOOKS: usize = 3;
 
+/// Parts of a file's name. Resolving it takes the square of their number.
+const MAX_DEPTH: usize = 32;
+
 /// A hidden folder whose files are meant for everybody: certificates and contacts are looked up in it.
 const WELL_KNOWN: &str = ".well-known";
 
@@ -36,7 +38,7 @@ const WELL_KNOWN: &str = ".well-known";
 pub(super) async fn answer<B>(
     folder: &Path,
     request: &Request<B>,
-    rounds: Arc<Rounds>,
+    readers: Readers,
 ) -> Option<Response<WasiBody>> {
     let bodiless = *request.method() == Method::HEAD;
     if !bodiless && *request.method() != Method::GET {
@@ -44,11 +46,11 @@ pub(super) async fn answer<B>(
     }
     let (folder, name) = (folder.to_owned(), name(request.uri().path())?);
     let (uri, headers) = (request.uri().clone(), request.headers().clone());
-    let readers = rounds.clone();
+    let later = readers.clone();
     let look = move || {
         let mut looks = 1;
         loop {
-            match Found::at(&folder, &name, &uri)?.answer(&headers, bodiless, readers.clone()) {
+            match Found::at(&folder, &name, &uri)?.answer(&headers, bodiless, later.clone()) {
                 Ok(response) => return Some(response),
                 Err(_) if looks < LOOKS => looks += 1,
                 Err(error) => {
@@ -59,10 +61,10 @@ pub(super) async fn answer<B>(
         }
     };
     // An error would mean that reading panicked, or that the server ends.
-    rounds.read(look).await.ok().flatten()
+    readers.read(look).await.ok().flatten()
 }
 
-/// The file's name within the folder. One that leads elsewhere, or is hidden, is none.
+/// The file's name within the folder. One that leads elsewhere, is hidden or too deep, is none.
 fn name(path: &str) -> Option<PathBuf> {
     let path = path.strip_prefix('/')?;
     let mut name = PathBuf::new();
@@ -74,7 +76,7 @@ fn name(path: &str) -> Option<PathBuf> {
         }
         name.push(&*part);
     }
-    Some(name)
+    (name.components().count() <= MAX_DEPTH).then_some(name)
 }
 
 /// What a path leads to.
@@ -100,14 +102,9 @@ impl Found {
         HeaderValue::try_from(format!("{}/{query}", uri.path())).ok().map(Found::Folder)
     }
 
-    fn answer(
-        self,
-        headers: &HeaderMap,
-        bodiless: bool,
-        rounds: Arc<Rounds>,
-    ) -> io::Result<Response<WasiBody>> {
+    fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
         match self {
-            Found::File(file) => file.answer(headers, bodiless, rounds),
+            Found::File(file) => file.answer(headers, bodiless, readers),
             Found::Folder(path) => {
                 let mut response = empty(StatusCode::TEMPORARY_REDIRECT);
                 response.headers_mut().insert(header::LOCATION, path);
@@ -147,12 +144,7 @@ impl Stored {
         format!("\"{:x}-{:x}\"", since.as_nanos(), self.length)
     }
 
-    fn answer(
-        self,
-        headers: &HeaderMap,
-        bodiless: bool,
-        rounds: Arc<Rounds>,
-    ) -> io::Result<Response<WasiBody>> {
+    fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
         let (tag, length) = (self.tag(), self.length);
         let said = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let known = |tags: &str| tags.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
@@ -162,7 +154,7 @@ impl Stored {
             } else {
                 // Of another version no part would fit to what the client has.
                 let part = said(header::RANGE).filter(|_| said(header::IF_RANGE).is_none_or(|of| of == tag));
-                self.part(part.map_or(Part::Whole, |part| Part::parse(part, length)), bodiless, rounds)?
+                self.part(part.map_or(Part::Whole, |part| Part::parse(part, length)), bodiless, readers)?
             };
         let headers = response.headers_mut();
         let mut say =
@@ -175,7 +167,7 @@ impl Stored {
         Ok(response)
     }
 
-    fn part(self, part: Part, bodiless: bool, rounds: Arc<Rounds>) -> io::Result<Response<WasiBody>> {
+    fn part(self, part: Part, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
         let (status, bytes, told) = match part {
             Part::Whole => (StatusCode::OK, 0..self.length, None),
             Part::Outside => {
@@ -198,7 +190,7 @@ impl Stored {
             return Ok(response);
         }
         let next = Next::Here(self.read(&bytes)?);
-        Ok(response.map(|_| Pieces { file: self, rest: bytes, next, rounds }.boxed_unsync()))
+        Ok(response.map(|_| Pieces { file: self, rest: bytes, next, readers }.boxed_unsync()))
     }
 
     /// The first piece of these bytes.
@@ -246,7 +238,7 @@ struct Pieces {
     /// From the next piece on.
     rest: Range<u64>,
     next: Next,
-    rounds: Arc<Rounds>,
+    readers: Readers,
 }
 
 enum Next {
@@ -269,9 +261,9 @@ impl Body for Pieces {
             return Poll::Ready(None);
         }
         if matches!(me.next, Next::Stored) {
-            let (file, rest, rounds) = (me.file.clone(), me.rest.clone(), me.rounds.clone());
+            let (file, rest, readers) = (me.file.clone(), me.rest.clone(), me.readers.clone());
             // A task of its own: a body that is not asked again must not keep its client's place.
-            let read = tokio::spawn(async move { rounds.read(move || file.read(&rest)).await? });
+            let read = tokio::spawn(async move { readers.read(move || file.read(&rest)).await? });
             me.next = Next::Coming(AbortOnDropHandle::new(read));
         }
         let read = match &mut me.next {

@@ -8,6 +8,8 @@
 //! The same holds for what it writes, and for the requests of a client with many: an answer of a megabyte takes hundreds of rounds, so no
 //! client may make them long.
 
+use crate::fair::ClientId;
+use crate::grant::ModuleGrant;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io::{IoSlice, Result};
@@ -73,15 +75,26 @@ impl Rounds {
             next_round(&self.requests).await;
         }
     }
+}
 
-    /// Reads from a file on another thread, of which the client has few at a time.
+/// The threads that read a module's files for a client. Rows of all modules are read on them too.
+#[derive(Clone)]
+pub(super) struct Readers {
+    pub(super) rounds: Arc<Rounds>,
+    pub(super) client: ClientId,
+    pub(super) grant: Arc<ModuleGrant>,
+}
+
+impl Readers {
+    /// Reads on one of them, of which the client and the module have few at a time.
     pub(super) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> std::result::Result<T, JoinError> {
-        let place = self.readers.clone().acquire_owned().await;
+        let of_client = self.rounds.readers.clone().acquire_owned().await;
+        let places = (of_client, self.grant.served_reads().acquire(self.client).await);
         // It goes on when its request is cancelled.
-        spawn_blocking(move || (read(), place).0).await
+        spawn_blocking(move || (read(), places).0).await
     }
 }
 

@@ -6,7 +6,7 @@ use super::config::HttpConfig;
 use super::connections::{self, Side};
 use super::files;
 use super::heavy::{HeavyThreads, schedule};
-use super::paced::Rounds;
+use super::paced::{Readers, Rounds};
 use super::reply::{failed, forbidden, plain, refused};
 use super::routes::Routes;
 use super::site::{Head, Site};
@@ -90,8 +90,10 @@ impl Worker {
             return refusal;
         }
         if let Some(folder) = site.module.files()
-            && let rounds = self.rounds.get(connection.connection().asker().client(), Rounds::default)
-            && let Some(file) = files::answer(folder, &request, rounds).await
+            && let client = connection.connection().asker().client()
+            && let rounds = self.rounds.get(client, Rounds::default)
+            && let Some(file) =
+                files::answer(folder, &request, Readers { rounds, client, grant: grant.clone() }).await
         {
             return if self.claim(grant, connection).await { file } else { self.full(grant) };
         }

@@ -7,6 +7,7 @@ use crate::outbound::sockets::Sockets;
 use crate::session::Session;
 use crate::shares::{Lent, Open};
 use crate::turn::Tags;
+use crate::wasi::folders::ClosedElsewhere;
 use crate::wasi::{DiskReserve, Hooks, LineLog};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -57,6 +58,8 @@ pub(crate) struct Outputs {
     pub(crate) direct: BTreeMap<u32, Direct>,
     /// The room of its sockets and files.
     open: BTreeMap<u32, Open>,
+    /// Its files once more, so that the table, which is dropped first, closes none.
+    pub(crate) files: BTreeMap<u32, Arc<ClosedElsewhere>>,
 }
 
 /// Where a stream without a gate leads, or comes from.
@@ -73,11 +76,12 @@ impl Outputs {
         handle
     }
 
-    /// Forgets a handle that is dropped.
+    /// Forgets a handle that has been dropped.
     pub(crate) fn closed(&mut self, handle: u32) {
         self.stdio.remove(&handle);
         self.direct.remove(&handle);
         self.open.remove(&handle);
+        self.files.remove(&handle);
     }
 }
 

@@ -216,6 +216,7 @@ impl Artifact {
     pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
+        engine.folder_disks().add(&self.policy);
         let (exports, cached) = if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine) }?;
         let Artifact { surface, policy, files, options, .. } = self;
         let ModuleOptions { name, env, mut args, before, .. } = options;
@@ -225,8 +226,9 @@ impl Artifact {
         let mut kind = exports.kind();
         kind.http |= files.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
-        let grant =
-            ModuleGrant::new(name, policy, engine.deterministic().cloned()).audited(engine.audit().cloned());
+        let grant = ModuleGrant::new(name, policy, engine.deterministic().cloned())
+            .audited(engine.audit().cloned())
+            .beside(engine.folder_disks().clone());
         let grant = match before {
             Some(before) => grant.after(before.grant()),
             None => grant,

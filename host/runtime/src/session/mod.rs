@@ -428,7 +428,9 @@ impl Session {
         let lacking = self.grant.storage().filter(|storage| !storage.has_allowance(stored as u64));
         let Some(storage) = lacking.cloned() else { return Ok(()) };
         let reader = self.open().await?.reader.clone();
-        let allowed = storage.renew(reader, self.backend.clone(), stored as u64).await;
+        let (backend, folders) = (self.backend.clone(), self.grant.folder_disks().clone());
+        let disk = move || Some(folders.left_for_rows(backend.disk()?));
+        let allowed = storage.renew(reader, disk, stored as u64).await;
         if let Err(SessionError::Quota(_)) = allowed {
             self.grant.exceeded(Quota::Storage);
         }

@@ -172,8 +172,9 @@ fn standard_streams(l: &mut Wraps<'_>) -> Result<()> {
         |mut cx: StoreContextMut<'_, Data>, handle| {
             Box::new(async move {
                 let d = cx.data_mut();
+                let dropped = Out::drop(&mut d.table, Resource::new_own(handle)).await;
                 d.outputs.closed(handle);
-                Out::drop(&mut d.table, Resource::new_own(handle)).await
+                dropped
             })
         },
     )?;

@@ -4,7 +4,8 @@ use super::point::{Wraps, point};
 use crate::error::RunError;
 use crate::instance::{Data, Direct};
 use crate::outbound::sockets;
-use crate::wasi::folders::{may_grow, stream_permit};
+use crate::wasi::folders::{counted, file_permit, may_grow, stream_permit};
+use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::I32Exit;
@@ -42,13 +43,19 @@ fn stdio(data: &Data, stream: &Output) -> bool {
 }
 
 /// What is written to a socket or a file leaves at once, so there the guest itself waits at the gate.
-async fn may_write(data: &mut Data, stream: &Output) -> StreamResult<()> {
-    let Some(&direct) = data.outputs.direct.get(&stream.rep()) else { return Ok(()) };
+/// A file's write is to hold the permit: all that wait for one would else have found the same room.
+async fn may_write(data: &mut Data, stream: &Output) -> StreamResult<Option<OwnedSemaphorePermit>> {
+    let Some(&direct) = data.outputs.direct.get(&stream.rep()) else { return Ok(None) };
     data.session.wait_durable().await.map_err(|error| StreamError::Trap(error.into()))?;
-    if direct == Direct::File && !may_grow(data).await {
+    if direct == Direct::Socket {
+        return Ok(None);
+    }
+    counted(data).await;
+    let permit = file_permit(data).await;
+    if !may_grow(data).await {
         return Err(StreamError::LastOperationFailed(numax_os::files::disk_full().into()));
     }
-    Ok(())
+    Ok(permit)
 }
 
 /// Waits for one of these, and meanwhile ends attempts to connect that take too long.
@@ -104,7 +111,7 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
 macro_rules! written {
     ($d:ident, $o:ident, $call:expr) => {{
         let r = match may_write($d, &$o).await {
-            Ok(()) => $call,
+            Ok(_permit) => $call,
             Err(e) => Err(e),
         };
         stream(&mut $d.table, r)
@@ -119,16 +126,10 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         written!(d, o, Out::write_zeroes(&mut d.table, o, n))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        written!(d, o, {
-            let _permit = stream_permit(d, o.rep()).await;
-            Out::blocking_write_and_flush(&mut d.table, o, b).await
-        })
+        written!(d, o, Out::blocking_write_and_flush(&mut d.table, o, b).await)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
-        written!(d, o, {
-            let _permit = stream_permit(d, o.rep()).await;
-            Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await
-        })
+        written!(d, o, Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.flush", unless stdio(d, &o), |d, o: Output| {
         let r = Out::flush(&mut d.table, o);
@@ -148,7 +149,12 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:io/streams",
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
-            written!(d, o, Out::blocking_splice(&mut d.table, o, i, n).await)
+            // Without the permit: the other side may take as long as it likes.
+            let r = match may_write(d, &o).await.map(drop) {
+                Ok(()) => Out::blocking_splice(&mut d.table, o, i, n).await,
+                Err(e) => Err(e),
+            };
+            stream(&mut d.table, r)
         }
     );
     Ok(())

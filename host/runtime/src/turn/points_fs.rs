@@ -3,7 +3,7 @@
 
 use super::point::{Wraps, point};
 use crate::instance::Data;
-use crate::wasi::folders::{answer, counted, file_permit, may_grow, room};
+use crate::wasi::folders::{answer, counted, file_permit, may_grow, opened, room, sync_permit};
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView};
@@ -17,17 +17,38 @@ type Fd = Resource<Descriptor>;
 const GROWS: bool = true;
 
 macro_rules! change {
-    ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
+    ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*| $(, names $path:ident)?) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.wait_durable().await?;
+            $(if !is_short(&$path) {
+                return Ok((Err(ErrorCode::NameTooLong),));
+            })?
+            counted(d).await;
+            // First, or all that wait for it would have found the same room.
+            let _permit = file_permit(d).await;
             $(if $grows && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
-            let _permit = file_permit(d).await;
             let r = HostDescriptor::$method(&mut d.filesystem(), $fd $(, $arg)*).await;
             answer(d, r)
         })
     };
+}
+
+macro_rules! sync {
+    ($l:ident, $name:literal, $method:ident) => {
+        point!($l, "wasi:filesystem/types", $name, |d, fd: Fd| {
+            d.session.wait_durable().await?;
+            let _permit = sync_permit(d).await;
+            let r = HostDescriptor::$method(&mut d.filesystem(), fd).await;
+            answer(d, r)
+        })
+    };
+}
+
+/// Whether a folder may get this path. Clients choose paths, and one too deep to be counted would close the module's folders for all.
+fn is_short(path: &str) -> bool {
+    path.len() <= 1024 && path.split('/').count() <= 32
 }
 
 /// Whether opening like this can change something.
@@ -46,9 +67,9 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     change!(l, "[method]descriptor.write", write, GROWS, |fd, bytes: Vec<u8>, offset: u64|);
     change!(l, "[method]descriptor.set-size", set_size, |fd, size: u64|);
     change!(l, "[method]descriptor.set-times", set_times, |fd, accessed: NewTimestamp, modified: NewTimestamp|);
-    change!(l, "[method]descriptor.sync", sync, |fd|);
-    change!(l, "[method]descriptor.sync-data", sync_data, |fd|);
-    change!(l, "[method]descriptor.create-directory-at", create_directory_at, GROWS, |fd, path: String|);
+    sync!(l, "[method]descriptor.sync", sync);
+    sync!(l, "[method]descriptor.sync-data", sync_data);
+    change!(l, "[method]descriptor.create-directory-at", create_directory_at, GROWS, |fd, path: String|, names path);
     change!(
         l,
         "[method]descriptor.set-times-at",
@@ -57,18 +78,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     );
     change!(l, "[method]descriptor.link-at", link_at, GROWS, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
-    point!(
-        l,
-        "wasi:filesystem/types",
-        "[method]descriptor.rename-at",
-        |d, fd: Fd, from: String, new: Fd, to: String| {
-            d.session.wait_durable().await?;
-            counted(d).await;
-            let _permit = file_permit(d).await;
-            let r = HostDescriptor::rename_at(&mut d.filesystem(), fd, from, new, to).await;
-            answer(d, r)
-        }
-    );
+    change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|, names to);
     // No guest gets out through a link, but other programs that read the folder would.
     point!(
         l,
@@ -88,11 +98,12 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         |d, fd: Fd, flags: PathFlags, path: String, open: OpenFlags, mode: DescriptorFlags| {
             if !only_opens(open) {
                 d.session.wait_durable().await?;
+                counted(d).await;
             }
+            let _permit = file_permit(d).await;
             if open.contains(OpenFlags::CREATE) && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             }
-            let _permit = file_permit(d).await;
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.
             if is_special(d, &fd, flags, &path).await {
                 return Ok((Err(ErrorCode::NotPermitted),));
@@ -102,7 +113,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 Err(e) => return answer(d, Err(e)),
             };
             let r = HostDescriptor::open_at(&mut d.filesystem(), fd, flags, path, open, mode).await;
-            let r = r.map(|opened| d.outputs.opened(opened, room));
+            let r = r.map(|fd| opened(d, fd, room));
             answer(d, r)
         }
     );

@@ -1,19 +1,24 @@
 //! Guests do not fill a disk, which the datastore may be on: their files stop growing while a reserve is still free.
 //!
 //! The file system is asked how much is free: a count of bytes would miss files that are removed and still open. Only what a module's
-//! folders hold before it first adds to them is counted, or each start would give it half of the rest.
+//! folders hold before it first changes them is counted, or each start would give it half of the rest.
 
 use crate::grant::{ModuleGrant, Quota};
 use numax_os::files::{Space, files_left, taken};
+use numax_policy::Policy;
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The most that is kept free unless the operator says otherwise: room for a full log and for rewriting rows.
 const RESERVE: u64 = 4 << 30;
 
 /// Files that can still be made. Empty ones use these up, and no bytes.
 const FILES: u64 = 1000;
+
+/// Levels of folders that are counted, each with an open file. A folder with more counts as the whole disk.
+const LEVELS: usize = 64;
 
 /// What guests' files leave free.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +51,27 @@ impl DiskReserve {
         }
         there.sort();
         there.dedup_by(|inner, outer| inner.starts_with(outer));
-        free.saturating_add(bytes_in(there, datastore.device)).min(datastore.total)
+        let taken = there.iter().map(|folder| bytes_in(folder, datastore.device, LEVELS).unwrap_or(u64::MAX));
+        taken.fold(free, u64::saturating_add).min(datastore.total)
+    }
+}
+
+/// The disks on which modules of this process have had folders to write in.
+#[derive(Debug, Default)]
+pub(crate) struct FolderDisks(Mutex<BTreeSet<u64>>);
+
+impl FolderDisks {
+    /// Blocking.
+    pub(crate) fn add(&self, policy: &Policy) {
+        let disks = writable(policy).into_iter().filter_map(|folder| Space::of(&folder).ok());
+        let devices: Vec<u64> = disks.map(|disk| disk.device).collect();
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(devices);
+    }
+
+    /// Bytes of the datastore's disk that are not given to files.
+    pub(crate) fn left_for_rows(&self, disk: Space) -> u64 {
+        let has_folders = self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(&disk.device);
+        if has_folders { disk.total / 2 } else { disk.total }
     }
 }
 
@@ -58,8 +83,8 @@ pub(crate) struct DiskShare {
     counting: Arc<tokio::sync::Mutex<()>>,
 }
 
-fn writable(grant: &ModuleGrant) -> Vec<PathBuf> {
-    grant.policy().fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
+fn writable(policy: &Policy) -> Vec<PathBuf> {
+    policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
 }
 
 /// [`DiskReserve::shared`] for a module, counted when that is first asked.
@@ -70,7 +95,7 @@ pub(super) async fn shared(grant: &Arc<ModuleGrant>, reserve: DiskReserve) -> u6
     let (counting, grant) = (grant.disk_share().counting.clone().lock_owned().await, grant.clone());
     let count = move || {
         let _counting = counting;
-        *grant.disk_share().bytes.get_or_init(|| reserve.shared(&writable(&grant)))
+        *grant.disk_share().bytes.get_or_init(|| reserve.shared(&writable(grant.policy())))
     };
     tokio::task::spawn_blocking(count).await.unwrap_or(u64::MAX)
 }
@@ -79,7 +104,8 @@ pub(super) async fn shared(grant: &Arc<ModuleGrant>, reserve: DiskReserve) -> u6
 pub(super) async fn has_room(grant: Arc<ModuleGrant>, reserve: DiskReserve) -> bool {
     let shared = shared(&grant, reserve).await;
     let ask = move || {
-        let full = writable(&grant).iter().any(|folder| is_full(folder, |disk| reserve.of(disk, shared)));
+        let full =
+            writable(grant.policy()).iter().any(|folder| is_full(folder, |disk| reserve.of(disk, shared)));
         if full {
             grant.exceeded(Quota::Disk);
         }
@@ -96,26 +122,23 @@ fn is_full(folder: &Path, reserve: impl Fn(Space) -> u64) -> bool {
     space.free < reserve(space) || files_left(path).is_some_and(|left| left < FILES)
 }
 
-/// Bytes that these folders take of one disk; no link is followed. What lies deeper than a path can say may be of any size.
-fn bytes_in(mut folders: Vec<PathBuf>, device: u64) -> u64 {
-    let mut bytes = 0u64;
-    while let Some(folder) = folders.pop() {
-        let entries = match folder.read_dir() {
-            Ok(entries) => entries,
-            Err(error) if error.kind() == ErrorKind::InvalidFilename => return u64::MAX,
-            // What this process cannot read, no guest has written.
-            Err(_) => continue,
-        };
-        for entry in entries.flatten() {
-            let Ok(about) = entry.metadata() else { continue };
-            let Some(more) = taken(&about, device) else { continue };
-            bytes = bytes.saturating_add(more);
-            if about.is_dir() {
-                folders.push(entry.path());
-            }
+/// Bytes that a folder takes of one disk; no link is followed. None if that cannot be told, as when it has more levels than these.
+fn bytes_in(folder: &Path, device: u64, levels: usize) -> Option<u64> {
+    let entries = match folder.read_dir() {
+        Ok(entries) => entries,
+        // What is closed to this process, no guest has written.
+        Err(error) => {
+            return matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied).then_some(0);
         }
+    };
+    let mut bytes = 0u64;
+    for entry in entries.flatten() {
+        let Ok(about) = entry.metadata() else { continue };
+        let Some(own) = taken(&about, device) else { continue };
+        let below = if about.is_dir() { bytes_in(&entry.path(), device, levels.checked_sub(1)?)? } else { 0 };
+        bytes = bytes.saturating_add(own).saturating_add(below);
     }
-    bytes
+    Some(bytes)
 }
 
 #[cfg(test)]
@@ -145,7 +168,19 @@ mod tests {
         file.set_len(1 << 30).and_then(|()| file.sync_all()).unwrap();
         std::fs::hard_link(inner.join("file"), folder.path().join("same")).unwrap();
         numax_os::files::symlink(folder.path(), inner.join("circle")).unwrap();
-        assert_eq!(bytes_in(vec![folder.path().to_owned()], device) >> 20, 1);
-        assert_eq!(bytes_in(vec![folder.path().to_owned()], !device), 0);
+        let mib = |device, levels| bytes_in(folder.path(), device, levels).map(|bytes| bytes >> 20);
+        assert_eq!([mib(device, 1), mib(!device, 1), mib(device, 0)], [Some(1), Some(0), None]);
+    }
+
+    #[test]
+    fn rows_have_half_of_a_disk_with_a_folder_to_write_in() {
+        let (folder, disks) = (tempfile::tempdir().unwrap(), FolderDisks::default());
+        let disk = Space { total: 800, ..Space::of(folder.path()).unwrap() };
+        for (write, left) in [(false, 800), (true, 400)] {
+            let grant = format!("fs = [{{ host = {:?}, guest = '/d', write = {write} }}]", folder.path());
+            disks.add(&Policy::parse(&format!("version = 1\n[capabilities]\n{grant}"), "test").unwrap());
+            assert_eq!(disks.left_for_rows(disk), left);
+        }
+        assert_eq!(disks.left_for_rows(Space { device: !disk.device, ..disk }), 800);
     }
 }

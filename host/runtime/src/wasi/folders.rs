@@ -8,13 +8,15 @@ use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_os::files::without_links;
 use numax_policy::Policy;
 use std::path::Path;
+use std::sync::Arc;
+use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemCtx, WasiFilesystemView};
 use wasmtime_wasi::p2::bindings::filesystem::types::{ErrorCode, Host, HostDescriptor};
 use wasmtime_wasi::p2::bindings::io::streams::HostInputStream;
-use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, FsResult, ReaddirIterator};
+use wasmtime_wasi::p2::{DynInputStream, FsResult, ReaddirIterator};
 use wasmtime_wasi::{FsPerms, WasiCtxBuilder};
 
 const TYPES: &str = "wasi:filesystem/types";
@@ -69,7 +71,7 @@ pub(crate) async fn may_grow(data: &mut Data) -> bool {
     super::disk::has_room(data.session.grant().clone(), data.disk_reserve).await
 }
 
-/// Waits until its files are counted: those that move would escape that.
+/// Waits until its files are counted: what it moves, or removes and keeps open, would escape that.
 pub(crate) async fn counted(data: &mut Data) {
     super::disk::shared(data.session.grant(), data.disk_reserve).await;
 }
@@ -79,24 +81,43 @@ pub(crate) async fn file_permit(data: &mut Data) -> Option<OwnedSemaphorePermit>
     data.session.grant().clone().file_calls().acquire(data.cpu.client()).await
 }
 
-/// The same, if the stream with this handle is one of a file.
+/// The same for a sync, for which its other calls need not wait.
+pub(crate) async fn sync_permit(data: &mut Data) -> Option<OwnedSemaphorePermit> {
+    data.session.grant().clone().syncs().acquire(data.cpu.client()).await
+}
+
+/// As [`file_permit`], if the stream with this handle is one of a file.
 pub(crate) async fn stream_permit(data: &mut Data, stream: u32) -> Option<OwnedSemaphorePermit> {
     if data.outputs.direct.get(&stream) == Some(&Direct::File) { file_permit(data).await } else { None }
 }
 
-fn reader(data: &mut Data, fd: Fd, offset: u64) -> FsResult<Resource<DynInputStream>> {
-    let (room, stream) = (room(data, 0)?, data.filesystem().read_via_stream(fd, offset)?);
-    data.outputs.direct.insert(stream.rep(), Direct::File);
-    Ok(data.outputs.opened(stream, room))
+/// A file that is closed on another thread: the last close of one that has been removed frees its blocks, which can take seconds.
+pub(crate) struct ClosedElsewhere(Option<Descriptor>);
+
+impl Drop for ClosedElsewhere {
+    fn drop(&mut self) {
+        if let (Some(file), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn_blocking(move || drop(file));
+        }
+    }
 }
 
-/// A stream that writes from an offset on, or appends.
-fn writer(data: &mut Data, fd: Fd, offset: Option<u64>) -> FsResult<Resource<DynOutputStream>> {
-    let room = room(data, 0)?;
-    let stream = match offset {
-        Some(offset) => data.filesystem().write_via_stream(fd, offset)?,
-        None => data.filesystem().append_via_stream(fd)?,
-    };
+/// Keeps the room of a file that a guest has opened, and sees to its closing.
+pub(crate) fn opened(data: &mut Data, fd: Fd, room: Open) -> Fd {
+    let file = ClosedElsewhere(data.table.get(&fd).ok().cloned());
+    data.outputs.files.insert(fd.rep(), Arc::new(file));
+    data.outputs.opened(fd, room)
+}
+
+/// The same for a stream of a file, which keeps that open too.
+fn stream<S: 'static>(
+    data: &mut Data,
+    fd: Fd,
+    open: impl FnOnce(&mut Data, Fd) -> FsResult<Resource<S>>,
+) -> FsResult<Resource<S>> {
+    let (room, file) = (room(data, 0)?, data.outputs.files.get(&fd.rep()).cloned());
+    let stream = open(data, fd)?;
+    data.outputs.files.extend(file.map(|file| (stream.rep(), file)));
     data.outputs.direct.insert(stream.rep(), Direct::File);
     Ok(data.outputs.opened(stream, room))
 }
@@ -113,15 +134,15 @@ async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>>
 /// All but the commit points.
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     wrap!(l, TYPES, "[method]descriptor.read-via-stream", |d, fd: Fd, offset: u64| {
-        let made = reader(d, fd, offset);
+        let made = stream(d, fd, |d, fd| d.filesystem().read_via_stream(fd, offset));
         answer(d, made)
     });
     wrap!(l, TYPES, "[method]descriptor.write-via-stream", |d, fd: Fd, offset: u64| {
-        let made = writer(d, fd, Some(offset));
+        let made = stream(d, fd, |d, fd| d.filesystem().write_via_stream(fd, offset));
         answer(d, made)
     });
     wrap!(l, TYPES, "[method]descriptor.append-via-stream", |d, fd: Fd| {
-        let made = writer(d, fd, None);
+        let made = stream(d, fd, |d, fd| d.filesystem().append_via_stream(fd));
         answer(d, made)
     });
     wrap!(l, TYPES, "[method]descriptor.read-directory", |d, fd: Fd| {
@@ -138,8 +159,9 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         |mut cx, handle| {
             Box::new(async move {
                 let d = cx.data_mut();
+                let dropped = HostInputStream::drop(&mut d.table, Resource::new_own(handle)).await;
                 d.outputs.closed(handle);
-                HostInputStream::drop(&mut d.table, Resource::new_own(handle)).await
+                dropped
             })
         },
     )

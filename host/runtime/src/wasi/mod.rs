@@ -21,7 +21,7 @@ mod pipe;
 mod stdio;
 mod throttle;
 
-pub(crate) use disk::{DiskReserve, DiskShare};
+pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks};
 pub(crate) use hooks::{Hooks, WAITING};
 pub(crate) use stdio::LineLog;
 

@@ -80,8 +80,12 @@ async fn nothing_else_of_the_machine_is_served() {
     link(Path::new("digits.txt"), "inside");
     let pipe = std::process::Command::new("mkfifo").arg(public.join("pipe")).status().unwrap();
     assert!(pipe.success());
+    fs::create_dir_all(public.join("a/".repeat(32))).unwrap();
+    let deep = format!("/{}file", "a/".repeat(32));
+    fs::write(public.join(&deep[1..]), "deep").unwrap();
     let server = web(&node, "files-outside", folder.path()).await;
     for path in [
+        &deep,
         "/../secret",
         "/%2e%2e/secret",
         "/docs/../../secret",
