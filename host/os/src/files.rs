@@ -232,22 +232,6 @@ impl Stamp {
     }
 }
 
-/// Bytes that one name of a file takes of the disk with this [`Space::device`]; none if it is on another.
-#[must_use]
-pub fn taken(about: &Metadata, device: u64) -> Option<u64> {
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::MetadataExt;
-        let names = if about.is_dir() { 1 } else { about.nlink().max(1) };
-        (about.dev() == device).then(|| about.blocks().saturating_mul(512) / names)
-    }
-    #[cfg(not(unix))]
-    {
-        let _ = device;
-        Some(about.len())
-    }
-}
-
 /// What the system says of a disk, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {

@@ -18,6 +18,7 @@ pub mod process;
 #[cfg(feature = "async")]
 pub mod signals;
 pub mod terminal;
+pub mod usage;
 
 /// Sockets that are named by a path, between processes of one machine. Nothing stands in for them on Windows yet.
 #[cfg(feature = "async")]

@@ -6,9 +6,16 @@ use std::hash::Hash;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A number that one client has for as long as it has calls; the default for all that no client has asked for.
+/// A number for one client; the default for all that no client has asked for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct ClientId(pub(crate) usize);
+
+impl ClientId {
+    /// One that is not the default, and has no highest bit: [holders](crate::cpu::CpuMeter::client) have that.
+    pub(crate) fn of_hash(hash: u64) -> ClientId {
+        ClientId(usize::try_from(hash % (usize::MAX as u64 / 2)).unwrap_or_default() + 1)
+    }
+}
 
 /// So many permits for each key.
 #[derive(Debug)]

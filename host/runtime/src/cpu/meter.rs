@@ -224,7 +224,7 @@ impl<F: Future + Unpin> Future for Metered<F> {
         processors.count(time, if meter.is_long() { meter.poll_ends(time) } else { time });
         // On a busy machine the ticks themselves are late, which is no fault of the module's.
         if time >= STALL && meter.is_overdue() {
-            processors.stalled(time);
+            processors.stalled(meter.client(), time);
         }
         result
     }
@@ -279,7 +279,7 @@ mod tests {
     #[test]
     fn a_stall_is_forgiven_in_time_also_without_new_calls() {
         let meter = meter(None);
-        meter.processors.stalled(Duration::from_micros(1));
+        meter.processors.stalled(ClientId(1), Duration::from_micros(1));
         std::thread::sleep(Duration::from_micros(1) * DISTRUST);
         assert!(!meter.lacks_slice());
     }
@@ -317,9 +317,10 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn another_client_is_served_while_all_calls_of_one_stall() {
+    async fn another_client_is_served_while_all_calls_of_a_few_stall() {
         let processors = Arc::new(Processors::default());
-        processors.stalled(Duration::from_secs(1));
+        let few = 1..=4;
+        few.clone().for_each(|client| processors.stalled(ClientId(client), Duration::from_secs(1)));
         let call = |client, work: Box<dyn FnOnce() + Send>| {
             let meter = Arc::new(CpuMeter::new(None, processors.clone(), Arc::default()));
             meter.serve(ClientId(client));
@@ -332,13 +333,13 @@ mod tests {
             tokio::spawn(metered(&meter, Box::pin(call)))
         };
         let (mut ends, mut stalls) = (Vec::new(), Vec::new());
-        for _ in 0..10 * processors.number() {
+        for client in few.cycle().take(10 * processors.number()) {
             let (end, ended) = std::sync::mpsc::channel();
             ends.push(end);
-            stalls.push(call(1, Box::new(move || ended.recv_timeout(Duration::from_secs(20)).unwrap())));
+            stalls.push(call(client, Box::new(move || ended.recv_timeout(Duration::from_secs(20)).unwrap())));
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        call(2, Box::new(move || ends.iter().for_each(|end| end.send(()).unwrap()))).await.unwrap();
+        call(5, Box::new(move || ends.iter().for_each(|end| end.send(()).unwrap()))).await.unwrap();
         for stall in stalls {
             stall.await.unwrap();
         }

@@ -4,6 +4,7 @@ use super::nanos;
 use super::stopwatch::Stopwatch;
 use crate::fair::{ClientId, FairQueue, PerKey};
 use numax_os::process::thread_time;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -19,6 +20,9 @@ const HEAVY: Duration = Duration::from_millis(2);
 
 /// How many times as long as a stall its module is not trusted again, however many short calls it makes.
 pub(super) const DISTRUST: u32 = 200;
+
+/// Clients that are remembered for a stall, so that a few of them do not hold up each short step of all others.
+const STALLERS: usize = 256;
 
 /// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
@@ -54,8 +58,10 @@ pub(crate) struct Processors {
     /// Whether it counts as stalling, and until when.
     stalling: AtomicBool,
     distrusted: Mutex<Instant>,
-    /// Its slices meanwhile.
-    stalls: Arc<Semaphore>,
+    /// The last clients whose calls have stalled.
+    stallers: Mutex<VecDeque<ClientId>>,
+    /// Its slices meanwhile: for all other clients, and for those.
+    stalls: [Arc<Semaphore>; 2],
     /// No client has them all, or each short step of another's answer would wait for a stall.
     stalls_of: PerKey<ClientId>,
 }
@@ -76,8 +82,9 @@ impl Default for Processors {
             heavy: 0.into(),
             stalling: false.into(),
             distrusted: Instant::now().into(),
+            stallers: Mutex::default(),
             // A client's holders count as another one.
-            stalls: Arc::new(Semaphore::new(2 * count.div_ceil(2) + 1)),
+            stalls: [(); 2].map(|()| Arc::new(Semaphore::new(2 * count.div_ceil(2) + 1))),
             stalls_of: PerKey::new(count.div_ceil(2)),
         }
     }
@@ -130,13 +137,24 @@ impl Processors {
         if !self.is_stalling() {
             return [self.slices.acquire(client).await, None];
         }
-        [self.stalls_of.acquire(client, 1).await, self.stalls.clone().acquire_owned().await.ok()]
+        let of_client = self.stalls_of.acquire(client, 1).await;
+        let [for_others, for_stallers] = &self.stalls;
+        let stalls = if self.stallers().contains(&client) { for_stallers } else { for_others };
+        [of_client, stalls.clone().acquire_owned().await.ok()]
     }
 
-    pub(super) fn stalled(&self, time: Duration) {
+    pub(super) fn stalled(&self, client: ClientId, time: Duration) {
+        let mut stallers = self.stallers();
+        stallers.retain(|other| *other != client);
+        stallers.push_front(client);
+        stallers.truncate(STALLERS);
         let mut until = self.distrusted();
         *until = (Instant::now() + time * DISTRUST).max(*until);
         self.stalling.store(true, Ordering::Relaxed);
+    }
+
+    fn stallers(&self) -> MutexGuard<'_, VecDeque<ClientId>> {
+        self.stallers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn distrusted(&self) -> MutexGuard<'_, Instant> {

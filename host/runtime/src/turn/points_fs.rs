@@ -17,12 +17,9 @@ type Fd = Resource<Descriptor>;
 const GROWS: bool = true;
 
 macro_rules! change {
-    ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*| $(, names $path:ident)?) => {
+    ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.wait_durable().await?;
-            $(if !is_short(&$path) {
-                return Ok((Err(ErrorCode::NameTooLong),));
-            })?
             counted(d).await;
             // First, or all that wait for it would have found the same room.
             let _permit = file_permit(d).await;
@@ -46,11 +43,6 @@ macro_rules! sync {
     };
 }
 
-/// Whether a folder may get this path. Clients choose paths, and one too deep to be counted would close the module's folders for all.
-fn is_short(path: &str) -> bool {
-    path.len() <= 1024 && path.split('/').count() <= 32
-}
-
 /// Whether opening like this can change something.
 fn only_opens(flags: OpenFlags) -> bool {
     !flags.intersects(OpenFlags::CREATE | OpenFlags::TRUNCATE)
@@ -69,7 +61,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     change!(l, "[method]descriptor.set-times", set_times, |fd, accessed: NewTimestamp, modified: NewTimestamp|);
     sync!(l, "[method]descriptor.sync", sync);
     sync!(l, "[method]descriptor.sync-data", sync_data);
-    change!(l, "[method]descriptor.create-directory-at", create_directory_at, GROWS, |fd, path: String|, names path);
+    change!(l, "[method]descriptor.create-directory-at", create_directory_at, GROWS, |fd, path: String|);
     change!(
         l,
         "[method]descriptor.set-times-at",
@@ -78,7 +70,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     );
     change!(l, "[method]descriptor.link-at", link_at, GROWS, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
-    change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|, names to);
+    change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|);
     // No guest gets out through a link, but other programs that read the folder would.
     point!(
         l,

@@ -4,10 +4,10 @@
 //! folders hold before it first changes them is counted, or each start would give it half of the rest.
 
 use crate::grant::{ModuleGrant, Quota};
-use numax_os::files::{Space, files_left, taken};
+use numax_os::files::{Space, files_left};
+use numax_os::usage::bytes_in;
 use numax_policy::Policy;
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -16,9 +16,6 @@ const RESERVE: u64 = 4 << 30;
 
 /// Files that can still be made. Empty ones use these up, and no bytes.
 const FILES: u64 = 1000;
-
-/// Levels of folders that are counted, each with an open file. A folder with more counts as the whole disk.
-const LEVELS: usize = 64;
 
 /// What guests' files leave free.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +48,11 @@ impl DiskReserve {
         }
         there.sort();
         there.dedup_by(|inner, outer| inner.starts_with(outer));
-        let taken = there.iter().map(|folder| bytes_in(folder, datastore.device, LEVELS).unwrap_or(u64::MAX));
+        let taken = there.iter().filter_map(|folder| {
+            let failed =
+                |error: &_| tracing::warn!(%error, folder = %folder.display(), "its files cannot be counted");
+            bytes_in(folder).inspect_err(failed).ok()
+        });
         taken.fold(free, u64::saturating_add).min(datastore.total)
     }
 }
@@ -122,25 +123,6 @@ fn is_full(folder: &Path, reserve: impl Fn(Space) -> u64) -> bool {
     space.free < reserve(space) || files_left(path).is_some_and(|left| left < FILES)
 }
 
-/// Bytes that a folder takes of one disk; no link is followed. None if that cannot be told, as when it has more levels than these.
-fn bytes_in(folder: &Path, device: u64, levels: usize) -> Option<u64> {
-    let entries = match folder.read_dir() {
-        Ok(entries) => entries,
-        // What is closed to this process, no guest has written.
-        Err(error) => {
-            return matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied).then_some(0);
-        }
-    };
-    let mut bytes = 0u64;
-    for entry in entries.flatten() {
-        let Ok(about) = entry.metadata() else { continue };
-        let Some(own) = taken(&about, device) else { continue };
-        let below = if about.is_dir() { bytes_in(&entry.path(), device, levels.checked_sub(1)?)? } else { 0 };
-        bytes = bytes.saturating_add(own).saturating_add(below);
-    }
-    Some(bytes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -153,23 +135,6 @@ mod tests {
         assert_eq!(reserve.of(disk, 700), 350);
         assert_eq!(reserve.of(Space { device: 2, ..disk }, 700), 100);
         assert_eq!(DiskReserve { set: Some(7), ..reserve }.of(disk, 700), 7);
-    }
-
-    #[test]
-    fn files_count_once_by_what_they_take_of_the_disk() {
-        let folder = tempfile::tempdir().unwrap();
-        let inner = folder.path().join("inner");
-        std::fs::create_dir(&inner).unwrap();
-        let device = Space::of(&inner).unwrap().device;
-        // Bytes that no file system compresses.
-        let bytes = Vec::from_iter((0..1 << 20).map(|_| rand::random::<u8>()));
-        let mut file = std::fs::File::create(inner.join("file")).unwrap();
-        std::io::Write::write_all(&mut file, &bytes).unwrap();
-        file.set_len(1 << 30).and_then(|()| file.sync_all()).unwrap();
-        std::fs::hard_link(inner.join("file"), folder.path().join("same")).unwrap();
-        numax_os::files::symlink(folder.path(), inner.join("circle")).unwrap();
-        let mib = |device, levels| bytes_in(folder.path(), device, levels).map(|bytes| bytes >> 20);
-        assert_eq!([mib(device, 1), mib(!device, 1), mib(device, 0)], [Some(1), Some(0), None]);
     }
 
     #[test]

@@ -42,7 +42,6 @@ async fn files_are_read_and_written_inside_of_their_folders_only() {
         ("list /ro", "2"),
         ("write /rw/a\nrename /rw/a /rw/b\nread /rw/b", "written"),
         ("read /secret", "NotFound"),
-        (&format!("folder /rw/{}a", "a/".repeat(32)), "InvalidFilename"),
         ("symlink ../secret", "not-permitted"),
     ] {
         assert_eq!(does(&server, steps).await, result, "{steps}");

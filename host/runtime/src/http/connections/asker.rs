@@ -38,7 +38,7 @@ impl Asker {
 
     /// Who it is in a module's queues for a processor.
     pub(in crate::http) fn client(&self) -> ClientId {
-        ClientId(Arc::as_ptr(&self.client).addr())
+        self.client.id
     }
 
     /// Whether it has far more requests than a browser makes, or enough for most of a module's instances: a few dozen interpreters

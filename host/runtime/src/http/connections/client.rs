@@ -2,8 +2,10 @@
 //!
 //! It decides only who gives way when there is no room. So a proxy, from which all come, may have all there is.
 
+use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::in_use::InUse;
+use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,6 +17,8 @@ const FEW: usize = 8;
 
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
+    /// The same whenever it comes.
+    pub(super) id: ClientId,
     /// Its connections, its streams, and guests that go on after answering it.
     pub(super) open: AtomicUsize,
     /// Its connections alone.
@@ -94,12 +98,13 @@ fn size(connections: usize) -> u32 {
 pub(super) struct Clients {
     known: InUse<IpAddr, Client>,
     spare: usize,
+    ids: RandomState,
 }
 
 impl Clients {
     /// Each may borrow so much.
     pub(super) fn new(spare: usize) -> Clients {
-        Clients { known: InUse::default(), spare }
+        Clients { known: InUse::default(), spare, ids: RandomState::new() }
     }
 
     pub(super) fn at(&self, address: IpAddr) -> Arc<Client> {
@@ -109,6 +114,7 @@ impl Clients {
             address => address,
         };
         self.known.get(address, || Client {
+            id: ClientId::of_hash(self.ids.hash_one(address)),
             open: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
