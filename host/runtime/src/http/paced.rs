@@ -22,7 +22,7 @@ use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, spawn_blocking};
 
-/// Bytes that are read at will after the socket was empty: most requests.
+/// Bytes that a new connection reads at will, and that one keeps of its portion when its socket is empty: most requests.
 const LITTLE: usize = 4 << 10;
 
 /// Bytes for which a connection waits a round: milliseconds of the dearest frames.
@@ -166,7 +166,8 @@ impl AsyncRead for Paced<'_> {
             _ => Pin::new(&mut limited).poll_read(cx, buf),
         };
         if polled.is_pending() {
-            pace.left.store(if pace.greeted.load(Relaxed) { LITTLE } else { 0 }, Relaxed);
+            // No more than it had, or thousands of connections could each send a little in every round.
+            pace.left.store(if pace.greeted.load(Relaxed) { left.min(LITTLE) } else { 0 }, Relaxed);
         }
         ready!(polled)?;
         pace.left.store(usize::try_from(limited.limit()).unwrap_or(0), Relaxed);
