@@ -91,7 +91,7 @@ fn a_turn_replaces_so_many_bytes_and_weighs_by_them() {
             write(&mut draft, &map, &[field]).unwrap();
         }
         let text = refusal(write(&mut draft, &map, &[67]), "one more");
-        assert!(text.contains("that it changes or removes, the limit is 67108864"), "{text}");
+        assert!(text.contains("or removes, a text's sixteen times, the limit is 67108864"), "{text}");
         assert!(draft.bytes() < 10_000 && draft.weight() > 4_000_000 && draft.is_nearly_full());
     }
 }
