@@ -237,9 +237,7 @@ impl Shares {
     /// Ends idle instances until a module has room for so many sockets or files after the next. False if that is not enough.
     fn make_spare(&self, grant: &ModuleGrant, spare: u64) -> bool {
         let has = |held: &AtomicU64| held.load(Ordering::Relaxed);
-        // Or a few such clients would leave nothing between them.
-        let least = if spare > 0 { self.open.total / 16 } else { 0 };
-        if !self.open.has_room(has(&grant.held().open), spare.max(least) + 1) {
+        if !self.open.has_room(has(&grant.held().open), spare + 1) {
             return false;
         }
         while spare > 0 && !self.memory.has_room(has(&grant.held().memory), (spare + 1) * BUFFERS) {
@@ -407,8 +405,8 @@ mod tests {
                 Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
             let fill =
                 |client| Vec::from_iter(std::iter::from_fn(|| shares.open(&grant, ClientId(client), 0)));
-            let (first, second, third) = (fill(1), fill(2), fill(3));
-            assert!(first.len() == 712 && second.len() >= 8 && third.len() >= 8);
+            let (first, second) = (fill(1), fill(2));
+            assert_eq!((first.len(), second.len()), (712, 79));
         }
     }
 }
