@@ -30,6 +30,11 @@ impl<K: Eq + Hash, V> InUse<K, V> {
         known.insert(key, Arc::downgrade(&value));
         value
     }
+
+    /// How many hold it.
+    pub(crate) fn holders(&self, key: &K) -> usize {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key).map_or(0, Weak::strong_count)
+    }
 }
 
 #[cfg(test)]

@@ -27,6 +27,9 @@ pub(crate) const BUFFERS: u64 = 256 << 10;
 /// For so many sockets and files that a client has, it leaves one to the module's other clients.
 const OPEN_FOR_SPARE: u64 = 8;
 
+/// Sockets and files that the requests of one page may want at once.
+const OPEN_FOR_PAGE: u64 = 64;
+
 /// One thing that there is a limited number of.
 #[derive(Debug)]
 pub(crate) struct Supply {
@@ -216,8 +219,7 @@ impl Shares {
         client: ClientId,
         bytes: u64,
     ) -> Option<Open> {
-        let of_client = grant.held().open_of.get(client, || ());
-        let spare = (Arc::strong_count(&of_client) as u64 - 1) / OPEN_FOR_SPARE;
+        let spare = grant.held().open_of.holders(&client) as u64 / OPEN_FOR_SPARE;
         if self.make_spare(grant, spare) && self.open.take(&grant.held().open, 1) {
             let bytes = bytes.saturating_add(BUFFERS);
             if self.take_memory(grant, bytes) {
@@ -225,13 +227,19 @@ impl Shares {
                     shares: self.clone(),
                     grant: grant.clone(),
                     bytes,
-                    _of_client: of_client,
+                    _of_client: grant.held().open_of.get(client, || ()),
                 });
             }
             self.open.give_back(&grant.held().open, 1);
         }
         grant.exceeded(Quota::Open);
         None
+    }
+
+    /// Whether a module that has sockets or files may open few more. A guest that has begun cannot wait for one.
+    pub(crate) fn is_short_of_files(&self, grant: &ModuleGrant) -> bool {
+        let has = grant.held().open.load(Ordering::Relaxed);
+        has > 0 && !self.open.has_room(has, OPEN_FOR_PAGE.min(has / 8))
     }
 
     /// Ends idle instances until a module has room for so many sockets or files after the next. False if that is not enough.

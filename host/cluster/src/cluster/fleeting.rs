@@ -67,11 +67,13 @@ impl Cluster {
         fx.push(Effect::Deliver { node: publisher.node, topic, payload });
     }
 
-    /// Fleeting messages give way first when a link fills: before answers, and long before pushes.
+    /// Fleeting messages give way to an answer, and before pushes when a link fills. But only after its peer
+    /// [lags](Cluster::lagging_peer), which slows a flood before anybody's messages are lost.
     fn pass_on(&self, message: &Fleeting, from: Option<LinkId>, fx: &mut Vec<Effect>) {
         for (&link, state) in &self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
-            if state.ready() && !has_it && state.backlog <= self.config.backlog_bytes / 16 {
+            let part = if state.serving.sending.is_some() { 16 } else { 2 };
+            if state.ready() && !has_it && state.backlog <= self.config.backlog_bytes / part {
                 fx.push(Effect::Send { link, message: Message::Fleeting(message.clone()) });
             }
         }

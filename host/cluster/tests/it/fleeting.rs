@@ -39,7 +39,8 @@ fn a_message_is_delivered_and_passed_on_once_and_not_into_a_full_link() {
     let (mut publisher, mut relay) = (among(1, &[2, 3, 4, 5]), among(5, &[]));
     let message = publish(&mut publisher);
     assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
-    relay.step(Event::Backlog(vec![(LinkId(4), 1 << 20)]));
+    relay.step(Event::Backlog(vec![(LinkId(3), 3 << 20), (LinkId(4), 5 << 20)]));
+    assert!(relay.core.lagging_peer().is_some());
     let passed = Effect::Send { link: LinkId(3), message: message.clone() };
     assert_eq!(relay.frame(2, message.clone()), [passed, delivery()]);
     assert_eq!(relay.frame(3, message.clone()), []);

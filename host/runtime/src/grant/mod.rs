@@ -4,6 +4,7 @@ mod bucket;
 mod error;
 mod holders;
 mod locks;
+mod queues;
 mod quota;
 mod rate;
 mod storage;
@@ -26,6 +27,7 @@ use locks::Locks;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
+use queues::Queues;
 use quota::Held;
 use rate::Rate;
 use std::collections::BTreeSet;
@@ -49,16 +51,6 @@ const LOG_LINES_PER_SECOND: u64 = 1000;
 /// A line counts once more for each so many bytes.
 const LOG_LINE: usize = 256;
 
-/// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes, and rows are
-/// read on the same threads.
-const LOOKUPS: usize = 4;
-
-/// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.
-const LOADS: usize = 8;
-
-/// Calls of one module on its files at a time, and reads of those that are served for it. Each holds a thread until the disk is done, and those serve all modules.
-const FILE_CALLS: usize = 8;
-
 /// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), or [a peer
 /// lags](crate::Bus::set_lagging).
 const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
@@ -72,6 +64,9 @@ const LEAST_WEIGHT: u32 = 4 << 10;
 /// Bytes of messages that one module sends to other nodes in a second. More would push those of its neighbours out of the
 /// links' queues.
 const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
+
+/// The same while a peer lags.
+const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 
 /// What a call takes of its module's quotas.
 #[derive(Clone, Copy, Debug)]
@@ -104,6 +99,7 @@ pub struct ModuleGrant {
 struct Lasting {
     log: Bucket,
     messages: Rate,
+    lagging_messages: Rate,
     crowded: Rate,
     committing: FairQueue,
     holders: Holders,
@@ -115,11 +111,7 @@ struct Lasting {
     failed: Seldom,
     held: Held,
     processors: Arc<Processors>,
-    lookups: FairQueue,
-    loads: FairQueue,
-    file_calls: FairQueue,
-    syncs: FairQueue,
-    served_reads: FairQueue,
+    queues: Queues,
 }
 
 /// What a module has done since it was started.
@@ -160,11 +152,9 @@ impl ModuleGrant {
         let module = Lasting {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
+            lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
-            loads: FairQueue::new(LOADS),
-            file_calls: FairQueue::new(FILE_CALLS),
-            syncs: FairQueue::new(FILE_CALLS / 2),
-            served_reads: FairQueue::new(FILE_CALLS),
+            queues: Queues::default(),
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
             atomics: Holders::new(processors.number()),
@@ -173,7 +163,6 @@ impl ModuleGrant {
             failed: Seldom::default(),
             held: Held::default(),
             processors,
-            lookups: FairQueue::new(LOOKUPS),
         };
         ModuleGrant {
             storage: Storage::new(&policy, deterministic.is_some()),
@@ -288,33 +277,15 @@ impl ModuleGrant {
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
-    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize) {
+    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize, is_lagging: impl Fn() -> bool) {
         self.module.messages.wait(client, bytes, || true).await;
+        if is_lagging() {
+            self.module.lagging_messages.wait(client, bytes, is_lagging).await;
+        }
     }
 
-    /// The places of its calls on files.
-    pub(crate) fn file_calls(&self) -> &FairQueue {
-        &self.module.file_calls
-    }
-
-    /// The places of its syncs of files.
-    pub(crate) fn syncs(&self) -> &FairQueue {
-        &self.module.syncs
-    }
-
-    /// The places of the reads of its served files.
-    pub(crate) fn served_reads(&self) -> &FairQueue {
-        &self.module.served_reads
-    }
-
-    /// The places of its loads of rows.
-    pub(crate) fn loads(&self) -> &FairQueue {
-        &self.module.loads
-    }
-
-    /// The turns of its name look-ups.
-    pub(crate) fn lookups(&self) -> &FairQueue {
-        &self.module.lookups
+    pub(crate) fn queues(&self) -> &Queues {
+        &self.module.queues
     }
 
     /// What it has done so far.
@@ -560,13 +531,15 @@ mod tests {
         assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
         is_crowded.store(false, Ordering::Relaxed);
         drop(waits.await);
-        let mut sends = std::pin::pin!(flooding.pace_message(ClientId(0), 1 << 30));
+        let mut sends = std::pin::pin!(flooding.pace_message(ClientId(0), 1 << 30, || false));
         for grant in [&flooding, &neighbour] {
             tokio::select! {
                 biased;
                 () = &mut sends => panic!("it has not waited"),
-                () = grant.pace_message(ClientId(1), 60_000) => {}
+                () = grant.pace_message(ClientId(1), 60_000, || false) => {}
             }
         }
+        let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
+        assert!(tokio::time::timeout(moment, lagging).await.is_err());
     }
 }

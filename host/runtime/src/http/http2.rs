@@ -78,7 +78,8 @@ pub(super) async fn serve(
             () = idle, if streams.is_empty() => if ending { return Ok(()) },
             next = poll_fn(|cx| poll_arrivals(&mut h2, connection, cx)) => {
                 let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
-                let is_crowding = refused || taken.iter().any(|arrival| arrival.room.is_none());
+                rounds.count_streams(taken.len() + refused);
+                let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_none());
                 for arrival in taken {
                     streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), arrival));
                 }
@@ -100,7 +101,7 @@ pub(super) async fn serve(
 #[derive(Default)]
 struct Arrivals {
     taken: Vec<Arrival>,
-    refused: bool,
+    refused: usize,
 }
 
 /// A new stream. If it has no room yet, something idle was told to give it some.
@@ -125,13 +126,13 @@ fn poll_arrivals(
         let (request, mut respond) = match h2.poll_accept(cx)? {
             Poll::Ready(Some(stream)) => stream,
             Poll::Ready(None) => return Poll::Ready(None),
-            Poll::Pending if arrivals.taken.is_empty() && !arrivals.refused => return Poll::Pending,
+            Poll::Pending if arrivals.taken.is_empty() && arrivals.refused == 0 => return Poll::Pending,
             Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
         };
         let room = connection.room_for_stream();
         if room.is_none() && !connection.close_for_stream() {
             respond.send_reset(Reason::REFUSED_STREAM);
-            arrivals.refused = true;
+            arrivals.refused += 1;
             continue;
         }
         let length = content_length(request.headers());

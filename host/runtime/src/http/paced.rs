@@ -40,9 +40,14 @@ const READS: usize = 4;
 /// Connections of one client that get a portion in a round of a worker, and streams that begin.
 const PER_ROUND: usize = 4;
 
+/// New streams that take as much of a round as a portion: each is decoded and admitted, and may be cancelled at once.
+const STREAMS_PER_PLACE: usize = 8;
+
 /// One client's places in the rounds of one worker.
 pub(super) struct Rounds {
     portions: Semaphore,
+    /// Further rounds for which the next of its connections keeps its place.
+    owed: AtomicUsize,
     /// Apart, or its connections would stand behind thousands of streams.
     streams: Semaphore,
     requests: Semaphore,
@@ -53,14 +58,17 @@ pub(super) struct Rounds {
 impl Default for Rounds {
     fn default() -> Self {
         let [portions, streams, requests] = [PER_ROUND, PER_ROUND, REQUESTS].map(Semaphore::new);
-        Rounds { portions, streams, requests, readers: Arc::new(Semaphore::new(READS)) }
+        Rounds { portions, owed: 0.into(), streams, requests, readers: Arc::new(Semaphore::new(READS)) }
     }
 }
 
 impl Rounds {
     /// Lets all other tasks of the worker run, in a round that few other connections of the client wait for.
     pub(super) async fn next_for_connection(&self) {
-        next_round(&self.portions).await;
+        let _place = self.portions.acquire().await;
+        for _ in 0..=self.owed.swap(0, Relaxed) {
+            tokio::task::yield_now().await;
+        }
     }
 
     /// The same among its new streams.
@@ -68,12 +76,28 @@ impl Rounds {
         next_round(&self.streams).await;
     }
 
-    /// The same among its requests of HTTP/1, for one that was sent in advance, and for all if it has many connections. Each of those
-    /// holds these rounds.
+    /// The same among its requests of HTTP/1, for one that was sent in advance, and for all if it has many connections.
     pub(super) async fn next_for_request(self: &Arc<Self>, was_sent_in_advance: bool) {
-        if was_sent_in_advance || Arc::strong_count(self) > 2 * REQUESTS {
+        if was_sent_in_advance || self.has_many_connections() {
             next_round(&self.requests).await;
         }
+    }
+
+    /// The same for a new connection, if it has many: what each reads at will can be a hundred streams.
+    pub(super) async fn next_for_newcomer(self: &Arc<Self>) {
+        if self.has_many_connections() {
+            self.next_for_connection().await;
+        }
+    }
+
+    /// So many streams have come at once, for which its connections wait longer.
+    pub(super) fn count_streams(&self, streams: usize) {
+        self.owed.fetch_add(streams / STREAMS_PER_PLACE, Relaxed);
+    }
+
+    /// Each of them holds these rounds.
+    fn has_many_connections(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) > 2 * REQUESTS
     }
 }
 
@@ -92,7 +116,7 @@ impl Readers {
         read: impl FnOnce() -> T + Send + 'static,
     ) -> std::result::Result<T, JoinError> {
         let of_client = self.rounds.readers.clone().acquire_owned().await;
-        let places = (of_client, self.grant.served_reads().acquire(self.client).await);
+        let places = (of_client, self.grant.queues().served_reads.acquire(self.client).await);
         // It goes on when its request is cancelled.
         spawn_blocking(move || (read(), places).0).await
     }
@@ -269,6 +293,25 @@ mod tests {
         }
         let another = tokio::spawn(async move { begun.load(Relaxed) });
         assert!(another.await.unwrap() < 500);
+    }
+
+    #[tokio::test]
+    async fn a_client_whose_new_connections_bring_many_streams_gets_few_in_a_round() {
+        let (rounds, streams) = (Arc::new(Rounds::default()), Arc::new(AtomicUsize::new(0)));
+        for (rounds, streams) in vec![(rounds.clone(), streams.clone()); 1000] {
+            tokio::spawn(async move {
+                rounds.next_for_newcomer().await;
+                rounds.count_streams(100);
+                streams.fetch_add(100, Relaxed);
+            });
+        }
+        let another = tokio::spawn(async move {
+            for _ in 0..100 {
+                tokio::task::yield_now().await;
+            }
+            streams.load(Relaxed)
+        });
+        assert!(another.await.unwrap() < 100 * 100);
     }
 
     #[tokio::test]

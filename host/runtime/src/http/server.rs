@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Connections that wait in the kernel for a worker.
-const BACKLOG: i32 = 1024;
+const BACKLOG: i32 = 4096;
 
 /// Connections that wait for room behind that, if there are files enough.
 const LOBBY: usize = 4096;

@@ -96,7 +96,14 @@ impl Site {
         head: oneshot::Sender<Head>,
         asker: Option<Asker>,
     ) -> Result<(), RunError> {
-        let reuse = self.module.grant().policy().http().reuse.max;
+        let (shares, grant) = (self.runtime.shares(), self.module.grant());
+        for _ in 0..RELIEF {
+            let Some(asker) = asker.as_ref().filter(|_| shares.is_short_of_files(grant)) else { break };
+            if !asker.free_files(grant).await {
+                break;
+            }
+        }
+        let reuse = grant.policy().http().reuse.max;
         let mut idle = match if reuse > 1 { self.waiting() } else { None } {
             Some(idle) => idle,
             None => self.room(asker.as_ref()).await?,

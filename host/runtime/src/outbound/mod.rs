@@ -77,7 +77,7 @@ impl Network {
 
     /// The addresses of a name that was authorised.
     async fn resolve(&self, name: String) -> io::Result<Vec<IpAddr>> {
-        let turn = self.grant.lookups().acquire(self.cpu.client()).await;
+        let turn = self.grant.queues().lookups.acquire(self.cpu.client()).await;
         let backend = self.uplink.backend.clone();
         let found = tokio::task::spawn_blocking(move || {
             // The thread stays taken when the guest gives up, and so does the turn.

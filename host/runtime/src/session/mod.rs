@@ -451,7 +451,7 @@ impl Session {
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
-                let place = grant.loads().acquire(client).await;
+                let place = grant.queues().loads.acquire(client).await;
                 let loaded = tokio::task::spawn_blocking(move || (miss.load(), place)).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.count_memory()?;

@@ -80,7 +80,8 @@ impl Session {
             for message in messages {
                 if self.backend.bus().is_clustered() {
                     let bytes = OVERHEAD + message.topic.len() + message.payload.len();
-                    self.grant.pace_message(self.cpu.client(), bytes).await;
+                    let bus = self.backend.bus();
+                    self.grant.pace_message(self.cpu.client(), bytes, || bus.is_lagging()).await;
                 }
                 self.backend.bus().publish(message).await;
                 // Each is compared with all subscriptions of the node.

@@ -78,12 +78,12 @@ pub(crate) async fn counted(data: &mut Data) {
 
 /// Waits until the module may have one more call on a file.
 pub(crate) async fn file_permit(data: &mut Data) -> Option<OwnedSemaphorePermit> {
-    data.session.grant().clone().file_calls().acquire(data.cpu.client()).await
+    data.session.grant().clone().queues().file_calls.acquire(data.cpu.client()).await
 }
 
 /// The same for a sync, for which its other calls need not wait.
 pub(crate) async fn sync_permit(data: &mut Data) -> Option<OwnedSemaphorePermit> {
-    data.session.grant().clone().syncs().acquire(data.cpu.client()).await
+    data.session.grant().clone().queues().syncs.acquire(data.cpu.client()).await
 }
 
 /// As [`file_permit`], if the stream with this handle is one of a file.

@@ -1,6 +1,6 @@
 //! Who gives way when a module has no room for a request.
 
-use super::client::Client;
+use super::client::{Client, is_far_more};
 use super::searches::{Need, Search};
 use super::{BUSY, Connection, Connections, RETRY, State};
 use crate::fair::ClientId;
@@ -58,10 +58,35 @@ impl Asker {
     /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
     pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
         self.search(Need::Instance { memory }, grant, || {
-            let leftovers = memory
-                && self.all.close(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
+            let leftovers = memory && self.close_leftovers(|state| state.is_of(grant));
             self.close_request(grant, State::has_guest) || leftovers
         })
+    }
+
+    fn close_leftovers(&self, may: impl Fn(&State) -> bool) -> bool {
+        self.all.close(|state| state.has_leftovers() && self.is_peer(state) && may(state), State::idle_since)
+    }
+
+    /// Whether a request is not of a far smaller client. Those never give way for being slow: see [`State::is_safe_from`].
+    fn is_peer(&self, state: &State) -> bool {
+        !self.client.crowds(&state.client, 0)
+    }
+
+    /// Closes the youngest request of a client that has far more of a module's sockets and files, and lets it end. False if there is
+    /// none.
+    pub(in crate::http) async fn free_files(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let has = |client: &Client| grant.held().open_of.holders(&client.id);
+        let closes = self.search(Need::Files, grant, || {
+            let own = has(&self.client);
+            let may = |state: &State| {
+                state.has_guest() && state.is_of(grant) && is_far_more(has(&state.client), own)
+            };
+            self.all.evict(may, |_| 0).is_some()
+        });
+        if closes {
+            tokio::time::sleep(RETRY).await;
+        }
+        closes
     }
 
     /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
@@ -80,7 +105,7 @@ impl Asker {
     /// client, else a stalled stream, else an upload if most of them are. False if there is none.
     pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: fn(&State) -> bool) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
-        let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
+        let its_peers = |state: &State| self.is_peer(state) && its(state);
         let requests =
             usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
         let evict = |is_large: &dyn Fn(&Client) -> bool| {
@@ -96,7 +121,7 @@ impl Asker {
                 .sum::<i64>()
                 > 0
         };
-        all.close(its, State::idle_since)
+        all.close(its_peers, State::idle_since)
             // Many may be behind that address, and only this costs none of them a request.
             || all.close(|state| state.client.crowds(&self.client, 0) && its(state), State::endless_since)
             || evict(&|client| client.crowds(&self.client, burst(grant)))
@@ -115,8 +140,7 @@ impl Asker {
         let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
         let urgent = !shares.has_room(grant);
         let closes = self.search(Need::Relief { urgent }, grant, || {
-            let leftovers = shares.is_short_of_memory()
-                && self.all.close(|state| state.has_leftovers() && is_large(state), State::idle_since);
+            let leftovers = shares.is_short_of_memory() && self.close_leftovers(is_large);
             self.relieve(grant, part, State::has_guest, urgent) || leftovers
         });
         if closes {
@@ -164,7 +188,7 @@ impl Asker {
                 && state.client.crowds(&self.client, slack(state))
                 && part(state) > large.max(2 * own)
         };
-        self.all.close(|state| holds(state) && part(state) >= large, waits)
+        self.all.close(|state| holds(state) && self.is_peer(state) && part(state) >= large, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2
                 && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
             || urgent && self.all.evict(crowds, rank).is_some()

@@ -36,12 +36,12 @@ pub(super) struct Client {
 impl Client {
     /// Whether its connections give way to the other's, whatever they are doing. The two do not change places by that.
     pub(super) fn outweighs(&self, other: &Client) -> bool {
-        self.open.load(Ordering::Relaxed) > 2 * other.open.load(Ordering::Relaxed) + FEW
+        is_far_more(self.open.load(Ordering::Relaxed), other.open.load(Ordering::Relaxed))
     }
 
     /// The same by their sockets. Streams take none, and a browser whose connection is cut sends its requests again.
     pub(super) fn has_far_more_sockets(&self, other: &Client) -> bool {
-        self.sockets.load(Ordering::Relaxed) > 2 * other.sockets.load(Ordering::Relaxed) + FEW
+        is_far_more(self.sockets.load(Ordering::Relaxed), other.sockets.load(Ordering::Relaxed))
     }
 
     /// The same for the room of a module, by their requests; so many more make no difference.
@@ -87,6 +87,10 @@ impl Client {
     pub(super) fn size_with_waiting(&self) -> u32 {
         size(self.open.load(Ordering::Relaxed) + self.waiting.load(Ordering::Relaxed))
     }
+}
+
+pub(super) fn is_far_more(these: usize, those: usize) -> bool {
+    these > 2 * those + FEW
 }
 
 /// Zero for a browser, and one more for about twice as many.

@@ -118,30 +118,33 @@ impl Connections {
             if let Ok(permit) = of.clone().try_acquire_owned() {
                 return permit;
             }
-            let now = self.now();
-            let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
-            let peer = |state: &State| may(state) && !client.outweighs(&state.client);
-            // These give way in a moment.
-            let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
-            let mut closing = self
-                .open()
-                .values()
-                .filter(|state| has(state) && state.closing.load(Ordering::Relaxed))
-                .count();
-            while closing < self.ahead
-                && (self.close_stale(may)
-                    || self.evict_for(client, &has)
-                    || self.close_stream(peer)
-                    || self.close(peer, State::idle_since)
-                    || !self.open().values().any(is_new)
-                        && self.evict(|state| state.gives_way_to(client) && has(state), |_| 0).is_some())
-            {
-                closing += 1;
-            }
+            self.search(Search::new(Need::Admission, None, client.size()), || self.close_ahead(client, &has));
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
                 return permit;
             }
         }
+    }
+
+    /// Closes some of those that `has` names, for a client's new connections. False if none is closing.
+    fn close_ahead(&self, client: &Client, has: impl Fn(&State) -> bool) -> bool {
+        let now = self.now();
+        let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
+        let peer = |state: &State| may(state) && !client.outweighs(&state.client);
+        // These give way in a moment.
+        let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
+        let mut closing =
+            self.open().values().filter(|state| has(state) && state.closing.load(Ordering::Relaxed)).count();
+        while closing < self.ahead
+            && (self.close_stale(|state| may(state) && !state.is_safe_from(client))
+                || self.evict_for(client, &has)
+                || self.close_stream(peer)
+                || self.close(peer, State::idle_since)
+                || !self.open().values().any(is_new)
+                    && self.evict(|state| state.gives_way_to(client) && has(state), |_| 0).is_some())
+        {
+            closing += 1;
+        }
+        closing > 0
     }
 
     fn enter(
@@ -282,7 +285,7 @@ impl Connection {
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
         self.all.search(Search::new(Need::Stream, None, client.size()), || {
-            self.all.close_stale(|state| state.has_room)
+            self.all.close_stale(|state| state.has_room && !state.is_safe_from(client))
                 || self.all.evict_for(client, |state| state.has_room)
                 || self.all.close_stream(|state| state.has_room && !client.outweighs(&state.client))
         })

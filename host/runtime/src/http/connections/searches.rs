@@ -18,8 +18,10 @@ const ADVANCE: Duration = Duration::from_millis(500);
 /// What lacks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Need {
+    Admission,
     Stream,
     Connection,
+    Files,
     Instance { memory: bool },
     Relief { urgent: bool },
 }

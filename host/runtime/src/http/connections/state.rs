@@ -107,6 +107,13 @@ impl State {
             && (self.carried.load(Ordering::Relaxed) == 0 || self.client.has_far_more_sockets(client))
     }
 
+    /// Whether it stays for a client however slow it is: it has a request of a far smaller one. On a mobile link a download is silent
+    /// for seconds, behind its siblings or in the system's buffer.
+    pub(super) fn is_safe_from(&self, client: &Client) -> bool {
+        client.outweighs(&self.client)
+            && (self.asked.load(Ordering::Relaxed) || self.carried.load(Ordering::Relaxed) > 0)
+    }
+
     pub(super) fn has_guest(&self) -> bool {
         self.guests.load(Ordering::Relaxed) > 0
     }

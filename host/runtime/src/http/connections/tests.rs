@@ -289,3 +289,37 @@ async fn room_that_a_stream_has_made_is_not_taken_by_the_next_that_comes() {
     let (admitted, back) = tokio::join!(biased; small.admit_stream(), come_back);
     assert!(admitted.is_some() && back.is_none());
 }
+
+#[tokio::test]
+async fn a_slow_download_gives_way_to_its_like_but_not_to_a_far_larger_client() {
+    let (all, grant, mut flood) = (Connections::new(100), grant(), Vec::new());
+    let visitor = all.admit([127, 0, 0, 2].into()).await;
+    let download = Arc::new(visitor.room_for_stream().unwrap()).begin();
+    assert!(download.claim(&grant, Duration::MAX).await);
+    let slow = download.connection().silence(Side::Answer);
+    slow.begins(Duration::from_millis(SILENCE));
+    while all.has_room() {
+        flood.push(Arc::new(all.admit(HERE).await).begin());
+        flood.last().unwrap().connection.state.idle.store(BUSY, Ordering::Relaxed);
+        flood.last().unwrap().claim(&grant, Duration::MAX).await;
+    }
+    let large = flood[0].connection();
+    assert!(!large.close_for_stream() && !large.asker().close_request(&grant, |_| true));
+    assert!(tokio::time::timeout(RETRY, all.admit(HERE)).await.is_err());
+    assert!(!download.connection.state.closing.load(Ordering::Relaxed));
+    assert!(visitor.close_for_stream() && download.connection.state.closing.load(Ordering::Relaxed));
+}
+
+#[tokio::test]
+async fn a_client_with_far_more_files_gives_one_request_up() {
+    let (all, grant) = (Connections::new(100), grant());
+    let large = Arc::new(all.admit(HERE).await).begin();
+    assert!(large.claim(&grant, Duration::MAX).await);
+    let (asker, small) = (large.connection().asker(), all.admit([127, 0, 0, 2].into()).await.asker());
+    let _guest = asker.has_guest();
+    let mut files = vec![grant.held().open_of.get(asker.client(), || ()); 8];
+    assert!(!small.free_files(&grant).await);
+    files.push(files[0].clone());
+    assert!(!asker.free_files(&grant).await && small.free_files(&grant).await);
+    large.connection().closed().await;
+}
