@@ -177,6 +177,11 @@ pub trait KvBackend: KvRead {
 
     /// Bytes on disk, 0 when there is none. May be stale.
     fn disk_bytes(&self) -> u64;
+
+    /// The [`footprint`] of committed rows that may take their room on the disk only with the next sync.
+    fn unwritten_bytes(&self) -> u64 {
+        0
+    }
 }
 
 /// Why an engine could not do something.

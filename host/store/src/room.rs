@@ -3,7 +3,8 @@
 //! Every engine gives up for good when a write finds no space, in the background too, and then may not even read. So
 //! writes stop **before** the disk is full: new batches below the [`Reserve`], rows on their way to the engine below
 //! half of it. The half between is what the engine needs for rows that are in the log already, and for its own work on
-//! them; once they are there, segments of the log can go and make room.
+//! them; once they are there, segments of the log can go and make room. Where more rows wait than
+//! that half holds, batches stop earlier: a log that took the room of their flush could never be trimmed.
 //!
 //! Somebody else may fill the disk all the same, and an engine needs some room to be opened. For that a file without
 //! content, the **ballast**, takes a quarter of the reserve. It is given up when a datastore is opened on a disk that is
@@ -87,17 +88,19 @@ impl Room {
         room
     }
 
-    /// Whether a write of so many bytes may go on, which takes up to twice that.
+    /// Whether a write may go on while so many bytes of rows have yet to reach the disk, where they take up to twice that.
     ///
     /// # Errors
     /// [`Low`] when not. Where the system does not tell, it may.
     pub fn check(&self, what: Use, bytes: u64) -> Result<(), Low> {
         let Some(space) = self.space() else { return Ok(()) };
+        let reserve = self.kept(space);
+        let for_rows = bytes.saturating_mul(2).saturating_add(reserve / 2);
         let kept = match what {
-            Use::Batches => self.kept(space),
-            Use::Rows => self.kept(space) / 2,
+            // A quarter more than the flush asks for, or any byte that is taken before it begins would keep it out.
+            Use::Batches => for_rows.saturating_add(reserve / 4).max(reserve),
+            Use::Rows => for_rows,
         };
-        let kept = kept.saturating_add(bytes.saturating_mul(2));
         if space.free < kept { Err(Low { free: space.free, kept }) } else { Ok(()) }
     }
 
@@ -109,6 +112,11 @@ impl Room {
     /// Bytes that are free beyond the reserve at this moment, if the system tells.
     pub(crate) fn spare(&self) -> Option<u64> {
         Space::of(&self.dir).ok().map(|space| space.free.saturating_sub(self.kept(space)))
+    }
+
+    /// Has the next check ask the system.
+    pub(crate) fn forget(&self) {
+        *self.asked.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     fn kept(&self, space: Space) -> u64 {

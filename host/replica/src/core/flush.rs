@@ -100,6 +100,9 @@ impl Flushed {
             // It was cancelled, or the rows were replaced meanwhile.
             return Ok(());
         }
+        if wrote.rows.is_err() && wrote.synced == Some(Ok(())) {
+            self.durable = self.included;
+        }
         let result = wrote.rows.clone().and_then(|()| {
             self.included = part.plan.notes.position;
             self.plan = None;
@@ -145,7 +148,7 @@ struct Part {
     shared: Arc<Shared>,
 }
 
-/// What an engine took: the rows, and, if that was asked for, a sync of them.
+/// What an engine took: the rows, and a sync, if that was asked for or they found no room.
 struct Wrote {
     rows: Result<(), String>,
     synced: Option<Result<(), String>>,
@@ -164,13 +167,17 @@ impl Part {
         let engine = self.shared.engine();
         let Plan { rows, origins, notes } = &*self.plan;
         let failed = |error: KvError| error.to_string();
-        let written = engine.commit(notes.batch(rows, origins)).map_err(failed);
-        let mut synced = None;
-        if written.is_ok() {
-            self.shared.thaw();
-            synced = sync.then(|| engine.sync().map_err(failed));
-        }
-        Wrote { rows: written, synced }
+        let written = engine.commit(notes.batch(rows, origins));
+        let sync = match &written {
+            Ok(()) => {
+                self.shared.thaw();
+                sync
+            }
+            // The log is trimmed only as far as the engine is known to be synced, and may hold the room that these rows lack.
+            Err(KvError::Low { .. }) => engine.unwritten_bytes() == 0,
+            Err(_) => false,
+        };
+        Wrote { rows: written.map_err(failed), synced: sync.then(|| engine.sync().map_err(failed)) }
     }
 }
 
@@ -213,6 +220,18 @@ impl Core {
     /// How far the engine is behind: bytes of log that an open after a power cut would replay, or of rows that are only in memory.
     pub fn lag_bytes(&self) -> u64 {
         self.log.end().saturating_sub(self.flushed.durable).max(self.now.shared.state().overlay_bytes())
+    }
+
+    /// Bytes of rows that need room on the disk before the log that has them can be trimmed.
+    pub(super) fn unwritten_bytes(&self) -> u64 {
+        let in_memory = self.now.shared.state().overlay_bytes();
+        in_memory + self.now.shared.engine().unwritten_bytes()
+    }
+
+    /// Whether those rows need half of the room that is left. The other half is for the group that comes before their flush.
+    pub(super) fn is_short_of_room(&self) -> bool {
+        let rows = self.unwritten_bytes();
+        rows > 0 && self.lag_bytes() > 0 && self.disk.check_room(2 * rows).is_err()
     }
 
     /// A view of the engine's rows, if they include a log position.
@@ -293,7 +312,7 @@ impl Core {
             && let Err(error) = incoming.flushed.finish(part, wrote)
         {
             // An engine takes no writes after a failure, so the transfer starts over, unless the disk is just full.
-            if self.disk.check_room().is_ok() {
+            if self.disk.check_room(0).is_ok() {
                 tracing::warn!(
                     error,
                     "the rows that came from other nodes cannot be written; they are asked for again"

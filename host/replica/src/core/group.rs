@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use numax_crdt::{Ask, Dot, HlcClock, Ingested, Key, Kind, Told};
+use numax_store::Low;
 
 use super::{CommitTicket, Core};
 use crate::{
@@ -178,13 +179,9 @@ impl Core {
         if let Some(reason) = self.log.broken() {
             return Err(CommitError::ReadOnly(reason.to_string()));
         }
-        let room = self.disk.check_room();
+        let room = self.disk.check_room(self.unwritten_bytes());
         self.low.note(room);
-        if let Err(low) = room {
-            return Err(CommitError::Unavailable(format!(
-                "{low}; free some space, and the node goes on by itself"
-            )));
-        }
+        room.map_err(no_room)?;
         match self.flushed.failure() {
             Some(reason) if self.lag_bytes() > self.config.max_lag_bytes => Err(CommitError::Unavailable(
                 format!("the engine cannot be written, and the log must not run further ahead: {reason}"),
@@ -249,6 +246,11 @@ impl Core {
         if frames.is_empty() {
             return Ok(());
         }
+        // A group may be larger than the reserve. Rows are counted twice, so its frames, which take their bytes once, count half.
+        let adds = self.now.staging.written_bytes() + (frames.end() - self.log.end()) / 2;
+        self.disk
+            .check_room(self.unwritten_bytes() + adds)
+            .map_err(|low| CoreError::Refused(no_room(low)))?;
         let appended = self.log.append(frames, self.config.durability == Durability::None);
         if appended.is_err() {
             // Some of it may be in the file after a restart, so its dots must not be used again.
@@ -293,6 +295,10 @@ impl Core {
         group.holds.into_iter().for_each(Holds::publish);
         group.applied
     }
+}
+
+fn no_room(low: Low) -> CommitError {
+    CommitError::Unavailable(format!("{low}; free some space, and the node goes on by itself"))
 }
 
 impl Group {

@@ -292,21 +292,22 @@ impl Machine {
         leaving
     }
 
-    /// Whether requests have to wait: too much is not synced, or not in the engine, which bounds memory and the time to
-    /// open. When the engine cannot be written at all, the core refuses them.
+    /// Whether requests have to wait: too much is not synced, or not in the engine, which bounds memory, the time to
+    /// open and the room that a flush needs. When the engine cannot be written at all, the core refuses them.
     pub fn is_full(&self) -> bool {
         let unsynced = self.core.position() - self.core.committed();
         !self.core.is_broken() && (unsynced > MAX_UNSYNCED || self.lags())
     }
 
-    /// The engine is too far behind the log, and can be written.
+    /// The engine is too far behind the log, for memory or for the disk, and can be written.
     fn lags(&self) -> bool {
-        self.core.lag_bytes() > self.core.config.max_lag_bytes && self.core.flush_failure().is_none()
+        let is_far = self.core.lag_bytes() > self.core.config.max_lag_bytes;
+        (is_far || self.core.is_short_of_room()) && self.core.flush_failure().is_none()
     }
 
-    /// The same for half as far, from where large writers are slowed.
+    /// The same for half as far, from where large writers are slowed. Then, as on a short disk, rows are flushed and synced at once.
     fn falls_behind(&self) -> bool {
-        self.core.is_far_ahead() && self.core.flush_failure().is_none()
+        (self.core.is_far_ahead() || self.core.is_short_of_room()) && self.core.flush_failure().is_none()
     }
 
     /// How often rows were moved to the engine, or could not be.

@@ -172,7 +172,10 @@ impl Core {
 
     /// What is wrong with its rows, if anything.
     pub(crate) fn trouble(&self) -> Option<Trouble> {
-        let fails = self.flush_failure().map(|_| Trouble::EngineFails);
+        let fails = self.flush_failure().map(|_| match self.disk.check_room(self.unwritten_bytes()) {
+            Ok(()) => Trouble::EngineFails,
+            Err(_) => Trouble::DiskFull,
+        });
         if self.is_distrusted() { Some(Trouble::RowsDamaged) } else { fails }
     }
 

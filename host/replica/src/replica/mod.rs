@@ -197,7 +197,7 @@ impl Replica {
 
     /// What else is wrong with it, if anything.
     pub fn trouble(&self) -> Option<Trouble> {
-        let full = self.inner.disk.check_room().err().map(|_| Trouble::DiskFull);
+        let full = self.inner.disk.check_room(0).err().map(|_| Trouble::DiskFull);
         full.or(*self.inner.trouble.lock().unwrap_or_else(PoisonError::into_inner))
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 use numax_crdt::{Key, Kind, Origin, RowError, Rows, RowsMut, limits::CROWDED_ROW};
-use numax_store::{KvError, Table};
+use numax_store::{KvError, Table, footprint};
 
 use super::{
     map::HashMap,
@@ -132,6 +132,12 @@ impl Staging {
     /// Bytes of committed rows that the group has read.
     pub(crate) fn read_bytes(&self) -> usize {
         self.rows.borrow().read
+    }
+
+    /// The [`footprint`] of the rows that the group has written.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        let bytes = |row: &Row| footprint(row.name.len(), row.cell.as_ref().map_or(0, Bytes::len)) as u64;
+        self.rows.borrow().rows.iter().filter(|row| row.committed.is_some()).map(bytes).sum()
     }
 
     /// The number of an origin; gives it one when it has none.

@@ -1,7 +1,7 @@
 //! A datastore on a disk that is really full: it is read and sent from, takes no writes, loses nothing, and goes on by
 //! itself once there is space.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{ops::Range, path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use numax_crdt::NodeId;
@@ -91,7 +91,8 @@ fn send(from: &Replica, to: &Replica) -> Result<(), CommitError> {
 fn a_full_disk_refuses_writes_and_nothing_else() {
     for engine in Engine::ALL {
         let Some(disk) = SmallDisk::new(160) else { return };
-        disk.fill(45 * MIB);
+        // Full before fjall's memtable is: fjall writes that out unasked, and the reserve of so small a disk does not hold it.
+        disk.fill(30 * MIB);
         let dir = disk.path().join("data");
         let elsewhere = TempDir::new().unwrap();
         // Not sled: its databases in one process wait for each other.
@@ -99,12 +100,16 @@ fn a_full_disk_refuses_writes_and_nothing_else() {
             ReplicaConfig { engine: Engine::Redb, ..ReplicaConfig::new(elsewhere.path(), NodeId([2; 32])) };
         let peer = Replica::open(peer).unwrap();
         let replica = Replica::open(config(&dir, engine)).unwrap();
-        let mut written = 0;
+        let (mut written, mut last) = (0, Vec::new());
         let refused = loop {
+            let before = replica.vector();
             match write(&replica, written) {
                 Ok(()) => written += 1,
                 Err(error) => break error,
             }
+            // The log is trimmed meanwhile, so the peer follows: it lacks only the last batch.
+            let newest = replica.batches_after(&before, None, 1 << 20).unwrap().batches;
+            run(peer.ingest(std::mem::replace(&mut last, newest))).unwrap();
         };
         assert!(
             matches!(refused, CommitError::Unavailable(_)) && written > 100,
@@ -220,6 +225,32 @@ struct Stepped {
 }
 
 impl Stepped {
+    fn open(disk: SmallDisk) -> Self {
+        let dir = disk.path();
+        let room = Arc::new(Room::watch(dir, Reserve::default()));
+        let rows = FsGenerations::open(&dir.join("rows"), Engine::default(), Some(room.clone())).unwrap();
+        let (log, config) = (FsDisk::within(dir, room).unwrap(), config(dir, Engine::default()).core);
+        let core = Core::open(config, Arc::new(log), Arc::new(rows), NOW).unwrap();
+        Self { machine: Machine::new(core), now: 0, due: Vec::new(), disk, is_tight: false }
+    }
+
+    /// Commits a megabyte to each of these rows, in one group, as the committer would.
+    fn write_large(&mut self, rows: Range<u8>) -> Result<(), CommitError> {
+        // An answer of the system about free space counts for a moment.
+        std::thread::sleep(Duration::from_millis(11));
+        if self.machine.is_full() {
+            self.work(1);
+        }
+        let requests = rows.map(|n| {
+            let mut draft = Draft::new(self.machine.core.reader(), 1);
+            draft.load_inline(true);
+            draft.register_set(&key(&format!("r{n}")), vec![n; 1_000_000].into()).unwrap();
+            Request::Commit(draft.take())
+        });
+        let requests = requests.collect();
+        self.step(Event::Requests { requests, unix_ms: NOW }).into_iter().try_for_each(|done| done.map(drop))
+    }
+
     fn step(&mut self, event: Event) -> Vec<Result<Response, CommitError>> {
         let effects = self.machine.step(self.now, event);
         self.due.extend(effects.times);
@@ -235,6 +266,11 @@ impl Stepped {
         if self.is_tight {
             self.disk.fill(30 * MIB);
         }
+        self.work(seconds);
+    }
+
+    /// The same, while no other program touches the disk.
+    fn work(&mut self, seconds: u64) {
         let end = self.now + 1000 * seconds;
         while let Some(next) = (0..self.due.len()).min_by_key(|at| self.due[*at].1)
             && self.due[next].1 <= end
@@ -265,11 +301,7 @@ impl Stepped {
 fn a_checkpoint_gives_way_only_to_a_lasting_lack_of_room_and_is_back_when_that_ends() {
     let Some(disk) = SmallDisk::new(256) else { return };
     let dir = &disk.path().to_owned();
-    let room = Arc::new(Room::watch(dir, Reserve::default()));
-    let rows = FsGenerations::open(&dir.join("rows"), Engine::default(), Some(room.clone())).unwrap();
-    let (log, config) = (FsDisk::within(dir, room).unwrap(), config(dir, Engine::default()).core);
-    let core = Core::open(config, Arc::new(log), Arc::new(rows), NOW).unwrap();
-    let mut node = Stepped { machine: Machine::new(core), now: 0, due: Vec::new(), disk, is_tight: false };
+    let mut node = Stepped::open(disk);
     let has_checkpoint = || std::fs::read_to_string(dir.join("rows/CURRENT")).unwrap().contains("saved");
     let segments = || std::fs::read_dir(dir.join("log")).unwrap().count();
     node.write(800);
@@ -287,4 +319,55 @@ fn a_checkpoint_gives_way_only_to_a_lasting_lack_of_room_and_is_back_when_that_e
     }
     node.pass(200);
     assert!(has_checkpoint() && segments() < 5, "the last one makes room for the next");
+}
+
+#[test]
+fn a_flood_of_overwrites_leaves_its_flushes_their_room() {
+    let Some(disk) = SmallDisk::new(128) else { return };
+    let mut node = Stepped::open(disk);
+    for n in (0..18).step_by(3).cycle().take(50) {
+        // The log may have to wait for its next checkpoint.
+        if node.write_large(n..n + 3).is_err() {
+            node.pass(200);
+            node.write_large(n..n + 3).unwrap();
+        }
+        node.pass(0);
+        assert_eq!(node.machine.core.flush_failure(), None);
+    }
+}
+
+#[test]
+fn a_group_whose_rows_could_not_be_flushed_is_refused_and_others_go_on() {
+    let Some(disk) = SmallDisk::new(96) else { return };
+    let mut node = Stepped::open(disk);
+    let refused = node.write_large(0..30);
+    assert!(matches!(refused, Err(CommitError::Unavailable(_))), "{refused:?}");
+    node.write_large(0..1).unwrap();
+    node.pass(3);
+    assert_eq!(node.machine.core.lag_bytes(), 0);
+}
+
+#[test]
+fn a_flush_without_room_gets_that_of_the_log_before_it_also_after_a_restart() {
+    let Some(disk) = SmallDisk::new(256) else { return };
+    let mut node = Stepped::open(disk);
+    for _ in 0..20 {
+        node.write_large(0..2).unwrap();
+        node.pass(1);
+    }
+    node.write_large(0..14).unwrap();
+    let Stepped { machine, disk, .. } = node;
+    drop(machine);
+    let mut node = Stepped { is_tight: true, ..Stepped::open(disk) };
+    node.pass(0);
+    std::thread::sleep(Duration::from_millis(11));
+    node.step(Event::Hurry);
+    node.work(0);
+    assert!(node.machine.core.flush_failure().is_some());
+    assert!(node.write_large(0..1).is_err(), "the log takes no more of what the flush lacks");
+    for _ in 0..10 {
+        std::thread::sleep(Duration::from_millis(11));
+        node.work(20);
+    }
+    assert_eq!((node.machine.core.flush_failure(), node.machine.core.lag_bytes()), (None, 0));
 }

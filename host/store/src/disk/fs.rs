@@ -161,8 +161,8 @@ impl Disk for FsDisk {
         files::sync_dir(&path).map_err(failed("syncing the directory", &path))
     }
 
-    fn check_room(&self) -> Result<(), Low> {
-        self.room.as_ref().map_or(Ok(()), |room| room.check(Use::Batches, 0))
+    fn check_room(&self, rows: u64) -> Result<(), Low> {
+        self.room.as_ref().map_or(Ok(()), |room| room.check(Use::Batches, rows))
     }
 }
 

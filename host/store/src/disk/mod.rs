@@ -62,11 +62,12 @@ pub trait Disk: Send + Sync {
     /// See [`DiskError`].
     fn sync_dir(&self, dir: &str) -> Result<(), DiskError>;
 
-    /// Whether there is room for new batches. Cheap enough to be asked before every group of them.
+    /// Whether there is room for new batches beside that for so many bytes of rows which have yet to reach the disk. Cheap enough
+    /// to be asked before every group of them.
     ///
     /// # Errors
     /// [`Low`] when what is kept free is reached. An append may find no space all the same.
-    fn check_room(&self) -> Result<(), Low> {
+    fn check_room(&self, _rows: u64) -> Result<(), Low> {
         Ok(())
     }
 }

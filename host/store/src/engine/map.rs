@@ -31,6 +31,9 @@ pub(super) trait Map: Read + Sized + 'static {
     /// What it was at one moment. The engine is not closed before its views are.
     type View: Read + 'static;
 
+    /// The most that waits in memory for a sync, however much was applied, as a [`footprint`](crate::footprint).
+    const MAX_UNWRITTEN: u64 = u64::MAX;
+
     /// Opens the files in a directory that exists, or makes them.
     fn open(dir: &Path) -> Result<Self, KvError>;
 

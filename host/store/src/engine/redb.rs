@@ -123,6 +123,9 @@ impl Read for Redb {
 impl Map for Redb {
     type View = View;
 
+    /// redb writes pages out when they take half of its cache, and a footprint stands for twice its bytes.
+    const MAX_UNWRITTEN: u64 = CACHE_BYTES as u64 / 4;
+
     fn open(dir: &Path) -> Result<Self, KvError> {
         let path: PathBuf = dir.join(FILE);
         let bytes = path.metadata().map_or(0, |data| data.len());

@@ -169,7 +169,15 @@ impl<M: Map> KvBackend for Tables<M> {
     fn commit(&self, batch: WriteBatch) -> Result<(), KvError> {
         batch.check()?;
         let bytes = batch.footprint() as u64;
-        self.check_room(bytes + self.unsynced.load(Ordering::Relaxed))?;
+        let unwritten = self.unwritten_bytes();
+        if let Err(low) = self.check_room(bytes + unwritten) {
+            // Only a sync ends the claim of earlier batches, and callers sync after a commit: they would wait for ever.
+            if unwritten == 0 || self.check_room(unwritten).is_err() {
+                return Err(low);
+            }
+            self.sync()?;
+            self.check_room(bytes)?;
+        }
         // One write for a key: what engines do with two of one batch differs.
         let writes = batch.into_writes().into_iter();
         let writes: BTreeMap<_, _> =
@@ -185,6 +193,8 @@ impl<M: Map> KvBackend for Tables<M> {
         let synced = self.unsynced.load(Ordering::Relaxed);
         self.write(M::sync)?;
         self.unsynced.fetch_sub(synced, Ordering::Relaxed);
+        // The system's last answer still counts as free what the sync has taken.
+        self.room.iter().for_each(|room| room.forget());
         Ok(())
     }
 
@@ -195,5 +205,9 @@ impl<M: Map> KvBackend for Tables<M> {
 
     fn disk_bytes(&self) -> u64 {
         guard(&self.open.home.dir, || Ok(self.open.map.disk_bytes())).unwrap_or(0)
+    }
+
+    fn unwritten_bytes(&self) -> u64 {
+        self.unsynced.load(Ordering::Relaxed).min(M::MAX_UNWRITTEN)
     }
 }

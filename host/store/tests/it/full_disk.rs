@@ -132,3 +132,17 @@ fn writes_stop_before_the_disk_is_full_and_everything_stays_readable() {
         store.reopen().check("at the end");
     }
 }
+
+#[test]
+fn rows_that_were_overwritten_since_the_last_sync_do_not_keep_a_batch_out() {
+    let Some(disk) = SmallDisk::new(128) else { return };
+    let mut store = Store::new(Engine::Redb, &disk);
+    let rows: Vec<_> = (0..8).map(|n| (n, 1_000_000)).collect();
+    (0..6).for_each(|_| store.commit(&rows).unwrap());
+    // Room for the rows, and not for all their versions.
+    disk.fill(44 * MIB);
+    std::thread::sleep(std::time::Duration::from_millis(20));
+    store.commit(&rows).unwrap();
+    store.engine.sync().unwrap();
+    store.reopen().check("at the end");
+}
