@@ -95,7 +95,7 @@ pub(crate) fn page(input: Bytes) -> bool {
     ended
 }
 
-/// Whatever our reader of updates lets through, Yrs can take.
+/// Whatever our reader of updates lets through, a document can take.
 pub(crate) fn text(input: Bytes) -> bool {
     let _ = (read_state_vector(&input), State::load(&input));
     let Ok(update) = State::read_update(&input) else { return false };

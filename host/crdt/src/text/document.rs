@@ -1,22 +1,12 @@
-//! A text that is being edited: its order, a Yrs document, and what was written since it was last taken.
+//! A text that is being edited: what is placed, what waits, and what was written since it was last taken.
 //!
 //! Edits are collected and placed when somebody looks. Typing and taking back what was just typed comes to nothing.
-//! Yrs finds a place by walking along the text; so a document that is edited time and again knows the [`Order`] of its
-//! units itself, and writes its items as Yrs would. Yrs gets them later, many at a time.
+//! They become the items that Yjs would write.
 
 use std::collections::BTreeMap;
 
-use yrs::Text;
-
-use super::{Clocks, EditError, Item, ItemId, State, order::Order, ranges::Ranges, yjs::Yjs};
+use super::{Clocks, EditError, Item, ItemId, State, order::Order, placed::Placed, ranges::Ranges};
 use crate::limits::MAX_TEXT_CLOCK;
-
-/// How many edits Yrs places before the order is made: that costs about as much as so many walks along the text. What
-/// others write makes it useless, so that a text which changes hands all the time is better off without.
-const WALKS: usize = 256;
-/// How many updates Yrs may lack, and of how many units each. That bounds the memory, and how long who looks must wait.
-const MAX_BEHIND: usize = 256;
-const MAX_BEHIND_UNITS: u32 = 1 << 12;
 
 /// One edit that is not placed yet.
 enum Edit {
@@ -26,16 +16,10 @@ enum Edit {
 
 /// A text in memory, to read and edit.
 pub struct Document {
-    yjs: Yjs,
+    placed: Placed,
     client: u64,
     /// What is here, but for the edits.
     clocks: Clocks,
-    /// Where the units stand, if that is known.
-    order: Option<Order>,
-    /// What was placed with it and Yrs does not have.
-    behind: Vec<State>,
-    /// How many edits Yrs placed since something of others came.
-    walks: usize,
     /// What others wrote before what it builds on came.
     waiting: State,
     edits: Vec<Edit>,
@@ -55,12 +39,9 @@ impl Document {
     /// An empty text, to be edited as `client`.
     pub fn new(client: u64) -> Self {
         Self {
-            yjs: Yjs::new(client),
+            placed: Placed::default(),
             client,
             clocks: Clocks::new(),
-            order: Some(Order::default()),
-            behind: Vec::new(),
-            walks: 0,
             waiting: State::default(),
             edits: Vec::new(),
             size: 0,
@@ -148,7 +129,6 @@ impl Document {
             return Ok(());
         }
         if self.units.is_none() {
-            self.catch_up()?;
             self.units = Some(self.edited_units());
         }
         let low = |at: u32| {
@@ -162,8 +142,8 @@ impl Document {
     }
 
     /// The text in units, edits included.
-    fn edited_units(&self) -> Vec<u16> {
-        let mut units: Vec<u16> = self.yjs.text().encode_utf16().collect();
+    fn edited_units(&mut self) -> Vec<u16> {
+        let mut units: Vec<u16> = self.placed.text().encode_utf16().collect();
         for edit in &self.edits {
             match edit {
                 Edit::Insert { at, text, .. } => {
@@ -182,9 +162,8 @@ impl Document {
     /// # Errors
     /// [`EditError::Broken`].
     pub fn text(&mut self) -> Result<String, EditError> {
-        self.flush()?;
-        self.catch_up()?;
-        Ok(self.yjs.text())
+        self.flush();
+        Ok(self.placed.text())
     }
 
     /// How far each client's units are known.
@@ -192,7 +171,7 @@ impl Document {
     /// # Errors
     /// [`EditError::Broken`].
     pub fn clocks(&mut self) -> Result<&Clocks, EditError> {
-        self.flush()?;
+        self.flush();
         Ok(&self.clocks)
     }
 
@@ -201,9 +180,8 @@ impl Document {
     /// # Errors
     /// [`EditError::Broken`].
     pub fn state(&mut self) -> Result<State, EditError> {
-        self.flush()?;
-        self.catch_up()?;
-        self.yjs.state()
+        self.flush();
+        Ok(self.placed.state().clone())
     }
 
     /// Whether something was written here that [`take_written`](Self::take_written) did not hand out.
@@ -216,7 +194,7 @@ impl Document {
     /// # Errors
     /// [`EditError::Broken`].
     pub fn take_written(&mut self) -> Result<State, EditError> {
-        self.flush()?;
+        self.flush();
         Ok(std::mem::take(&mut self.written))
     }
 
@@ -225,7 +203,7 @@ impl Document {
     /// # Errors
     /// [`EditError::Broken`].
     pub fn written(&mut self) -> Result<&State, EditError> {
-        self.flush()?;
+        self.flush();
         Ok(&self.written)
     }
 
@@ -234,8 +212,23 @@ impl Document {
     /// # Errors
     /// [`EditError::Broken`].
     pub fn load(&mut self, state: State) -> Result<(), EditError> {
-        self.flush()?;
-        self.place(state).map(drop)
+        self.flush();
+        let mut all = std::mem::take(&mut self.waiting);
+        all.merge(state);
+        if self.placed.contradicts(&all) {
+            // The union decides which claim holds, as it does for whoever loads the text anew.
+            all.merge(std::mem::take(&mut self.placed).state().clone());
+            self.advance(Clocks::new(), false);
+        }
+        let ready = all.ready(&self.clocks);
+        self.waiting = ready.waiting;
+        let new = self.placed.without_known_deletions(ready.now);
+        if !new.is_empty() {
+            let pairs = new.has_pairs();
+            self.placed.add(new);
+            self.advance(ready.clocks, pairs);
+        }
+        Ok(())
     }
 
     /// Merges an update of others, as something written here; says whether it brought anything new.
@@ -243,91 +236,52 @@ impl Document {
     /// # Errors
     /// See [`EditError`].
     pub fn apply_update(&mut self, update: State) -> Result<bool, EditError> {
-        self.flush()?;
+        self.flush();
         if update.end(self.client) > self.end {
             return Err(EditError::Forged);
         }
-        if !update.clone().ready(&self.clocks).waiting.is_empty() {
+        let ready = update.ready(&self.clocks);
+        if !ready.waiting.is_empty() {
             return Err(EditError::Missing);
         }
-        let new = self.place(update)?;
-        let brought = !new.is_empty();
+        let new = self.placed.without_known_deletions(ready.now);
+        if new.is_empty() {
+            return Ok(false);
+        }
+        self.placed.add_if_honest(new.clone())?;
+        self.advance(ready.clocks, new.has_pairs());
         self.written.merge(new);
-        Ok(brought)
+        // It may have brought what something waits for.
+        self.load(State::default())?;
+        Ok(true)
     }
 
-    /// Takes what can be placed; returns what was new of it.
-    fn place(&mut self, state: State) -> Result<State, EditError> {
-        let mut all = std::mem::take(&mut self.waiting);
-        all.merge(state);
-        let ready = all.ready(&self.clocks);
-        self.waiting = ready.waiting;
-        if ready.now.is_empty() {
-            return Ok(State::default());
-        }
-        self.catch_up()?;
-        self.pairs |= ready.now.has_pairs();
+    /// Takes note that what is placed has changed and reaches to `clocks`; `pairs`: it got characters of two units.
+    fn advance(&mut self, clocks: Clocks, pairs: bool) {
+        self.end = clocks.get(&self.client).copied().unwrap_or(0);
+        self.clocks = clocks;
+        self.size = self.placed.order.size();
+        self.pairs |= pairs;
         self.units = None;
-        let new = self.yjs.apply(&ready.now)?;
-        if !new.is_empty() {
-            (self.order, self.walks) = (None, 0);
-        }
-        self.clocks = ready.clocks;
-        self.end = self.clocks.get(&self.client).copied().unwrap_or(0);
-        self.size = self.yjs.size();
-        Ok(new)
     }
 
     /// Places the edits.
-    fn flush(&mut self) -> Result<(), EditError> {
+    fn flush(&mut self) {
         if self.edits.is_empty() {
-            return Ok(());
+            return;
         }
-        if self.order.is_none() && self.walks >= WALKS {
-            (self.order, self.walks) = (self.yjs.order(), 0);
-        }
-        let edits = std::mem::take(&mut self.edits);
-        let new = match &mut self.order {
-            Some(order) => {
-                let from = self.clocks.get(&self.client).copied().unwrap_or(0);
-                let new = placed(order, edits, self.client, from);
-                self.behind.push(new.clone());
-                if self.behind.len() >= MAX_BEHIND || new.units() > MAX_BEHIND_UNITS {
-                    self.catch_up()?;
-                }
-                new
-            }
-            None => {
-                self.walks += edits.len();
-                self.yjs.edit(|root, txn| {
-                    for edit in edits {
-                        match edit {
-                            Edit::Insert { at, text, .. } => root.insert(txn, at, &text),
-                            Edit::Remove { at, len } => root.remove_range(txn, at, len),
-                        }
-                    }
-                })?
-            }
-        };
-        self.clocks.insert(self.client, self.end);
-        if self.end == 0 {
-            self.clocks.remove(&self.client);
+        let from = self.clocks.get(&self.client).copied().unwrap_or(0);
+        let new = place(&mut self.placed.order, std::mem::take(&mut self.edits), self.client, from);
+        self.placed.keep(new.clone());
+        if self.end > 0 {
+            self.clocks.insert(self.client, self.end);
         }
         self.written.merge(new);
-        Ok(())
-    }
-
-    /// Gives Yrs what it does not have.
-    fn catch_up(&mut self) -> Result<(), EditError> {
-        match std::mem::take(&mut self.behind) {
-            behind if behind.is_empty() => Ok(()),
-            behind => self.yjs.take(&State::union(behind)),
-        }
     }
 }
 
 /// Places edits; `clock` is that of the client's first new unit.
-fn placed(order: &mut Order, edits: Vec<Edit>, client: u64, mut clock: u32) -> State {
+fn place(order: &mut Order, edits: Vec<Edit>, client: u64, mut clock: u32) -> State {
     let (mut items, mut gone) = (Vec::new(), BTreeMap::<u64, Vec<(u32, u32)>>::new());
     for edit in edits {
         match edit {

@@ -28,10 +28,13 @@ pub enum EditError {
     /// An update of others has units in this node's name which it never wrote.
     #[error("the update holds edits in this node's name that it did not make")]
     Forged,
+    /// An update of others has an item between units that cannot have stood side by side.
+    #[error("the update inserts between units that never were neighbours; no Yjs editor writes that")]
+    NoNeighbours,
     /// An update is none.
     #[error(transparent)]
     Update(#[from] UpdateError),
-    /// Yrs failed: the document must not be used any more.
+    /// The document must not be used any more. Nothing that a document does fails in this way at present.
     #[error("the text cannot be edited: {0}")]
     Broken(String),
 }

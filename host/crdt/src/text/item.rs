@@ -31,6 +31,17 @@ impl Item {
         self.clock.saturating_add(self.len)
     }
 
+    /// What stood on the left and on the right when its unit `at` was inserted.
+    pub(super) fn neighbours(&self, client: u64, at: u32) -> (Option<ItemId>, Option<ItemId>) {
+        (if at > self.clock { Some(ItemId { client, clock: at - 1 }) } else { self.origin }, self.right)
+    }
+
+    /// Those of its units that have clocks in `[from, to)`; none for deleted ones.
+    pub(super) fn units_within(&self, from: u32, to: u32) -> Option<&[u16]> {
+        let offset = |at: u32| at.saturating_sub(self.clock).min(self.len) as usize;
+        self.units.as_ref()?.get(offset(from)..offset(to))
+    }
+
     /// Cuts it in two before the unit `at`, which lies within it.
     pub(super) fn split_off(&mut self, client: u64, at: u32) -> Self {
         let offset = at - self.clock;

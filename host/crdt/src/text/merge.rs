@@ -69,7 +69,7 @@ pub(super) fn union(client: u64, a: Vec<Item>, b: Vec<Item>) -> Vec<Item> {
 ///
 /// Cutting copies what is behind the cut, so it goes backwards: else a long item with many holes would take its length times
 /// their number.
-pub(super) fn cut(client: u64, items: Vec<Item>, clocks: &[u32]) -> Vec<Item> {
+fn cut(client: u64, items: Vec<Item>, clocks: &[u32]) -> Vec<Item> {
     let (mut out, mut clocks) = (Vec::with_capacity(items.len()), clocks.iter().rev().peekable());
     for mut item in items.into_iter().rev() {
         let whole = item.len;

@@ -3,16 +3,14 @@
 //! The state of a text is a set: what is known of each inserted UTF-16 unit (what it was inserted between, and what it
 //! is), and which units are deleted. Updates are parts of that set, and merging is their union ([`State`]), so it needs
 //! no order and no document in memory, cannot fail, and comes to the same bytes on every replica. Where the units
-//! stand in the text is a function of the set; that, and editing, is what [Yrs](https://docs.rs/yrs) is for
+//! stand in the text is a function of the set, whatever its writers claim, and for honest ones the same as in Yjs
 //! ([`Document`]).
-//!
-//! Bytes of others never reach Yrs as they came: they are read here ([`State::read_update`]), and a document is fed
-//! only with items whose neighbours it has.
 //!
 //! - [`read`], [`write`](mod@write): the Yjs update format, version 1, as far as plain text goes;
 //! - [`state`], [`merge`], [`ranges`]: the set and its normal form;
 //! - [`ready`]: which items have their neighbours;
-//! - [`document`]: editing; [`order`]: finding the place of an edit; [`yjs`]: what is left to Yrs.
+//! - [`tree`]: where they stand; [`order`]: finding a place among them;
+//! - [`placed`]: keeping that order up to date; [`document`]: editing.
 //!
 //! The format and the merge algorithm behind it: Nicolaescu et al., *Near Real-Time Peer-to-Peer Shared Editing on
 //! Extensible Data Types* (YATA), GROUP 2016, and the documentation of Yjs.
@@ -22,12 +20,13 @@ mod error;
 mod item;
 mod merge;
 mod order;
+mod placed;
 mod ranges;
 mod read;
 mod ready;
 mod state;
+mod tree;
 mod write;
-mod yjs;
 
 pub use document::Document;
 pub use error::EditError;

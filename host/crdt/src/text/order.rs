@@ -2,7 +2,8 @@
 //!
 //! Runs of units stand in chunks, and a chunk knows how many of its units are seen. Finding a place looks at one number
 //! for each chunk and at the runs of one chunk; a text of 10,000 runs has about a hundred chunks. Deleted units stay
-//! where they are, because what is inserted beside them is inserted beside them.
+//! where they are, because what is inserted beside them is inserted beside them. Finding a unit by its id is a pass over the
+//! runs.
 
 use super::ItemId;
 
@@ -25,6 +26,11 @@ impl Run {
         ItemId { clock: self.id.clock + (self.len - 1), ..self.id }
     }
 
+    /// Whether it has units of this client with clocks in `[from, to)`.
+    fn overlaps(&self, client: u64, from: u32, to: u32) -> bool {
+        self.id.client == client && self.id.clock < to && from < self.id.clock + self.len
+    }
+
     /// Cuts it in two before its unit `at`, which is neither the first nor beyond the last.
     fn cut(&mut self, at: u32) -> Self {
         let id = ItemId { clock: self.id.clock + at, ..self.id };
@@ -34,7 +40,7 @@ impl Run {
     }
 
     /// Takes the run behind it in, if the two can be one.
-    fn join(&mut self, next: &Self) -> bool {
+    pub(super) fn join(&mut self, next: &Self) -> bool {
         let one = self.dead == next.dead
             && self.id.client == next.id.client
             && self.id.clock + self.len == next.id.clock;
@@ -74,6 +80,72 @@ impl Order {
         let mut runs: Vec<Run> = Vec::new();
         all.into_iter().filter(|run| run.len > 0).for_each(|run| push(&mut runs, run));
         Self { chunks: runs.chunks(FULL / 2).map(|runs| Chunk::new(runs.to_vec())).collect() }
+    }
+
+    /// All runs, from the first to the last.
+    pub(super) fn runs(&self) -> impl Iterator<Item = Run> {
+        self.chunks.iter().flat_map(|chunk| &chunk.runs).copied()
+    }
+
+    /// How many units are seen.
+    pub(super) fn size(&self) -> u32 {
+        self.chunks.iter().map(|chunk| chunk.seen).sum()
+    }
+
+    /// Puts a run between two units if they stand side by side; says whether they did.
+    pub(super) fn insert_between(&mut self, (left, right): Neighbours, new: Run) -> bool {
+        let Some((chunk_at, run_at, offset)) = left.map_or(Some((0, 0, 0)), |id| self.behind(id)) else {
+            return false;
+        };
+        let mut runs = self.chunks.iter().skip(chunk_at).flat_map(|chunk| &chunk.runs).skip(run_at);
+        let next = match runs.next() {
+            Some(run) if offset < run.len => Some(ItemId { clock: run.id.clock + offset, ..run.id }),
+            _ => runs.next().map(|run| run.id),
+        };
+        if next != right {
+            return false;
+        }
+        let Some(chunk) = self.chunks.get_mut(chunk_at) else {
+            self.append(new);
+            return true;
+        };
+        match chunk.runs.get_mut(run_at).filter(|_| offset > 0) {
+            Some(run) if offset < run.len => {
+                let rest = run.cut(offset);
+                chunk.runs.splice(run_at + 1..run_at + 1, [new, rest]);
+            }
+            Some(run) => {
+                if !run.join(&new) {
+                    chunk.runs.insert(run_at + 1, new);
+                }
+            }
+            None => chunk.runs.insert(0, new),
+        }
+        chunk.seen += if new.dead { 0 } else { new.len };
+        self.cut_full(chunk_at);
+        true
+    }
+
+    /// Deletes a client's units with clocks in `[from, to)`.
+    pub(super) fn delete(&mut self, client: u64, from: u32, to: u32) {
+        let hit = |run: &Run| !run.dead && run.overlaps(client, from, to);
+        for chunk_at in (0..self.chunks.len()).rev() {
+            let Some(chunk) = self.chunks.get_mut(chunk_at).filter(|chunk| chunk.runs.iter().any(hit)) else {
+                continue;
+            };
+            let mut runs = Vec::with_capacity(chunk.runs.len() + 2);
+            for mut run in std::mem::take(&mut chunk.runs) {
+                if hit(&run) && run.id.clock < from {
+                    let rest = run.cut(from - run.id.clock);
+                    push(&mut runs, std::mem::replace(&mut run, rest));
+                }
+                let rest = (hit(&run) && to - run.id.clock < run.len).then(|| run.cut(to - run.id.clock));
+                run.dead |= hit(&run);
+                [run].into_iter().chain(rest).for_each(|run| push(&mut runs, run));
+            }
+            *chunk = Chunk::new(runs);
+            self.cut_full(chunk_at);
+        }
     }
 
     /// Puts units before the seen unit `at`, or at the end, right behind what stands on its left, deleted or not: as
@@ -162,6 +234,15 @@ impl Order {
         Some((chunk_at?, offset))
     }
 
+    /// The place behind a unit: its chunk, its run, and how many of the run's units are before that place.
+    fn behind(&self, id: ItemId) -> Option<(usize, usize, u32)> {
+        self.chunks.iter().enumerate().find_map(|(chunk_at, chunk)| {
+            let mut runs = chunk.runs.iter().enumerate();
+            let (run_at, run) = runs.find(|(_, run)| run.overlaps(id.client, id.clock, id.clock + 1))?;
+            Some((chunk_at, run_at, id.clock + 1 - run.id.clock))
+        })
+    }
+
     /// Puts a run behind all others; returns the last unit before it.
     fn append(&mut self, new: Run) -> Option<ItemId> {
         let Some(chunk) = self.chunks.last_mut() else {
@@ -170,7 +251,7 @@ impl Order {
         };
         let left = chunk.runs.last().map(Run::last);
         push(&mut chunk.runs, new);
-        chunk.seen += new.len;
+        chunk.seen += if new.dead { 0 } else { new.len };
         self.cut_full(self.chunks.len() - 1);
         left
     }
@@ -199,20 +280,23 @@ mod tests {
 
     /// Every unit by itself.
     fn units(order: &Order) -> Vec<(ItemId, bool)> {
-        let runs = order.chunks.iter().flat_map(|chunk| &chunk.runs);
-        runs.flat_map(|run| (0..run.len).map(|n| (ItemId { clock: run.id.clock + n, ..run.id }, run.dead)))
+        order
+            .runs()
+            .flat_map(|run| {
+                (0..run.len).map(move |n| (ItemId { clock: run.id.clock + n, ..run.id }, run.dead))
+            })
             .collect()
     }
 
     proptest! {
-        /// It does what a plain vector of units does, also over many chunks, and when it is rebuilt in between.
+        /// It does what a plain vector of units does, by places and by ids, also over many chunks, and when it is rebuilt in between.
         #[test]
         fn an_order_is_a_vector_of_units(
             steps in prop::collection::vec((any::<prop::sample::Index>(), 1u32..6, 0u8..3), 1..900),
             anew in any::<prop::sample::Index>(),
         ) {
             let (mut order, mut plain) = (Order::default(), Vec::<(ItemId, bool)>::new());
-            let mut clock = 0;
+            let (mut by_ids, mut clock) = (Order::default(), 0);
             for (n, (at, len, what)) in steps.iter().enumerate() {
                 let seen: Vec<usize> =
                     plain.iter().enumerate().filter(|(_, unit)| !unit.1).map(|(place, _)| place).collect();
@@ -222,6 +306,8 @@ mod tests {
                     let place = seen.get(at).copied().unwrap_or(plain.len());
                     let want = (place.checked_sub(1).map(|left| plain[left].0), plain.get(place).map(|unit| unit.0));
                     prop_assert_eq!(order.insert(at as u32, id, *len), want);
+                    let run = Run { id, len: *len, dead: false };
+                    prop_assert!(!by_ids.insert_between((want.0, Some(id)), run) && by_ids.insert_between(want, run));
                     let new = (clock..clock + len).map(|clock| (ItemId { clock, ..id }, false));
                     plain.splice(place..place, new);
                     clock += len;
@@ -230,14 +316,16 @@ mod tests {
                     let runs = order.remove(at as u32, gone.len() as u32);
                     let told = runs.iter().flat_map(|run| (0..run.len).map(|n| ItemId { clock: run.id.clock + n, ..run.id }));
                     prop_assert_eq!(told.collect::<Vec<_>>(), gone.iter().map(|place| plain[*place].0).collect::<Vec<_>>());
+                    runs.iter().for_each(|run| by_ids.delete(run.id.client, run.id.clock, run.id.clock + run.len));
                     gone.iter().for_each(|place| plain[*place].1 = true);
                 }
                 if n == anew.index(steps.len()) {
-                    order = Order::collect(order.chunks.iter().flat_map(|chunk| chunk.runs.clone()));
+                    order = Order::collect(order.runs());
                 }
             }
-            prop_assert_eq!(units(&order), plain);
-            for chunk in &order.chunks {
+            prop_assert_eq!(&units(&order), &plain);
+            prop_assert_eq!(&units(&by_ids), &plain);
+            for chunk in order.chunks.iter().chain(&by_ids.chunks) {
                 prop_assert_eq!(chunk.seen, Chunk::new(chunk.runs.clone()).seen);
                 prop_assert!(!chunk.runs.is_empty() && chunk.runs.len() <= FULL);
             }

@@ -62,6 +62,18 @@ impl Ranges {
         from.map(move |range| (range.0.max(start), range.1.min(end)))
     }
 
+    /// What of it is not in `other`.
+    pub(crate) fn without(&self, other: &Self) -> Self {
+        let mut out = Vec::new();
+        for (mut start, end) in self.iter() {
+            for (from, to) in other.within(start, end).chain([(end, end)]) {
+                out.extend((start < from).then_some((start, from)));
+                start = to;
+            }
+        }
+        Self(out)
+    }
+
     /// Whether all of `[start, end)` is in it.
     pub(crate) fn covers(&self, start: u32, end: u32) -> bool {
         let at = self.0.partition_point(|range| range.1 <= start);
@@ -100,6 +112,8 @@ mod tests {
             len in 1u32..10,
         ) {
             let (one, other) = (Ranges::collect(a.clone()), Ranges::collect(b.clone()));
+            let rest = of(&a).into_iter().filter(|n| !of(&b).contains(n)).map(|n| (n, n + 1));
+            prop_assert_eq!(one.without(&other), Ranges::collect(rest.collect()));
             let mut both = one.clone();
             both.union(other);
             let want: BTreeSet<u32> = of(&a).union(&of(&b)).copied().collect();

@@ -87,14 +87,6 @@ impl State {
         read(bytes, Strings::Utf8)
     }
 
-    /// Reads what Yrs wrote, of any size.
-    ///
-    /// # Errors
-    /// When it is no well-formed update of a plain text.
-    pub(super) fn read_document(bytes: &[u8]) -> Result<Self, UpdateError> {
-        read(bytes, Strings::Utf8)
-    }
-
     /// Reads what [`State::store`] wrote.
     ///
     /// # Errors

@@ -29,12 +29,11 @@ impl State {
         }
         let mut clocks = known.clone();
         let mut now: BTreeMap<u64, Vec<Item>> = BTreeMap::new();
-        // Who waits for a client to go on.
-        let mut waiters: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
+        // Who waits for which unit. Waking all who wait for a client whenever it goes on would take their product.
+        let mut waiters: BTreeMap<ItemId, Vec<u64>> = BTreeMap::new();
         let mut work: Vec<u64> = queues.keys().copied().collect();
         while let Some(client) = work.pop() {
             let Some(queue) = queues.get_mut(&client) else { continue };
-            let mut moved = false;
             while let Some(item) = queue.front() {
                 let here = clocks.get(&client).copied().unwrap_or(0);
                 if item.clock != here {
@@ -42,18 +41,13 @@ impl State {
                 }
                 let missing = [item.origin, item.right].into_iter().flatten().find(|id| !has(&clocks, *id));
                 if let Some(id) = missing {
-                    // An item that names its own client's later units can never be placed.
-                    if id.client != client {
-                        waiters.entry(id.client).or_default().push(client);
-                    }
+                    waiters.entry(id).or_default().push(client);
                     break;
                 }
                 clocks.insert(client, item.end());
+                let units = ItemId { client, clock: item.clock }..ItemId { client, clock: item.end() };
+                work.extend(waiters.range(units).flat_map(|(_, clients)| clients));
                 now.entry(client).or_default().extend(queue.pop_front());
-                moved = true;
-            }
-            if moved {
-                work.extend(waiters.remove(&client).into_iter().flatten());
             }
         }
         let mut out = Ready { clocks, ..Ready::default() };

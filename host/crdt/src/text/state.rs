@@ -107,9 +107,24 @@ impl State {
             + self.deletes.values().map(ranges::Ranges::len).sum::<usize>()
     }
 
-    /// How many units it tells of.
-    pub(super) fn units(&self) -> u32 {
-        self.items.values().flatten().fold(0, |units, item| units.saturating_add(item.len))
+    /// A client's items that have units with clocks in `[from, to)`.
+    pub(super) fn within(&self, client: u64, from: u32, to: u32) -> impl Iterator<Item = &Item> {
+        let items = self.items.get(&client).map(Vec::as_slice).unwrap_or_default();
+        let first = items.partition_point(|item| item.end() <= from);
+        items.iter().skip(first).take_while(move |item| item.clock < to)
+    }
+
+    /// Whether the two give some unit different neighbours or different content.
+    pub(super) fn contradicts(&self, other: &Self) -> bool {
+        let differs = |client: u64, item: &Item| {
+            self.within(client, item.clock, item.end()).any(|own| {
+                let (from, to) = (own.clock.max(item.clock), own.end().min(item.end()));
+                let contents = own.units_within(from, to).zip(item.units_within(from, to));
+                own.neighbours(client, from) != item.neighbours(client, from)
+                    || contents.is_some_and(|(a, b)| a != b)
+            })
+        };
+        other.items.iter().any(|(client, items)| items.iter().any(|item| differs(*client, item)))
     }
 
     /// What goes beyond `known`: items that are not known, and all deletions. Yjs sends deletions whole, because a

@@ -1,15 +1,10 @@
 //! Writing Yjs updates and state vectors. Equal states have equal bytes.
 
-use std::collections::BTreeMap;
-
 use super::{
-    Clocks, Item, ItemId, ROOT, State, merge,
+    Clocks, Item, ROOT, State,
     read::{DELETED, GAP, ORIGIN, RIGHT_ORIGIN, STRING},
 };
 use crate::codec::{put_bytes, put_varint};
-
-/// Units of an item up to which it costs Yrs little to cut it.
-const LONG: usize = 1024;
 
 impl State {
     /// The update that holds all of it, for Yjs. A surrogate that lost its partner is written as U+FFFD, as Yjs does.
@@ -18,38 +13,6 @@ impl State {
             let chars = char::decode_utf16(units);
             chars.map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect::<String>()
         })
-    }
-
-    /// The same update, with its long items cut wherever another one names a neighbour. Yrs would cut them itself, and copy the text each
-    /// time: a long paste with many edits in it would take their product to load.
-    pub(super) fn write_update_in_pieces(&self) -> Vec<u8> {
-        let mut cuts = BTreeMap::<u64, Vec<u32>>::new();
-        for item in self.items.values().flatten() {
-            let behind_origin = item.origin.map(|id| ItemId { clock: id.clock.saturating_add(1), ..id });
-            for id in behind_origin.into_iter().chain(item.right).filter(|id| self.is_within_long_text(*id)) {
-                cuts.entry(id.client).or_default().push(id.clock);
-            }
-        }
-        if cuts.is_empty() {
-            return self.write_update();
-        }
-        let mut pieces = self.clone();
-        for (client, items) in &mut pieces.items {
-            let mut clocks = cuts.remove(client).unwrap_or_default();
-            clocks.sort_unstable();
-            *items = merge::cut(*client, std::mem::take(items), &clocks);
-        }
-        pieces.write_update()
-    }
-
-    /// Whether a character begins at this unit, in the middle of a long item.
-    fn is_within_long_text(&self, ItemId { client, clock }: ItemId) -> bool {
-        let unit = || {
-            let items = self.items.get(&client)?;
-            let item = items.get(items.partition_point(|item| item.clock < clock).checked_sub(1)?)?;
-            item.units.as_ref().filter(|units| units.len() > LONG)?.get((clock - item.clock) as usize)
-        };
-        unit().is_some_and(|unit| !(0xdc00..0xe000).contains(unit))
     }
 
     /// All of it in the form of an update, but with nothing lost: for rows, and to compare replicas by.

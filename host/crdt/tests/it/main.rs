@@ -9,3 +9,5 @@ mod laws;
 mod lists;
 mod rows;
 mod text;
+mod text_cost;
+mod text_order;

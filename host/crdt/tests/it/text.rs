@@ -1,4 +1,4 @@
-//! Texts: the Yjs format, merging as a set, and that Yrs, which places and edits, agrees with it.
+//! Texts: the Yjs format, merging as a set, and editing.
 
 use numax_crdt::family::text::{self as family, Version};
 use numax_crdt::text::{
@@ -154,16 +154,13 @@ fn pairs_that_others_cut_become_replacement_characters() {
     both.merge(cut);
     assert_eq!(shown(both.clone()), "\u{fffd}x\u{fffd}");
     // What a Yjs replica then has in the place of the pair wins over it, in any order.
-    let replaced = {
-        let mut doc = Document::new(3);
-        doc.load(both.clone()).unwrap();
-        doc.state().unwrap()
-    };
+    let replaced = update("01 01 01 00 04 01 04 74657874 06 efbfbd efbfbd 00").unwrap();
     let merged = |mut a: State, b: &State| {
         a.merge(b.clone());
         a
     };
     assert_eq!(merged(both.clone(), &replaced), merged(replaced.clone(), &both));
+    assert_eq!(merged(pair.clone(), &replaced), replaced);
     // One half is deleted: the other is kept as it is, and written as Yjs has it.
     let mut half = pair;
     half.merge(update("00 01 01 01 00 01").unwrap());
@@ -271,7 +268,7 @@ enum Step {
     Remove(usize, prop::sample::Index, u32),
     /// One takes another's whole state.
     Pull(usize, usize),
-    /// Lets Yrs see the edits.
+    /// Has the edits placed.
     Look(usize),
 }
 

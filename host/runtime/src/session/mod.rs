@@ -317,8 +317,8 @@ impl Session {
         self.end_step(mark, result)
     }
 
-    /// The same on another thread, for a step on a document. Yrs cannot be interrupted, and an update can be made to keep it
-    /// busy for minutes, now and whenever the document is loaded.
+    /// The same on another thread, for a step on a document. That cannot be interrupted, and one that loads a document or
+    /// merges into it may have to order all of its items.
     pub(crate) async fn step_apart<R: Send + 'static>(
         &mut self,
         mut step: impl FnMut(&mut Draft) -> Result<R, DraftError> + Send + 'static,

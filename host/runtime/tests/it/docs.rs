@@ -334,15 +334,11 @@ async fn an_instance_that_lives_on_lets_go_of_a_document_that_it_did_not_change(
 }
 
 #[tokio::test]
-async fn an_update_that_takes_yrs_long_holds_up_nobody_else() {
-    // 8,000 letters behind each other, and as many of another client of which each has to be compared with all of those.
-    let number = |n: u16| [n as u8 | 0x80, (n >> 7) as u8];
-    let (count, first) = (8_000, b"\x04\x01\x04text\x01x");
-    let behind = |clock| [&b"\x44\x07"[..], &number(clock), b"\x01x"].concat();
-    let mut update = [&[2][..], &number(count), &[9, 0], &behind(count - 1)].concat();
-    update.extend(first.repeat(usize::from(count - 1)));
-    update.extend([&number(count)[..], &[7, 0], first].concat());
-    update.extend((0..count - 1).flat_map(behind).chain([0]));
+async fn an_update_that_takes_long_holds_up_nobody_else() {
+    // 70,000 clients with a letter each: nearly as much as an update may hold, and of the dearest kind.
+    let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
+    let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
+    let update: Vec<u8> = number(70_000).into_iter().chain((0..70_000).flat_map(letter)).chain([0]).collect();
     let hex: String = update.iter().map(|byte| format!("{byte:02x}")).collect();
 
     let node = Node::new();

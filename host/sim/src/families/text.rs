@@ -2,7 +2,7 @@
 //!
 //! The naive one reads the updates itself and keeps single UTF-16 units in a chain, each behind the one that it was
 //! inserted after, with the rules of YATA for those that were inserted in one place at once (Nicolaescu et al., GROUP
-//! 2016). It shares no code with what it is compared with: not the reading of updates, not the merging of states, not Yrs.
+//! 2016). It shares no code with what it is compared with: not the reading of updates, not the merging of states, not their order.
 
 use super::{Call, Family, Value, unknown, with_rows};
 use crate::deeds::Deeds;

@@ -1,0 +1,138 @@
+//! Items that have their neighbours, together with their order.
+//!
+//! The order is always that of the [`Tree`]. A key stroke does not pay for making that anew: an item whose neighbours still
+//! stand side by side belongs between them in the tree too, and moves nothing else.
+
+use super::{
+    EditError, Item, ItemId, State,
+    order::{Order, Run},
+    tree::Tree,
+};
+
+/// Items and ranges of deletions up to which each is looked for in the order. That is a pass over all runs, and making the
+/// tree costs as much as many.
+const FEW: usize = 32;
+/// Pieces of recent changes from which on they are merged into the rest. A merge costs as much as what is merged into.
+const RECENT: usize = 128;
+
+/// A text without its edits in progress.
+#[derive(Default)]
+pub(super) struct Placed {
+    /// The state is the union of these two.
+    settled: State,
+    recent: State,
+    /// Who edits it must [`keep`](Self::keep) what that comes to.
+    pub(super) order: Order,
+}
+
+impl Placed {
+    /// All items and deletions.
+    pub(super) fn state(&mut self) -> &State {
+        self.settled.merge(std::mem::take(&mut self.recent));
+        &self.settled
+    }
+
+    /// The text. A half of a surrogate pair reads as U+FFFD once anything, deleted or not, parts it from its own other half:
+    /// as in Yjs.
+    pub(super) fn text(&mut self) -> String {
+        self.state();
+        let (mut text, mut units) = (String::new(), Vec::new());
+        let mut runs = self.order.runs().peekable();
+        while let Some(mut run) = runs.next() {
+            while runs.next_if(|next| run.join(next)).is_some() {}
+            if run.dead {
+                continue;
+            }
+            let (from, to) = (run.id.clock, run.id.clock + run.len);
+            let items = self.settled.within(run.id.client, from, to);
+            items.for_each(|item| units.extend_from_slice(item.units_within(from, to).unwrap_or_default()));
+            text.extend(
+                char::decode_utf16(units.drain(..)).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)),
+            );
+        }
+        text
+    }
+
+    /// Whether a state tells something else of a unit that is here.
+    pub(super) fn contradicts(&self, other: &State) -> bool {
+        self.settled.contradicts(other) || self.recent.contradicts(other)
+    }
+
+    /// A state without the deletions that are here.
+    pub(super) fn without_known_deletions(&self, mut state: State) -> State {
+        state.deletes.retain(|client, ranges| {
+            for known in [&self.settled, &self.recent].into_iter().filter_map(|part| part.deletes.get(client))
+            {
+                *ranges = ranges.without(known);
+            }
+            !ranges.is_empty()
+        });
+        state
+    }
+
+    /// Adds new items that have their neighbours, and deletions.
+    pub(super) fn add(&mut self, new: State) {
+        let followed = self.follow(&new);
+        self.keep(new);
+        if !followed {
+            self.order = Tree::of(self.state()).order;
+        }
+    }
+
+    /// The same, unless it brings the first lie about neighbours, which editors would not all place alike. Where there is one
+    /// already, what they type near it in good faith may look like another.
+    pub(super) fn add_if_honest(&mut self, new: State) -> Result<(), EditError> {
+        if self.follow(&new) {
+            self.keep(new);
+            return Ok(());
+        }
+        let mut all = self.state().clone();
+        all.merge(new);
+        let tree = Tree::of(&all);
+        if tree.has_lies {
+            let before = Tree::of(&self.settled);
+            if !before.has_lies {
+                self.order = before.order;
+                return Err(EditError::NoNeighbours);
+            }
+        }
+        (self.settled, self.order) = (all, tree.order);
+        Ok(())
+    }
+
+    /// Adds what is in the order already.
+    pub(super) fn keep(&mut self, new: State) {
+        self.recent.merge(new);
+        if self.recent.pieces() >= RECENT {
+            self.state();
+        }
+    }
+
+    /// Brings the order up to date without the tree. If that says `false`, it has got only part of the way.
+    fn follow(&mut self, new: &State) -> bool {
+        if new.pieces() > FEW {
+            return false;
+        }
+        let mut items: Vec<(u64, &Item)> =
+            new.items.iter().flat_map(|(client, items)| items.iter().map(|item| (*client, item))).collect();
+        // An item may have a later one of this list as its neighbour.
+        while !items.is_empty() {
+            let before = items.len();
+            items.retain(|&(client, item)| {
+                let run = Run {
+                    id: ItemId { client, clock: item.clock },
+                    len: item.len,
+                    dead: item.units.is_none(),
+                };
+                !self.order.insert_between((item.origin, item.right), run)
+            });
+            if items.len() == before {
+                return false;
+            }
+        }
+        for (&client, ranges) in &new.deletes {
+            ranges.iter().for_each(|(from, to)| self.order.delete(client, from, to));
+        }
+        true
+    }
+}
