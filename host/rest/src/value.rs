@@ -109,7 +109,8 @@ impl Value {
 fn text(rows: &dyn Rows) -> Result<String, RestError> {
     let (state, _) = numax_crdt::family::text::read(rows)?;
     let mut document = numax_crdt::text::Document::new(0);
-    document.load(state).and_then(|()| document.text()).map_err(|error| RestError::Rows(error.to_string()))
+    document.load(state);
+    Ok(document.text())
 }
 
 /// Whether a reader sees a value there.

@@ -158,30 +158,21 @@ impl Document {
     }
 
     /// The text.
-    ///
-    /// # Errors
-    /// [`EditError::Broken`].
-    pub fn text(&mut self) -> Result<String, EditError> {
+    pub fn text(&mut self) -> String {
         self.flush();
-        Ok(self.placed.text())
+        self.placed.text()
     }
 
     /// How far each client's units are known.
-    ///
-    /// # Errors
-    /// [`EditError::Broken`].
-    pub fn clocks(&mut self) -> Result<&Clocks, EditError> {
+    pub fn clocks(&mut self) -> &Clocks {
         self.flush();
-        Ok(&self.clocks)
+        &self.clocks
     }
 
     /// All of the document; equal for equal documents, however they came to be.
-    ///
-    /// # Errors
-    /// [`EditError::Broken`].
-    pub fn state(&mut self) -> Result<State, EditError> {
+    pub fn state(&mut self) -> State {
         self.flush();
-        Ok(self.placed.state().clone())
+        self.placed.state().clone()
     }
 
     /// Whether something was written here that [`take_written`](Self::take_written) did not hand out.
@@ -190,28 +181,19 @@ impl Document {
     }
 
     /// What was written here since it was last taken.
-    ///
-    /// # Errors
-    /// [`EditError::Broken`].
-    pub fn take_written(&mut self) -> Result<State, EditError> {
+    pub fn take_written(&mut self) -> State {
         self.flush();
-        Ok(std::mem::take(&mut self.written))
+        std::mem::take(&mut self.written)
     }
 
     /// What was written here since it was last taken.
-    ///
-    /// # Errors
-    /// [`EditError::Broken`].
-    pub fn written(&mut self) -> Result<&State, EditError> {
+    pub fn written(&mut self) -> &State {
         self.flush();
-        Ok(&self.written)
+        &self.written
     }
 
     /// Merges what is committed. What builds on something that is not there waits in the document for it.
-    ///
-    /// # Errors
-    /// [`EditError::Broken`].
-    pub fn load(&mut self, state: State) -> Result<(), EditError> {
+    pub fn load(&mut self, state: State) {
         self.flush();
         let mut all = std::mem::take(&mut self.waiting);
         all.merge(state);
@@ -228,7 +210,6 @@ impl Document {
             self.placed.add(new);
             self.advance(ready.clocks, pairs);
         }
-        Ok(())
     }
 
     /// Merges an update of others, as something written here; says whether it brought anything new.
@@ -252,7 +233,7 @@ impl Document {
         self.advance(ready.clocks, new.has_pairs());
         self.written.merge(new);
         // It may have brought what something waits for.
-        self.load(State::default())?;
+        self.load(State::default());
         Ok(true)
     }
 

@@ -2,7 +2,7 @@
 
 use super::UpdateError;
 
-/// Why an edit was refused. Unless it is [`Broken`](Self::Broken), the document is as before.
+/// Why an edit was refused. The document is as before.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EditError {
     /// The range is not in the text.
@@ -34,7 +34,4 @@ pub enum EditError {
     /// An update is none.
     #[error(transparent)]
     Update(#[from] UpdateError),
-    /// The document must not be used any more. Nothing that a document does fails in this way at present.
-    #[error("the text cannot be edited: {0}")]
-    Broken(String),
 }

@@ -176,9 +176,7 @@ impl Replica {
             Kind::Doc => {
                 let state = text::Document::new(text::client_id(&self.origin));
                 let mut document = state;
-                document
-                    .load(numax_crdt::family::text::read(&self.store.view(kind, &key)).unwrap().0)
-                    .unwrap();
+                document.load(numax_crdt::family::text::read(&self.store.view(kind, &key)).unwrap().0);
                 if turn.iter().any(|op| op.kind == Kind::Doc && op.key == key) {
                     return Vec::new();
                 }
@@ -188,7 +186,7 @@ impl Replica {
                 } else {
                     document.insert(u32::from(action.value) % (size + 1), "ab").unwrap();
                 }
-                let value = document.take_written().unwrap().write_update().into();
+                let value = document.take_written().write_update().into();
                 vec![op(named(b""), Vec::new(), Some(Put { hlc: Hlc::ZERO, value }))]
             }
             Kind::List => self.list(action, now, &key, value.into()),

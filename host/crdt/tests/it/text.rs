@@ -12,7 +12,7 @@ use crate::rows::Store;
 fn edited(client: u64, edit: impl FnOnce(&mut Document)) -> (Document, State) {
     let mut document = Document::new(client);
     edit(&mut document);
-    let written = document.take_written().unwrap();
+    let written = document.take_written();
     (document, written)
 }
 
@@ -23,8 +23,8 @@ fn update(hex: &str) -> Result<State, UpdateError> {
 /// What a reader sees who has been given this.
 fn shown(state: State) -> String {
     let mut document = Document::new(99);
-    document.load(state).unwrap();
-    document.text().unwrap()
+    document.load(state);
+    document.text()
 }
 
 #[test]
@@ -38,15 +38,12 @@ fn updates_are_those_of_yjs() {
     document.remove(0, 1).unwrap();
     document.insert(1, "o").unwrap();
     // "o" between the units 1 and 2; unit 0 is deleted.
-    assert_eq!(
-        hex::encode(document.take_written().unwrap().write_update()),
-        "01010103c401010102016f0101010001"
-    );
+    assert_eq!(hex::encode(document.take_written().write_update()), "01010103c401010102016f0101010001");
     let all = "010301000101047465787401840100026921c401010102016f0101010001";
-    assert_eq!(hex::encode(document.state().unwrap().write_update()), all);
-    assert_eq!(update(all).unwrap(), document.state().unwrap());
-    assert_eq!(hex::encode(write_state_vector(document.clocks().unwrap())), "010104");
-    assert_eq!(document.text().unwrap(), "io!");
+    assert_eq!(hex::encode(document.state().write_update()), all);
+    assert_eq!(update(all).unwrap(), document.state());
+    assert_eq!(hex::encode(write_state_vector(document.clocks())), "010104");
+    assert_eq!(document.text(), "io!");
 }
 
 /// Made by Yjs 13.6 from two clients, 1001 and 1002, which edit right beside and over surrogate pairs at the same time;
@@ -65,16 +62,16 @@ fn yjs_and_this_read_each_other() {
     for hex in updates {
         assert_eq!(doc.apply_update(update(hex).unwrap()), Ok(true), "{hex}");
     }
-    assert_eq!(doc.text().unwrap(), "🎉é漢b");
-    assert_eq!(update(yjs).unwrap(), doc.state().unwrap());
-    assert_eq!(hex::encode(write_state_vector(doc.clocks().unwrap())), "02ea0702e90706");
+    assert_eq!(doc.text(), "🎉é漢b");
+    assert_eq!(update(yjs).unwrap(), doc.state());
+    assert_eq!(hex::encode(write_state_vector(doc.clocks())), "02ea0702e90706");
     // The two deleted runs are neighbours by number, though not in the text: the normal form has one.
     let ours = yjs.replace("04e90700", "03e90700").replace("010104746578740181e9070002", "0101047465787403");
-    assert_eq!(hex::encode(doc.state().unwrap().write_update()), ours);
-    doc.take_written().unwrap();
+    assert_eq!(hex::encode(doc.state().write_update()), ours);
+    doc.take_written();
     doc.insert(2, "😀").unwrap();
-    assert_eq!(hex::encode(doc.take_written().unwrap().write_update()), "01010700c4e90702e9070404f09f988000");
-    assert_eq!(doc.text().unwrap(), "🎉😀é漢b");
+    assert_eq!(hex::encode(doc.take_written().write_update()), "01010700c4e90702e9070404f09f988000");
+    assert_eq!(doc.text(), "🎉😀é漢b");
 }
 
 #[test]
@@ -125,7 +122,7 @@ fn edits_are_checked() {
     doc.insert(3, "😀").unwrap();
     doc.remove(1, 2).unwrap();
     doc.insert(1, "é").unwrap();
-    assert_eq!(doc.text().unwrap(), "aé😀b");
+    assert_eq!(doc.text(), "aé😀b");
     doc.remove(u32::MAX, u32::MAX).unwrap_err();
     doc.remove(0, 0).unwrap();
     doc.insert(0, "").unwrap();
@@ -141,7 +138,7 @@ fn what_is_typed_and_taken_back_comes_to_nothing() {
     });
     assert!(written.is_empty());
     doc.insert(0, "x").unwrap();
-    assert_eq!(doc.clocks().unwrap(), &Clocks::from([(1, 1)]));
+    assert_eq!(doc.clocks(), &Clocks::from([(1, 1)]));
     assert!(doc.has_written());
 }
 
@@ -175,7 +172,7 @@ fn a_paste_with_many_edits_in_it_is_loaded_as_it_was() {
     let (_, state) = edited(1, |document| {
         document.insert(0, &"a😀".repeat(100_000)).unwrap();
         (0..3_000).rev().for_each(|at| document.insert(at * 99, "b").unwrap());
-        wanted = document.text().unwrap();
+        wanted = document.text();
     });
     assert!(wanted.matches('b').count() == 3_000 && shown(state) == wanted);
 }
@@ -184,25 +181,25 @@ fn a_paste_with_many_edits_in_it_is_loaded_as_it_was() {
 fn what_builds_on_missing_edits_waits_for_them() {
     let (mut one, first) = edited(1, |doc| doc.insert(0, "first ").unwrap());
     let (mut two, second) = edited(2, |doc| {
-        doc.load(first.clone()).unwrap();
+        doc.load(first.clone());
         doc.insert(6, "second").unwrap();
         doc.remove(0, 1).unwrap();
     });
     assert_eq!(one.apply_update(second.clone()), Ok(true));
     assert_eq!(one.apply_update(second.clone()), Ok(false), "nothing new");
-    assert_eq!(one.text().unwrap(), two.text().unwrap());
+    assert_eq!(one.text(), two.text());
 
     let mut late = Document::new(3);
     assert_eq!(late.apply_update(second.clone()), Err(EditError::Missing));
-    late.load(second).unwrap();
-    assert_eq!(late.text().unwrap(), "");
-    late.load(first).unwrap();
-    assert_eq!(late.text().unwrap(), "irst second");
-    assert_eq!(late.state().unwrap(), one.state().unwrap());
+    late.load(second);
+    assert_eq!(late.text(), "");
+    late.load(first);
+    assert_eq!(late.text(), "irst second");
+    assert_eq!(late.state(), one.state());
     // Nobody else writes in a client's name.
     let (_, forged) = edited(3, |doc| doc.insert(0, "x").unwrap());
     assert_eq!(late.apply_update(forged), Err(EditError::Forged));
-    assert_eq!(late.text().unwrap(), "irst second");
+    assert_eq!(late.text(), "irst second");
 }
 
 #[test]
@@ -212,8 +209,8 @@ fn items_that_wait_for_each_other_wait_for_ever() {
     let own = update("01 01 01 00 84 0101 02 6161 00").unwrap();
     for state in [ring, own] {
         let mut doc = Document::new(9);
-        doc.load(state).unwrap();
-        assert_eq!(doc.text().unwrap(), "");
+        doc.load(state);
+        assert_eq!(doc.text(), "");
     }
 }
 
@@ -234,7 +231,7 @@ fn updates_are_folded_now_and_then_and_readers_read_on() {
         let chunk = if seq % 200 == 0 { "x".repeat(40_000) } else { format!("{seq} ") };
         doc.insert(doc.size() / 2, &chunk).unwrap();
         doc.remove(0, 1).unwrap();
-        let put = Put { hlc: Hlc::ZERO, value: doc.take_written().unwrap().write_update().into() };
+        let put = Put { hlc: Hlc::ZERO, value: doc.take_written().write_update().into() };
         let row = RowName::Named(Default::default());
         let ops = vec![Op { kind: Kind::Doc, key: key.clone(), row, takes: Vec::new(), put: Some(put) }];
         store.apply(&Batch { origin, seq, hlc: Hlc::ZERO, heads: Vec::new(), ops });
@@ -245,16 +242,16 @@ fn updates_are_folded_now_and_then_and_readers_read_on() {
         assert!(count <= 700, "{count} rows");
         if seq % 7 == 0 || seq == 700 {
             let (news, version) = family::read_since(&rows, seen).unwrap();
-            reader.load(news).unwrap();
+            reader.load(news);
             seen = version;
             assert_eq!(family::read_since(&rows, seen).unwrap(), (State::default(), seen));
             assert_eq!(reader.size(), doc.size());
         }
     }
     assert!(folds >= 2, "{folds} folds");
-    assert_eq!(reader.text().unwrap(), doc.text().unwrap());
+    assert_eq!(reader.text(), doc.text());
     let rows = store.view(Kind::Doc, &key);
-    assert_eq!(family::read(&rows).unwrap(), (doc.state().unwrap(), seen));
+    assert_eq!(family::read(&rows).unwrap(), (doc.state(), seen));
     assert_eq!(seen, Version(700));
     let bytes: usize = rows.scan(&Range::default(), 1000).unwrap().iter().map(|(_, row)| row.len()).sum();
     let told = family::stored_bytes(&rows).unwrap() as usize;
@@ -293,13 +290,13 @@ fn play(steps: &[Step]) -> (Vec<Document>, Vec<State>) {
     for step in steps {
         match step {
             Step::Insert(who, at, text) => {
-                let before: Vec<u16> = docs[*who].text().unwrap().encode_utf16().collect();
+                let before: Vec<u16> = docs[*who].text().encode_utf16().collect();
                 let at = at.index(before.len() + 1);
                 if docs[*who].insert(at as u32, text).is_ok() {
                     let mut want = before;
                     want.splice(at..at, text.encode_utf16());
                     assert_eq!(docs[*who].size() as usize, want.len());
-                    assert_eq!(docs[*who].text().unwrap(), String::from_utf16(&want).unwrap());
+                    assert_eq!(docs[*who].text(), String::from_utf16(&want).unwrap());
                 }
             }
             Step::Remove(who, at, len) => {
@@ -308,18 +305,18 @@ fn play(steps: &[Step]) -> (Vec<Document>, Vec<State>) {
                 let _ = docs[*who].remove(at, (*len).min(size - at));
             }
             Step::Pull(who, from) if who != from => {
-                let state = docs[*from].state().unwrap();
-                updates.push(docs[*who].take_written().unwrap());
-                docs[*who].load(state).unwrap();
+                let state = docs[*from].state();
+                updates.push(docs[*who].take_written());
+                docs[*who].load(state);
             }
             Step::Pull(..) => {}
             Step::Look(who) => {
-                docs[*who].text().unwrap();
+                docs[*who].text();
             }
         }
     }
     for doc in &mut docs {
-        updates.push(doc.take_written().unwrap());
+        updates.push(doc.take_written());
     }
     (docs, updates)
 }
@@ -356,18 +353,18 @@ proptest! {
         let mut piecewise = Document::new(50);
         let mut merged = State::default();
         for update in shuffled {
-            piecewise.load(update.clone()).unwrap();
+            piecewise.load(update.clone());
             merged.merge(update);
         }
         prop_assert_eq!(&merged, &all);
         prop_assert_eq!(State::load(&all.store()).unwrap(), all.clone());
         let want = shown(all.clone());
-        prop_assert_eq!(piecewise.text().unwrap(), want.clone());
-        prop_assert_eq!(piecewise.state().unwrap(), all.clone());
+        prop_assert_eq!(piecewise.text(), want.clone());
+        prop_assert_eq!(piecewise.state(), all.clone());
         for doc in &mut docs {
-            doc.load(all.clone()).unwrap();
-            prop_assert_eq!(doc.text().unwrap(), want.clone());
-            prop_assert_eq!(doc.state().unwrap(), all.clone());
+            doc.load(all.clone());
+            prop_assert_eq!(doc.text(), want.clone());
+            prop_assert_eq!(doc.state(), all.clone());
         }
     }
 
@@ -378,11 +375,11 @@ proptest! {
         for update in updates {
             prop_assert_eq!(State::read_update(&update.write_update()), Ok(update));
         }
-        let known = docs[1].clocks().unwrap().clone();
+        let known = docs[1].clocks().clone();
         let known = read_state_vector(&write_state_vector(&known)).unwrap();
-        let diff = docs[0].state().unwrap().since(&known).write_update();
-        docs[1].load(State::read_update(&diff).unwrap()).unwrap();
-        let (one, other) = (docs[0].clocks().unwrap().clone(), docs[1].clocks().unwrap().clone());
+        let diff = docs[0].state().since(&known).write_update();
+        docs[1].load(State::read_update(&diff).unwrap());
+        let (one, other) = (docs[0].clocks().clone(), docs[1].clocks().clone());
         prop_assert!(one.iter().all(|(client, clock)| other.get(client) >= Some(clock)));
     }
 
@@ -405,11 +402,11 @@ proptest! {
         let want = shown(all);
         let mut editor = Document::new(77);
         for state in &read {
-            editor.load(state.clone()).unwrap();
+            editor.load(state.clone());
             let size = editor.size();
             let _ = editor.insert(size, "end");
             let _ = editor.remove(0, size.min(2));
-            editor.text().unwrap();
+            editor.text();
         }
         drop(want);
     }

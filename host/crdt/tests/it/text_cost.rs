@@ -11,8 +11,8 @@ fn applied(updates: impl IntoIterator<Item = State>) -> String {
         let update = State::read_update(&update.write_update()).unwrap();
         assert_eq!(document.apply_update(update), Ok(true));
     }
-    let text = document.text().unwrap();
-    assert!(shown([State::load(&document.take_written().unwrap().store()).unwrap()]) == text);
+    let text = document.text();
+    assert!(shown([State::load(&document.take_written().store()).unwrap()]) == text);
     text
 }
 

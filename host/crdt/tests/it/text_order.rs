@@ -42,8 +42,8 @@ pub(crate) fn deletion(client: u64, clocks: &[u32]) -> State {
 /// What a reader sees who is given these one after the other.
 pub(crate) fn shown(states: impl IntoIterator<Item = State>) -> String {
     let mut document = Document::new(99);
-    states.into_iter().for_each(|state| document.load(state).unwrap());
-    let text = document.text().unwrap();
+    states.into_iter().for_each(|state| document.load(state));
+    let text = document.text();
     assert_eq!(document.size() as usize, text.encode_utf16().count());
     text
 }
@@ -118,10 +118,9 @@ fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
 fn play(steps: &[(usize, Step)], hostile: bool) -> (Vec<Document>, Vec<State>) {
     let (mut nodes, mut updates) = (Vec::from([3, 7, 11].map(Document::new)), Vec::new());
     for (n, (at_node, step)) in steps.iter().enumerate() {
-        let pulled =
-            if let Step::Pull(from) = step { nodes[*from].state().unwrap() } else { State::default() };
+        let pulled = if let Step::Pull(from) = step { nodes[*from].state() } else { State::default() };
         let node = &mut nodes[*at_node];
-        let clocks = node.clocks().unwrap().clone();
+        let clocks = node.clocks().clone();
         let ids: Vec<Id> =
             clocks.iter().flat_map(|(who, end)| (0..*end).map(|clock| (*who, clock))).collect();
         let unit = |at: Option<Index>| at.filter(|_| !ids.is_empty()).map(|at| *at.get(&ids));
@@ -131,12 +130,12 @@ fn play(steps: &[(usize, Step)], hostile: bool) -> (Vec<Document>, Vec<State>) {
                 let (first, text) =
                     ((client, clocks.get(&client).copied().unwrap_or(0)), chunk(n, *len, hostile));
                 let update = items(first, [(unit(*origin), unit(*right), &*text)]);
-                let before = (node.text().unwrap(), node.state().unwrap());
+                let before = (node.text(), node.state());
                 if hostile {
-                    node.load(update.clone()).unwrap();
+                    node.load(update.clone());
                     updates.push(update);
                 } else if node.apply_update(update).is_err() {
-                    assert_eq!((node.text().unwrap(), node.state().unwrap()), before);
+                    assert_eq!((node.text(), node.state()), before);
                     assert!(!node.has_written());
                 }
             }
@@ -146,12 +145,12 @@ fn play(steps: &[(usize, Step)], hostile: bool) -> (Vec<Document>, Vec<State>) {
                 }
             }
             Step::Type(at, len) => {
-                let (at, _) = range(&node.text().unwrap(), *at, 0);
+                let (at, _) = range(&node.text(), *at, 0);
                 node.insert(at, &chunk(n, *len, hostile)).unwrap();
             }
-            Step::Pull(_) => node.load(pulled).unwrap(),
+            Step::Pull(_) => node.load(pulled),
         }
-        updates.push(node.take_written().unwrap());
+        updates.push(node.take_written());
     }
     (nodes, updates)
 }
@@ -163,11 +162,11 @@ fn a_letter_that_is_named_as_both_neighbours_is_refused_and_harmless_where_it_is
     let lie = items((3, 0), [(Some((1000, 1)), Some((1000, 1)), "..")]);
     let error = node.apply_update(lie.clone()).unwrap_err().to_string();
     assert!(error.contains("neighbours"), "{error}");
-    node.load(lie).unwrap();
+    node.load(lie);
     node.insert(3, "PAY").unwrap();
     node.remove(0, 1).unwrap();
-    assert_eq!(node.text().unwrap(), "!.PAY.");
-    assert_eq!(shown([node.state().unwrap()]), "!.PAY.");
+    assert_eq!(node.text(), "!.PAY.");
+    assert_eq!(shown([node.state()]), "!.PAY.");
     // An editor may have the lie elsewhere, and is not locked out for what it types there.
     assert_eq!(node.apply_update(items((4, 0), [(Some((3, 1)), Some((1000, 1)), "?")])), Ok(true));
 }
@@ -193,18 +192,18 @@ proptest! {
             pull.into_iter().for_each(|from| editor.take(&editors[from].all()));
             let ((at, len), text) = (range(&editor.text(), at, remove), chunk(n, insert, true));
             let mut twin = Document::new(who as u64 + 1);
-            twin.load(State::read_update(&editor.all()).unwrap()).unwrap();
-            prop_assert_eq!(twin.text().unwrap(), editor.text());
+            twin.load(State::read_update(&editor.all()).unwrap());
+            prop_assert_eq!(twin.text(), editor.text());
             twin.remove(at, len).and_then(|()| twin.insert(at, &text)).unwrap();
             let update = editor.splice(at, len, &text);
-            prop_assert_eq!(&twin.take_written().unwrap(), &update);
+            prop_assert_eq!(&twin.take_written(), &update);
             prop_assert_eq!(node.apply_update(update.clone()).map(drop), Ok(()));
             updates.push(update);
         }
         let (all, late) = (Editor::new(6), Editor::new(7));
         editors.iter().for_each(|editor| all.take(&editor.all()));
-        late.take(&node.state().unwrap().write_update());
-        prop_assert_eq!(node.text().unwrap(), all.text());
+        late.take(&node.state().write_update());
+        prop_assert_eq!(node.text(), all.text());
         prop_assert_eq!(late.text(), all.text());
         prop_assert_eq!(shown(updates.into_iter().rev()), all.text());
     }
@@ -231,8 +230,8 @@ proptest! {
         swaps.iter().for_each(|(a, b)| updates.swap(a.index(len), b.index(len)));
         prop_assert_eq!(&shown(updates), &text);
         for mut node in nodes {
-            node.load(all.clone()).unwrap();
-            prop_assert_eq!(&node.text().unwrap(), &text);
+            node.load(all.clone());
+            prop_assert_eq!(&node.text(), &text);
         }
     }
 }

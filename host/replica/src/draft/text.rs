@@ -36,8 +36,6 @@ pub(super) struct HeldText {
     open: Option<Open>,
     /// What its edits count.
     cost: Cost,
-    /// Why the document cannot be used any more: then neither can the turn.
-    broken: Option<String>,
 }
 
 impl Draft {
@@ -93,7 +91,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_size(&mut self, key: &Key) -> Result<u32, DraftError> {
-        self.text_look(key, |document| Ok(document.size()))
+        self.text_look(key, |document| document.size())
     }
 
     /// How far each client's edits are known: a Yjs state vector.
@@ -101,7 +99,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_state_vector(&mut self, key: &Key) -> Result<Bytes, DraftError> {
-        self.text_look(key, |document| Ok(write_state_vector(document.clocks()?).into()))
+        self.text_look(key, |document| write_state_vector(document.clocks()).into())
     }
 
     /// What a replica with the Yjs state vector `since` lacks (none: everything), as a Yjs update (version 1).
@@ -113,8 +111,8 @@ impl Draft {
         let known =
             known.map_err(|_| DraftError::Invalid("the bytes are no Yjs state vector".to_string()))?;
         self.text_look(key, |document| {
-            let state = document.state()?;
-            Ok(known.map_or_else(|| state.write_update(), |known| state.since(&known).write_update()).into())
+            let state = document.state();
+            known.map_or_else(|| state.write_update(), |known| state.since(&known).write_update()).into()
         })
     }
 
@@ -130,7 +128,7 @@ impl Draft {
 
     /// Takes a text that was waited for.
     pub fn admit(&mut self, Permit(hold): Permit) {
-        let held = HeldText { open: None, cost: Cost::default(), broken: None, hold };
+        let held = HeldText { open: None, cost: Cost::default(), hold };
         self.texts.insert(held.hold.key().clone(), held);
     }
 
@@ -149,15 +147,12 @@ impl Draft {
         let (mut ops, mut holds) = (Vec::new(), crate::texts::Holds::default());
         for (key, held) in std::mem::take(&mut self.texts) {
             let Some(mut open) = held.open else { continue };
-            let writer = open.writer;
-            match open.document.take_written() {
-                Ok(written) if written.is_empty() && held.broken.is_none() => held.hold.keep(open),
-                Ok(written) if held.broken.is_none() => {
-                    ops.push((key, written.write_update().into(), writer));
-                    holds.push(held.hold, open);
-                }
-                // The committer refuses an empty update, and so the turn: it must not commit without what it wrote.
-                _ => ops.push((key, Bytes::new(), writer)),
+            let written = open.document.take_written();
+            if written.is_empty() {
+                held.hold.keep(open);
+            } else {
+                ops.push((key, written.write_update().into(), open.writer));
+                holds.push(held.hold, open);
             }
         }
         // What is taken is another's from now on, and may be waited for.
@@ -168,9 +163,7 @@ impl Draft {
     /// Gives up what the turn did to texts.
     pub(super) fn drop_texts(&mut self) {
         for (_, held) in std::mem::take(&mut self.texts) {
-            if let Some(open) = held.open.filter(|open| !open.document.has_written())
-                && held.broken.is_none()
-            {
+            if let Some(open) = held.open.filter(|open| !open.document.has_written()) {
                 held.hold.keep(open);
             }
         }
@@ -192,7 +185,7 @@ impl Draft {
         if new.bytes() > MAX_TEXT_UPDATE || stored > MAX_TEXT as u64 || self.usage.replace(cost, new).is_err()
         {
             // The bound is generous: count what is really there.
-            let exact = self.text_written(key)?;
+            let exact = self.text_held(key)?.0.document.written().write_update().len();
             new = Cost::text(key.as_bytes(), exact.saturating_add(bytes)).folding(replaces);
             let edits = new.bytes();
             if edits > MAX_TEXT_UPDATE {
@@ -204,7 +197,8 @@ impl Draft {
             }
             let rows = self.text_held(key)?.0.stored.saturating_add(edits as u64);
             if grows && rows > MAX_TEXT as u64 {
-                let stored = self.text_stored(key)?.saturating_add(bytes);
+                // What was removed since its rows were last folded is still in them, and not in the whole text.
+                let stored = self.text_held(key)?.0.document.state().store().len().saturating_add(bytes);
                 if stored > MAX_TEXT {
                     return Err(DraftError::Invalid(format!(
                         "text too large: {} would take {stored} bytes with its history, the limit is {MAX_TEXT}; remove \
@@ -225,31 +219,8 @@ impl Draft {
             Err(error) => {
                 // Smaller than what was allowed a moment ago, or no more than it.
                 self.usage.replace(new, cost)?;
-                Err(refused(error, &mut held.broken))
+                Err(DraftError::Invalid(error.to_string()))
             }
-        }
-    }
-
-    /// The bytes of what the turn has written to a text.
-    fn text_written(&mut self, key: &Key) -> Result<usize, DraftError> {
-        match self.texts.get_mut(key) {
-            Some(HeldText { open: Some(open), broken, .. }) => match open.document.written() {
-                Ok(written) => Ok(written.write_update().len()),
-                Err(error) => Err(refused(error, broken)),
-            },
-            _ => Ok(0),
-        }
-    }
-
-    /// The bytes that a text takes when all of its updates are folded in, those of the turn too. Its rows may take more: what
-    /// was removed since they were last folded is still in them. Puts the whole text together.
-    fn text_stored(&mut self, key: &Key) -> Result<usize, DraftError> {
-        match self.texts.get_mut(key) {
-            Some(HeldText { open: Some(open), broken, .. }) => match open.document.state() {
-                Ok(state) => Ok(state.store().len()),
-                Err(error) => Err(refused(error, broken)),
-            },
-            _ => Ok(0),
         }
     }
 
@@ -281,27 +252,19 @@ impl Draft {
             }
         }
         match self.texts.get_mut(key) {
-            Some(HeldText { open: Some(open), cost, broken: None, .. }) => Ok((open, *cost)),
-            Some(HeldText { broken: Some(reason), .. }) => Err(DraftError::Unavailable(reason.clone())),
+            Some(HeldText { open: Some(open), cost, .. }) => Ok((open, *cost)),
             _ => Err(DraftError::Unavailable(format!("the text {} is not held", named(key)))),
         }
     }
 
     /// Looks at a text: the turn's own if it holds it, or else the committed one.
-    fn text_look<T>(
-        &mut self,
-        key: &Key,
-        look: impl FnOnce(&mut Document) -> Result<T, EditError>,
-    ) -> Result<T, DraftError> {
+    fn text_look<T>(&mut self, key: &Key, look: impl FnOnce(&mut Document) -> T) -> Result<T, DraftError> {
         allowed(key.as_bytes())?;
         if self.texts.contains_key(key) {
-            self.text_held(key)?;
-        }
-        if let Some(HeldText { open: Some(open), broken, .. }) = self.texts.get_mut(key) {
-            return look(&mut open.document).map_err(|error| refused(error, broken));
+            return Ok(look(&mut self.text_held(key)?.0.document));
         }
         let mut open = self.text_fresh(key)?;
-        let result = look(&mut open.document).map_err(|error| refused(error, &mut None))?;
+        let result = look(&mut open.document);
         self.reader.shared.texts.keep(key, open);
         Ok(result)
     }
@@ -344,18 +307,7 @@ impl Draft {
                 return Err(error);
             }
         };
-        open.document.load(news).map_err(|error| refused(error, &mut None))?;
+        open.document.load(news);
         Ok(Open { version, stored, ..open })
-    }
-}
-
-/// An edit's error for the guest. A document that broke stays so until the turn ends.
-fn refused(error: EditError, broken: &mut Option<String>) -> DraftError {
-    match error {
-        EditError::Broken(_) => {
-            *broken = Some(error.to_string());
-            DraftError::Unavailable(error.to_string())
-        }
-        _ => DraftError::Invalid(error.to_string()),
     }
 }

@@ -247,10 +247,10 @@ fn editors_elsewhere_exchange_vectors_diffs_and_updates() {
     // An editor in a browser: a document of its own.
     let mut browser = Document::new(4711);
     let everything = node.draft().text_diff(&key("t"), None).unwrap();
-    browser.load(State::read_update(&everything).unwrap()).unwrap();
+    browser.load(State::read_update(&everything).unwrap());
     browser.insert(0, "😀 ").unwrap();
-    let update = browser.take_written().unwrap().write_update();
-    let vector = numax_crdt::text::write_state_vector(browser.clocks().unwrap());
+    let update = browser.take_written().write_update();
+    let vector = numax_crdt::text::write_state_vector(browser.clocks());
     let applied = node.commit(|draft| {
         draft.text_apply_update(&key("t"), &update).unwrap();
         draft.text_insert(&key("t"), 2, ",").unwrap();
@@ -259,9 +259,9 @@ fn editors_elsewhere_exchange_vectors_diffs_and_updates() {
     assert_eq!(applied.changes.len(), 1);
     let diff = node.draft().text_diff(&key("t"), Some(&vector)).unwrap();
     assert!(diff.len() < everything.len());
-    browser.load(State::read_update(&diff).unwrap()).unwrap();
-    assert_eq!(browser.text().unwrap(), "😀, from the node");
-    let known = numax_crdt::text::write_state_vector(browser.clocks().unwrap());
+    browser.load(State::read_update(&diff).unwrap());
+    assert_eq!(browser.text(), "😀, from the node");
+    let known = numax_crdt::text::write_state_vector(browser.clocks());
     assert_eq!(node.draft().text_state_vector(&key("t")).unwrap(), known);
 
     let mut draft = node.draft();
@@ -272,7 +272,7 @@ fn editors_elsewhere_exchange_vectors_diffs_and_updates() {
     assert!(invalid(draft.text_diff(&key("t"), Some(&[9]))).contains("state vector"));
     let mut forger = Document::new(client_id(&node.core.origin().unwrap()));
     forger.insert(0, &"x".repeat(100)).unwrap();
-    let forged = forger.take_written().unwrap().write_update();
+    let forged = forger.take_written().write_update();
     assert!(invalid(draft.text_apply_update(&key("t"), &forged)).contains("node's name"));
     assert_eq!(draft.text_read(&key("t")).unwrap(), "😀, from the node");
 }

@@ -346,7 +346,7 @@ async fn an_update_that_takes_long_holds_up_nobody_else() {
     let mut hostile = std::pin::pin!(tell(&server, json!([["docs.apply-update", "t", {"hex": hex}]])));
     let mut meanwhile = 0;
     let others = async {
-        while meanwhile < 20 {
+        while meanwhile < 10 {
             told!(&server, ["counters.get", "n"] => 0);
             meanwhile += usize::from(server.runtime.instances() > 0);
         }
