@@ -17,6 +17,9 @@ pub enum PatternError {
     /// Two dots in a row, or one at either end.
     #[error("a topic has no empty segments")]
     EmptySegment,
+    /// White space or a control character in a topic.
+    #[error("a topic has no space or control character; put dots between its segments")]
+    Space,
 }
 
 /// Which keys a grant covers: one key exactly, or every key with a prefix (`visits:*`, `*`).
@@ -168,8 +171,11 @@ impl TopicPattern {
     /// Reads a pattern.
     ///
     /// # Errors
-    /// Empty segments, `>` that is not last, wildcards that are only part of a segment.
+    /// Empty segments, `>` that is not last, wildcards that are only part of a segment, spaces.
     pub fn parse(text: &str) -> Result<Self, PatternError> {
+        if text.contains(|c: char| c.is_whitespace() || c.is_control()) {
+            return Err(PatternError::Space);
+        }
         let segments: Vec<&str> = text.split('.').collect();
         for (index, segment) in segments.iter().enumerate() {
             match *segment {
@@ -322,6 +328,7 @@ mod tests {
             ("a..b", PatternError::EmptySegment),
             (">.a", PatternError::RestInside),
             ("a.b*", PatternError::PartOfSegment),
+            ("a b", PatternError::Space),
         ] {
             assert_eq!(TopicPattern::parse(pattern), Err(error), "{pattern}");
         }

@@ -1,12 +1,17 @@
 //! How one function of wasmtime's WASI is wrapped.
 
 use crate::instance::Data;
+use crate::session::CallMemory;
+use std::any::Any;
 use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime::{Result, bail};
 
 /// The version under which wasmtime registers WASI. A name in another version would be a second interface beside the
 /// first, which nobody calls.
 pub(crate) const WASI: &str = "0.2.12";
+
+/// Bytes of a call's arguments that are not counted: as many as a stream takes at once.
+const SMALL_ARGUMENTS: usize = 64 << 10;
 
 /// Refuses to shadow a name that is not there: a linker that allows shadowing takes a misspelt or renamed one for a new
 /// function, and the real one stays unwrapped.
@@ -38,6 +43,22 @@ pub(crate) fn closes<T: Send + 'static>(
     })
 }
 
+/// Bytes that the host has copied for an argument.
+pub(crate) fn bytes_of(argument: &dyn Any) -> usize {
+    let text = || argument.downcast_ref::<String>().map_or(0, String::len);
+    argument.downcast_ref::<Vec<u8>>().map_or_else(text, Vec::len)
+}
+
+/// Counts large arguments as the module's memory: their call may wait for a commit, the disk or a client, in each of its instances.
+pub(crate) fn hold(data: &Data, bytes: usize) -> Result<Option<CallMemory>> {
+    if bytes <= SMALL_ARGUMENTS {
+        return Ok(None);
+    }
+    let mut held = data.session.hold();
+    held.resize(bytes).map_err(|_| data.memory.shares.used_up())?;
+    Ok(Some(held))
+}
+
 /// Puts an asynchronous function in the place of one of WASI.
 macro_rules! wrap {
     ($linker:expr, $interface:expr, $function:literal, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
@@ -48,6 +69,7 @@ macro_rules! wrap {
             |mut cx: wasmtime::StoreContextMut<'_, $crate::instance::Data>, ($($arg,)*): ($($ty,)*)| {
                 Box::new(async move {
                     let $data = cx.data_mut();
+                    let _held = $crate::wrap::hold($data, 0 $(+ $crate::wrap::bytes_of(&$arg))*)?;
                     $body
                 })
             },

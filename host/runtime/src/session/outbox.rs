@@ -21,11 +21,6 @@ const OVERHEAD: usize = 128;
 /// Reads topics as a guest names them.
 pub(super) fn topics(text: &str) -> Result<TopicPattern, SessionError> {
     fits("topic", text.len(), MAX_TOPIC)?;
-    if text.contains(|c: char| c.is_whitespace() || c.is_control()) {
-        let what =
-            format!("the topic {text:?} has a space or a control character; put dots between its segments");
-        return Err(SessionError::Invalid(what));
-    }
     TopicPattern::parse(text).map_err(|error| SessionError::Invalid(format!("the topic {text:?}: {error}")))
 }
 

@@ -50,7 +50,7 @@ async fn what_cannot_be_published_is_refused_with_the_reason() {
     let mut node = Node::new();
     let module = start(&node, module("events-bad", true, None)).await.unwrap();
     let cases = [
-        ("publish", "news.of today", "has a space"),
+        ("publish", "news.of today", "has no space"),
         ("publish", "news.*", "is a pattern"),
         ("publish", "secret", "messaging.publish"),
         ("large", "other", "too large"),
