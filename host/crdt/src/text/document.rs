@@ -195,6 +195,9 @@ impl Document {
     /// Merges what is committed. What builds on something that is not there waits in the document for it.
     pub fn load(&mut self, state: State) {
         self.flush();
+        if state.is_empty() && self.waiting.is_empty() {
+            return;
+        }
         let mut all = std::mem::take(&mut self.waiting);
         all.merge(state);
         if self.placed.contradicts(&all) {

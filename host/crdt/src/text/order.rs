@@ -92,8 +92,13 @@ impl Order {
         self.chunks.iter().map(|chunk| chunk.seen).sum()
     }
 
-    /// Puts a run between two units if they stand side by side; says whether they did.
-    pub(super) fn insert_between(&mut self, (left, right): Neighbours, new: Run) -> bool {
+    /// Puts a run right behind a unit, if it `fits` before the one that stands there; says whether it did.
+    pub(super) fn insert_behind(
+        &mut self,
+        left: Option<ItemId>,
+        new: Run,
+        fits: impl FnOnce(Option<ItemId>) -> bool,
+    ) -> bool {
         let Some((chunk_at, run_at, offset)) = left.map_or(Some((0, 0, 0)), |id| self.behind(id)) else {
             return false;
         };
@@ -102,7 +107,7 @@ impl Order {
             Some(run) if offset < run.len => Some(ItemId { clock: run.id.clock + offset, ..run.id }),
             _ => runs.next().map(|run| run.id),
         };
-        if next != right {
+        if !fits(next) {
             return false;
         }
         let Some(chunk) = self.chunks.get_mut(chunk_at) else {
@@ -307,7 +312,8 @@ mod tests {
                     let want = (place.checked_sub(1).map(|left| plain[left].0), plain.get(place).map(|unit| unit.0));
                     prop_assert_eq!(order.insert(at as u32, id, *len), want);
                     let run = Run { id, len: *len, dead: false };
-                    prop_assert!(!by_ids.insert_between((want.0, Some(id)), run) && by_ids.insert_between(want, run));
+                    prop_assert!(!by_ids.insert_behind(want.0, run, |_| false));
+                    prop_assert!(by_ids.insert_behind(want.0, run, |next| next == want.1));
                     let new = (clock..clock + len).map(|clock| (ItemId { clock, ..id }, false));
                     plain.splice(place..place, new);
                     clock += len;

@@ -1,7 +1,8 @@
 //! Items that have their neighbours, together with their order.
 //!
 //! The order is always that of the [`Tree`]. A key stroke does not pay for making that anew: an item whose neighbours still
-//! stand side by side belongs between them in the tree too, and moves nothing else.
+//! stand side by side belongs between them in the tree too, and moves nothing else. So does the first child of a unit,
+//! whatever others have typed behind that meanwhile.
 
 use super::{
     EditError, Item, ItemId, State,
@@ -115,6 +116,12 @@ impl Placed {
         }
         let mut items: Vec<(u64, &Item)> =
             new.items.iter().flat_map(|(client, items)| items.iter().map(|item| (*client, item))).collect();
+        let parts = [&self.settled, &self.recent, new];
+        let neighbours = |ItemId { client, clock }| {
+            let item =
+                parts.iter().find_map(|part| part.within(client, clock, clock.saturating_add(1)).next());
+            item.map(|item| item.neighbours(client, clock))
+        };
         // An item may have a later one of this list as its neighbour.
         while !items.is_empty() {
             let before = items.len();
@@ -124,7 +131,13 @@ impl Placed {
                     len: item.len,
                     dead: item.units.is_none(),
                 };
-                !self.order.insert_between((item.origin, item.right), run)
+                // It goes on where its origin was typed, and the origin has no child yet.
+                let goes_on = |next: Option<ItemId>| {
+                    let (before, next) = (item.origin.and_then(neighbours), next.and_then(neighbours));
+                    before.is_some_and(|(_, right)| right == item.right)
+                        && next.is_none_or(|(origin, _)| origin != item.origin)
+                };
+                !self.order.insert_behind(item.origin, run, |next| next == item.right || goes_on(next))
             });
             if items.len() == before {
                 return false;

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 
 use super::{
     Clocks, Item, ItemId, ROOT, State,
+    order::Neighbours,
     ranges::{Deletes, Ranges},
 };
 use crate::limits::{MAX_TEXT_CLOCK, MAX_TEXT_UPDATE};
@@ -25,6 +26,9 @@ const MAX_CLIENT: u64 = (1 << 53) - 1;
 
 pub(super) const ORIGIN: u8 = 0x80;
 pub(super) const RIGHT_ORIGIN: u8 = 0x40;
+/// In place of the two: it goes on behind the item before it, as the pieces do that a deletion leaves. With their neighbours spelt
+/// out, removing a letter would take some fifty bytes, and a text could be made many times as large by removals alone.
+pub(super) const CONTINUES: u8 = 0x20;
 pub(super) const CONTENT: u8 = 0x1f;
 pub(super) const DELETED: u8 = 1;
 pub(super) const STRING: u8 = 4;
@@ -65,12 +69,12 @@ pub enum UpdateError {
     },
 }
 
-/// How strings are encoded.
+/// How a state is encoded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Strings {
-    /// UTF-8, as Yjs has it.
-    Utf8,
-    /// UTF-8 that may also hold single surrogates: how states are stored, so that nothing is lost.
+pub(super) enum Form {
+    /// As an update.
+    Yjs,
+    /// Its UTF-8 may also hold single surrogates, so that nothing is lost, and an item may have [`CONTINUES`].
     Stored,
 }
 
@@ -84,7 +88,7 @@ impl State {
             let (size, limit) = (bytes.len(), MAX_TEXT_UPDATE);
             return Err(UpdateError::TooLarge { what: "text update", size, limit });
         }
-        read(bytes, Strings::Utf8)
+        read(bytes, Form::Yjs)
     }
 
     /// Reads what [`State::store`] wrote.
@@ -92,7 +96,7 @@ impl State {
     /// # Errors
     /// When it is something else.
     pub fn load(bytes: &[u8]) -> Result<Self, UpdateError> {
-        read(bytes, Strings::Stored)
+        read(bytes, Form::Stored)
     }
 }
 
@@ -113,7 +117,7 @@ pub fn read_state_vector(bytes: &[u8]) -> Result<Clocks, UpdateError> {
     Ok(clocks)
 }
 
-fn read(bytes: &[u8], strings: Strings) -> Result<State, UpdateError> {
+fn read(bytes: &[u8], form: Form) -> Result<State, UpdateError> {
     let mut input = Input { bytes, at: 0 };
     let mut items: BTreeMap<u64, Vec<Item>> = BTreeMap::new();
     for _ in 0..input.number("count")? {
@@ -122,7 +126,9 @@ fn read(bytes: &[u8], strings: Strings) -> Result<State, UpdateError> {
         let mut clock = input.clock(0)?;
         let own = items.entry(client).or_default();
         for _ in 0..structs {
-            clock = match input.item(clock, strings)? {
+            let before = own.last().filter(|before| before.end() == clock && form == Form::Stored);
+            let continued = before.map(|before| before.neighbours(client, clock));
+            clock = match input.item(clock, form, continued)? {
                 Ok(item) => {
                     let end = item.end();
                     own.push(item);
@@ -202,8 +208,13 @@ impl<'a> Input<'a> {
         Ok(slice)
     }
 
-    /// An item, or the clock after a gap.
-    fn item(&mut self, clock: u32, strings: Strings) -> Result<Result<Item, u32>, UpdateError> {
+    /// An item, or the clock after a gap. If it may continue another, it has these neighbours then.
+    fn item(
+        &mut self,
+        clock: u32,
+        form: Form,
+        continued: Option<Neighbours>,
+    ) -> Result<Result<Item, u32>, UpdateError> {
         let info = self.byte()?;
         if info == GAP {
             let end = self.clock(clock)?;
@@ -220,6 +231,32 @@ impl<'a> Input<'a> {
             9 => return Err(UpdateError::NotText { what: "documents within the document" }),
             _ => return Err(self.malformed("kind of struct")),
         }
+        let (origin, right) = match continued.filter(|_| info & !CONTENT == CONTINUES) {
+            Some(neighbours) => neighbours,
+            None => self.neighbours(info)?,
+        };
+        if content == DELETED {
+            let end = self.clock(clock)?;
+            let len = end - clock;
+            return match len {
+                0 => Err(self.malformed("deleted item")),
+                _ => Ok(Ok(Item { clock, len, origin, right, units: None })),
+            };
+        }
+        let text = self.slice()?;
+        let units = match form {
+            Form::Yjs => std::str::from_utf8(text).ok().map(|text| text.encode_utf16().collect::<Vec<u16>>()),
+            Form::Stored => stored_units(text),
+        };
+        let units = units.filter(|units| !units.is_empty()).ok_or_else(|| self.malformed("string"))?;
+        let len = u32::try_from(units.len()).unwrap_or(u32::MAX);
+        if clock.saturating_add(len) > MAX_TEXT_CLOCK {
+            return Err(self.malformed("clock"));
+        }
+        Ok(Ok(Item { clock, len, origin, right, units: Some(units) }))
+    }
+
+    fn neighbours(&mut self, info: u8) -> Result<Neighbours, UpdateError> {
         if info & !(ORIGIN | RIGHT_ORIGIN | CONTENT) != 0 {
             return Err(UpdateError::NotText { what: "entries of a map" });
         }
@@ -233,27 +270,7 @@ impl<'a> Input<'a> {
                 return Err(UpdateError::NotText { what: "a type of another name" });
             }
         }
-        if content == DELETED {
-            let end = self.clock(clock)?;
-            let len = end - clock;
-            return match len {
-                0 => Err(self.malformed("deleted item")),
-                _ => Ok(Ok(Item { clock, len, origin, right, units: None })),
-            };
-        }
-        let text = self.slice()?;
-        let units = match strings {
-            Strings::Utf8 => {
-                std::str::from_utf8(text).ok().map(|text| text.encode_utf16().collect::<Vec<u16>>())
-            }
-            Strings::Stored => stored_units(text),
-        };
-        let units = units.filter(|units| !units.is_empty()).ok_or_else(|| self.malformed("string"))?;
-        let len = u32::try_from(units.len()).unwrap_or(u32::MAX);
-        if clock.saturating_add(len) > MAX_TEXT_CLOCK {
-            return Err(self.malformed("clock"));
-        }
-        Ok(Ok(Item { clock, len, origin, right, units: Some(units) }))
+        Ok((origin, right))
     }
 
     fn deletes(&mut self) -> Result<Deletes, UpdateError> {

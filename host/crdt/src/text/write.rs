@@ -2,28 +2,22 @@
 
 use super::{
     Clocks, Item, ROOT, State,
-    read::{DELETED, GAP, ORIGIN, RIGHT_ORIGIN, STRING},
+    read::{CONTINUES, DELETED, Form, GAP, ORIGIN, RIGHT_ORIGIN, STRING},
 };
 use crate::codec::{put_bytes, put_varint};
 
 impl State {
     /// The update that holds all of it, for Yjs. A surrogate that lost its partner is written as U+FFFD, as Yjs does.
     pub fn write_update(&self) -> Vec<u8> {
-        self.write(|units| {
-            let chars = char::decode_utf16(units);
-            chars.map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect::<String>()
-        })
+        self.write(Form::Yjs)
     }
 
-    /// All of it in the form of an update, but with nothing lost: for rows, and to compare replicas by.
+    /// All of it in nearly the form of an update, but with nothing lost: for rows, and to compare replicas by.
     pub fn store(&self) -> Vec<u8> {
-        self.write(stored)
+        self.write(Form::Stored)
     }
 
-    fn write<S: AsRef<[u8]>>(
-        &self,
-        text: impl Fn(std::iter::Copied<std::slice::Iter<'_, u16>>) -> S,
-    ) -> Vec<u8> {
+    fn write(&self, form: Form) -> Vec<u8> {
         let mut out = Vec::new();
         put_varint(&mut out, self.items.len() as u64);
         // Yjs writes greater client ids first, which is kinder to its own way of merging.
@@ -33,13 +27,18 @@ impl State {
             put_varint(&mut out, *client);
             let mut clock = items.first().map_or(0, |item| item.clock);
             put_varint(&mut out, clock.into());
+            let mut before: Option<&Item> = None;
             for item in items {
                 if clock < item.clock {
                     out.push(GAP);
                     put_varint(&mut out, (item.clock - clock).into());
                 }
                 clock = item.end();
-                put_item(&mut out, item, &text);
+                let continues = before.replace(item).is_some_and(|before| {
+                    before.end() == item.clock
+                        && before.neighbours(*client, item.clock) == (item.origin, item.right)
+                });
+                put_item(&mut out, item, form, continues && form == Form::Stored);
             }
         }
         put_varint(&mut out, self.deletes.len() as u64);
@@ -55,32 +54,33 @@ impl State {
     }
 }
 
-fn put_item<S: AsRef<[u8]>>(
-    out: &mut Vec<u8>,
-    item: &Item,
-    text: impl Fn(std::iter::Copied<std::slice::Iter<'_, u16>>) -> S,
-) {
+fn put_item(out: &mut Vec<u8>, item: &Item, form: Form, continues: bool) {
     let content = if item.units.is_some() { STRING } else { DELETED };
-    let flag = |set: bool, flag: u8| if set { flag } else { 0 };
-    out.push(content | flag(item.origin.is_some(), ORIGIN) | flag(item.right.is_some(), RIGHT_ORIGIN));
-    for id in item.origin.iter().chain(&item.right) {
-        put_varint(out, id.client);
-        put_varint(out, id.clock.into());
+    if continues {
+        out.push(content | CONTINUES);
+    } else {
+        let flag = |set: bool, flag: u8| if set { flag } else { 0 };
+        out.push(content | flag(item.origin.is_some(), ORIGIN) | flag(item.right.is_some(), RIGHT_ORIGIN));
+        for id in item.origin.iter().chain(&item.right) {
+            put_varint(out, id.client);
+            put_varint(out, id.clock.into());
+        }
+        if item.origin.is_none() && item.right.is_none() {
+            put_varint(out, 1);
+            put_bytes(out, ROOT.as_bytes());
+        }
     }
-    if item.origin.is_none() && item.right.is_none() {
-        put_varint(out, 1);
-        put_bytes(out, ROOT.as_bytes());
-    }
-    match &item.units {
-        Some(units) => put_bytes(out, text(units.iter().copied()).as_ref()),
-        None => put_varint(out, item.len.into()),
+    match (&item.units, form) {
+        (Some(units), Form::Yjs) => put_bytes(out, String::from_utf16_lossy(units).as_bytes()),
+        (Some(units), Form::Stored) => put_bytes(out, &stored(units)),
+        (None, _) => put_varint(out, item.len.into()),
     }
 }
 
 /// UTF-8, with single surrogates written like other characters of three bytes.
-fn stored(units: std::iter::Copied<std::slice::Iter<'_, u16>>) -> Vec<u8> {
+fn stored(units: &[u16]) -> Vec<u8> {
     let mut out = Vec::with_capacity(units.len());
-    for unit in char::decode_utf16(units) {
+    for unit in char::decode_utf16(units.iter().copied()) {
         match unit {
             Ok(c) => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
             Err(lone) => {

@@ -59,3 +59,15 @@ fn many_clients_that_wait_for_the_end_of_a_dialogue() {
     let text = applied([State::union(crowd.chain([one, two]).collect())]);
     assert!(text == "ab".repeat(35_000) + &"c".repeat(35_000));
 }
+
+#[test]
+fn removals_cannot_make_a_stored_text_many_times_as_large() {
+    let mut document = Document::new(1 << 52);
+    document.insert(0, &"x".repeat(2_000)).unwrap();
+    let pasted = document.take_written().write_update().len();
+    (0..1_000).for_each(|at| document.remove(at, 1).unwrap());
+    let (removed, state) = (document.take_written().write_update().len(), document.state());
+    assert!(state.store().len() < 2 * (pasted + removed), "{}", state.store().len());
+    assert_eq!(State::load(&state.store()).unwrap(), state);
+    assert!(State::read_update(&state.store()).is_err(), "no editor writes that form");
+}

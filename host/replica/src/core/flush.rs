@@ -151,6 +151,7 @@ struct Part {
 /// What an engine took: the rows, and a sync, if that was asked for or they found no room.
 struct Wrote {
     rows: Result<(), String>,
+    lacks_room: bool,
     synced: Option<Result<(), String>>,
 }
 
@@ -177,7 +178,12 @@ impl Part {
             Err(KvError::Low { .. }) => engine.unwritten_bytes() == 0,
             Err(_) => false,
         };
-        Wrote { rows: written.map_err(failed), synced: sync.then(|| engine.sync().map_err(failed)) }
+        let lacks_room = matches!(written, Err(KvError::Low { .. }));
+        Wrote {
+            rows: written.map_err(failed),
+            lacks_room,
+            synced: sync.then(|| engine.sync().map_err(failed)),
+        }
     }
 }
 
@@ -194,9 +200,11 @@ impl FlushJob {
         let run = |part: &Option<Part>| {
             let part = part.as_ref()?;
             Some(match &log {
-                Some(Err(error)) => {
-                    Wrote { rows: Err(format!("the log could not be synced first: {error}")), synced: None }
-                }
+                Some(Err(error)) => Wrote {
+                    rows: Err(format!("the log could not be synced first: {error}")),
+                    lacks_room: false,
+                    synced: None,
+                },
                 _ => part.run(self.sync),
             })
         };
@@ -312,7 +320,7 @@ impl Core {
             && let Err(error) = incoming.flushed.finish(part, wrote)
         {
             // An engine takes no writes after a failure, so the transfer starts over, unless the disk is just full.
-            if self.disk.check_room(0).is_ok() {
+            if !wrote.lacks_room && self.disk.check_room(0).is_ok() {
                 tracing::warn!(
                     error,
                     "the rows that came from other nodes cannot be written; they are asked for again"

@@ -17,6 +17,9 @@ use crate::{
     texts::Holds,
 };
 
+/// Bytes from which on a batch is asked about its own room on the disk, which costs a pass over its group.
+const LARGE_BATCH: usize = 64 << 10;
+
 /// Bytes of rows after which a group reads no more than it was told it would: all writers wait for it, and it holds them in memory.
 pub(super) const GROUP_READS: usize = 16 << 20;
 
@@ -128,7 +131,10 @@ impl Core {
         for request in requests {
             let before = self.before(&group);
             let result = match request {
-                Request::Commit(batch) => self.commit(&mut group, batch, now_ms).map(Response::Committed),
+                Request::Commit(batch) => self
+                    .has_room_for(&group, &batch)
+                    .and_then(|()| self.commit(&mut group, batch, now_ms))
+                    .map(Response::Committed),
                 Request::CompareAndSet { kind, key, field, expected, value, writer } => {
                     LocalBatch::compared(writer, kind, key, field, expected.is_some(), value)
                         .and_then(|write| self.compare_and_set(&mut group, write, expected.as_ref(), now_ms))
@@ -238,6 +244,23 @@ impl Core {
         self.clock = before.clock;
     }
 
+    /// Refuses a large batch that would not fit, before it fails its whole group.
+    fn has_room_for(&self, group: &Group, batch: &LocalBatch) -> Result<(), CoreError> {
+        if batch.bytes() < LARGE_BATCH {
+            Ok(())
+        } else {
+            self.check_room(&group.frames, batch.bytes() as u64)
+        }
+    }
+
+    /// Whether the rows of a group could be flushed, with so many bytes more in it. A group may be larger than the reserve.
+    fn check_room(&self, frames: &Frames, more: u64) -> Result<(), CoreError> {
+        let rows = self.unwritten_bytes() + self.now.staging.written_bytes() + more;
+        let logged = frames.end().saturating_sub(self.log.end()) + more;
+        // Rows are taken to need twice their bytes, and frames need theirs once.
+        self.disk.check_room(rows + logged / 2).map_err(|low| CoreError::Refused(no_room(low)))
+    }
+
     fn append(&mut self, frames: &Frames) -> Result<(), CoreError> {
         self.now.stage_heads()?;
         if let Some(incoming) = &mut self.incoming {
@@ -246,11 +269,7 @@ impl Core {
         if frames.is_empty() {
             return Ok(());
         }
-        // A group may be larger than the reserve. Rows are counted twice, so its frames, which take their bytes once, count half.
-        let adds = self.now.staging.written_bytes() + (frames.end() - self.log.end()) / 2;
-        self.disk
-            .check_room(self.unwritten_bytes() + adds)
-            .map_err(|low| CoreError::Refused(no_room(low)))?;
+        self.check_room(frames, 0)?;
         let appended = self.log.append(frames, self.config.durability == Durability::None);
         if appended.is_err() {
             // Some of it may be in the file after a restart, so its dots must not be used again.

@@ -22,6 +22,9 @@ const UNIT: usize = 16;
 /// too large is refused as a whole.
 const MAX_UNITS: u32 = 1 << 12;
 
+/// Units from which on a removal frees as much as its record takes. A shorter one is refused where an insertion would be.
+const SHRINKS: u32 = 12;
+
 /// Texts that one turn may hold.
 const MAX_HELD: usize = 1_000;
 /// Bytes of memory that an empty document takes, and how many times its bytes in storage another takes beside them.
@@ -52,8 +55,27 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_remove(&mut self, key: &Key, index: u32, len: u32) -> Result<(), DraftError> {
+        let grows = (1..SHRINKS).contains(&len) && len < self.text_held(key)?.0.document.size();
+        self.text_cut(key, index, len, grows)
+    }
+
+    /// Puts `chunk` in the place of `len` UTF-16 units that the text has from `index` on.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_replace(&mut self, key: &Key, index: u32, len: u32, chunk: &str) -> Result<(), DraftError> {
+        if chunk.is_empty() {
+            return self.text_remove(key, index, len);
+        }
+        // What may be refused comes first.
+        self.text_insert(key, index, chunk)?;
+        let behind = index.saturating_add(u32::try_from(chunk.encode_utf16().count()).unwrap_or(u32::MAX));
+        self.text_cut(key, behind, len, false)
+    }
+
+    fn text_cut(&mut self, key: &Key, index: u32, len: u32, grows: bool) -> Result<(), DraftError> {
         let bytes = EDIT + UNIT * len.min(MAX_UNITS) as usize;
-        self.text_edit(key, bytes, false, |document| document.remove(index, len))
+        self.text_edit(key, bytes, grows, |document| document.remove(index, len))
     }
 
     /// Removes all that is seen.
@@ -75,7 +97,9 @@ impl Draft {
     pub fn text_apply_update(&mut self, key: &Key, update: &[u8]) -> Result<(), DraftError> {
         allowed(key.as_bytes())?;
         let state = State::read_update(update).map_err(|error| DraftError::Invalid(error.to_string()))?;
-        self.text_edit(key, EDIT + update.len(), true, |document| document.apply_update(state).map(drop))
+        // Its deletions cut its items, and each piece is written with its neighbours.
+        let bytes = EDIT + update.len().max(state.write_update().len());
+        self.text_edit(key, bytes, true, |document| document.apply_update(state).map(drop))
     }
 
     /// The text.
@@ -202,7 +226,7 @@ impl Draft {
                 if stored > MAX_TEXT {
                     return Err(DraftError::Invalid(format!(
                         "text too large: {} would take {stored} bytes with its history, the limit is {MAX_TEXT}; remove \
-                         what is not needed, or go on under a new key",
+                         {SHRINKS} units or more at once, or go on under a new key",
                         named(key)
                     )));
                 }

@@ -16,6 +16,8 @@ pub(super) struct Cost {
     dots: usize,
     /// Bytes of the committed rows that the committer reads for it.
     replaces: usize,
+    /// The part of those that is there only if a text is folded, which few commits do.
+    folds: usize,
     /// What long names may take in the engine beyond their bytes.
     names: usize,
 }
@@ -37,7 +39,7 @@ impl Cost {
         // Zeros in a key are escaped, and it stands in its value's head too.
         let name = key.iter().map(|byte| 1 + usize::from(*byte == 0)).sum::<usize>() + row;
         let names = 2 * (footprint(name, 0) - name);
-        Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0, names }
+        Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0, folds: 0, names }
     }
 
     /// A counter's operation.
@@ -64,7 +66,8 @@ impl Cost {
 
     /// The same for a text, all of which the commit may fold. The largest can still be edited.
     pub(super) fn folding(self, bytes: usize) -> Self {
-        Self { replaces: bytes.saturating_mul(REPLACED_PER_TEXT_BYTE).min(MAX_REPLACED / 2), ..self }
+        let replaces = bytes.saturating_mul(REPLACED_PER_TEXT_BYTE).min(MAX_REPLACED / 2);
+        Self { replaces, folds: replaces - replaces / REPLACED_PER_TEXT_BYTE, ..self }
     }
 
     /// The edits of a text, of so many bytes.
@@ -94,6 +97,7 @@ impl Cost {
             bytes: self.bytes.saturating_add(other.bytes),
             dots: self.dots.saturating_add(other.dots),
             replaces: self.replaces.saturating_add(other.replaces),
+            folds: self.folds.saturating_add(other.folds),
             names: self.names.saturating_add(other.names),
         }
     }
@@ -114,6 +118,7 @@ impl Usage {
             bytes: self.0.bytes.saturating_sub(old.bytes),
             dots: self.0.dots.saturating_sub(old.dots),
             replaces: self.0.replaces.saturating_sub(old.replaces),
+            folds: self.0.folds.saturating_sub(old.folds),
             names: self.0.names.saturating_sub(old.names),
         }
         .plus(new);
@@ -168,6 +173,6 @@ impl Usage {
     }
 
     pub(super) fn weight(&self) -> usize {
-        self.0.bytes + self.0.replaces / REPLACED_PER_BYTE
+        self.0.bytes + self.0.replaces.saturating_sub(self.0.folds) / REPLACED_PER_BYTE
     }
 }
