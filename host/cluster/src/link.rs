@@ -50,6 +50,8 @@ pub(crate) struct Link {
     pub(crate) no_state_until: Millis,
     /// Bytes that wait in the transport.
     pub(crate) backlog: u64,
+    /// How many of those may be fleeting messages.
+    pub(crate) fleeting: u64,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
@@ -136,6 +138,7 @@ impl Link {
             incoming: Assembly::default(),
             no_state_until: Millis(0),
             backlog: 0,
+            fleeting: 0,
             dropped: false,
             lags_until: Millis(0),
             ingesting: 0,

@@ -15,6 +15,9 @@ use std::collections::BTreeMap;
 /// For how long a silent publisher is remembered, in milliseconds: far longer than a link holds a copy back.
 const REMEMBER_MS: u64 = 60 * 60 * 1_000;
 
+/// What a message takes of a link's queue beside its topic and payload.
+const OVERHEAD: usize = 128;
+
 /// What was published here and heard of others.
 #[derive(Debug)]
 pub(super) struct Publishers {
@@ -67,13 +70,17 @@ impl Cluster {
         fx.push(Effect::Deliver { node: publisher.node, topic, payload });
     }
 
-    /// Fleeting messages give way to an answer, and before pushes when a link fills. But only after its peer
+    /// Fleeting messages are dropped where too many of their own kind wait, and sooner before an answer. Otherwise only after the peer
     /// [lags](Cluster::lagging_peer), which slows a flood before anybody's messages are lost.
-    fn pass_on(&self, message: &Fleeting, from: Option<LinkId>, fx: &mut Vec<Effect>) {
-        for (&link, state) in &self.links {
+    fn pass_on(&mut self, message: &Fleeting, from: Option<LinkId>, fx: &mut Vec<Effect>) {
+        for (&link, state) in &mut self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
             let part = if state.serving.sending.is_some() { 16 } else { 2 };
-            if state.ready() && !has_it && state.backlog <= self.config.backlog_bytes / part {
+            if state.ready()
+                && !has_it
+                && state.fleeting.min(state.backlog) <= self.config.backlog_bytes / part
+            {
+                state.fleeting += (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
                 fx.push(Effect::Send { link, message: Message::Fleeting(message.clone()) });
             }
         }

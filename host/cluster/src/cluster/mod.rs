@@ -141,7 +141,7 @@ impl Cluster {
             Event::Backlog(links) => {
                 for (link, bytes) in links {
                     if let Some(state) = self.links.get_mut(&link) {
-                        state.backlog = bytes;
+                        (state.backlog, state.fleeting) = (bytes, state.fleeting.min(bytes));
                         self.send_pieces(link, fx);
                     }
                 }

@@ -39,8 +39,12 @@ fn a_message_is_delivered_and_passed_on_once_and_not_into_a_full_link() {
     let (mut publisher, mut relay) = (among(1, &[2, 3, 4, 5]), among(5, &[]));
     let message = publish(&mut publisher);
     assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
-    relay.step(Event::Backlog(vec![(LinkId(3), 3 << 20), (LinkId(4), 5 << 20)]));
-    assert!(relay.core.lagging_peer().is_some());
+    // Messages wait for one link, and batches for the other.
+    for _ in 0..80 {
+        relay.step(Event::Publish { topic: "flood".into(), payload: vec![0; 60_000].into() });
+    }
+    relay.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 5 << 20)]));
+    relay.step(Event::Backlog(vec![(LinkId(3), 9 << 20)]));
     let passed = Effect::Send { link: LinkId(3), message: message.clone() };
     assert_eq!(relay.frame(2, message.clone()), [passed, delivery()]);
     assert_eq!(relay.frame(3, message.clone()), []);

@@ -48,9 +48,7 @@ fn set(draft: &mut Draft, key: &Key, new: &str) -> Result<(), DraftError> {
     let end = common(old.chars().rev(), new.chars().rev());
     let changed = |text: &str| text.get(..text.len() - end).unwrap_or_default().to_owned();
     let (gone, here) = (changed(old), changed(new));
-    // What may be refused comes first.
-    draft.text_insert(key, at, &here)?;
-    draft.text_remove(key, at + units(&here), units(&gone))
+    draft.text_replace(key, at, units(&gone), &here)
 }
 
 impl Session {
@@ -70,6 +68,7 @@ impl Session {
         step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Answer<()> {
         let key = self.writable(Doc, name, bytes)?;
+        self.charged_for_text(bytes);
         self.edit(key, step).await
     }
 }
@@ -92,6 +91,7 @@ impl Host for Session {
     async fn set(&mut self, key: String, part: String, value: String) -> Answer<()> {
         is_text(&part)?;
         let key = self.writable(Doc, &key, value.len())?;
+        self.charged_for_text(value.len());
         // What it does not change shows what was there.
         self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
         self.edit(key, move |d, key| set(d, key, &value)).await

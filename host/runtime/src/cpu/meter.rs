@@ -86,7 +86,7 @@ impl CpuMeter {
 
     /// Waits until the module may have more work on another thread.
     pub(crate) async fn elsewhere(&self) -> Option<OwnedSemaphorePermit> {
-        self.processors.offloaded.acquire(self.client()).await
+        self.processors.elsewhere(self.client()).await
     }
 
     fn call(&self) -> MutexGuard<'_, Call> {
@@ -147,7 +147,8 @@ impl CpuMeter {
     ) -> Result<T, JoinError> {
         self.long.store(true, Ordering::Relaxed);
         self.call().queues = true;
-        let (done, mut call) = (self.processors.offload(self.elsewhere().await, work).await, self.call());
+        let (done, mut call) =
+            (self.processors.offload(self.client(), self.elsewhere().await, work).await, self.call());
         call.queues = false;
         let (done, time) = done?;
         call.used += time;

@@ -24,6 +24,11 @@ pub(super) const DISTRUST: u32 = 200;
 /// Clients that are remembered for a stall, so that a few of them do not hold up each short step of all others.
 const STALLERS: usize = 256;
 
+/// Processor time of one piece of work on another thread, such as loading a large document, from which on its client's next ones queue
+/// apart; and how many times as long. More than a password takes.
+const LONG_WORK: Duration = Duration::from_millis(200);
+const APART: u32 = 50;
+
 /// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
@@ -43,8 +48,11 @@ pub(crate) struct Processors {
     slices: FairQueue,
     /// Time slices of new ones.
     first: FairQueue,
-    /// Work on other threads. It does not yield, so it gets half of the processors.
-    pub(super) offloaded: FairQueue,
+    /// Work on other threads. It does not yield, so it gets half of the processors: for all other clients, and for those whose last
+    /// has taken long.
+    offloaded: [FairQueue; 2],
+    /// Those clients, and until when.
+    hogs: Mutex<VecDeque<(ClientId, Instant)>>,
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
     handshakes: FairQueue,
     /// See [`BESIDE`].
@@ -74,7 +82,8 @@ impl Default for Processors {
             long: AtomicUsize::new(0),
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
-            offloaded: FairQueue::new(count.div_ceil(2)),
+            offloaded: [(); 2].map(|()| FairQueue::new(count.div_ceil(2))),
+            hogs: Mutex::default(),
             handshakes: FairQueue::new(count.div_ceil(2)),
             beside: FairQueue::new(BESIDE),
             spent: 0.into(),
@@ -192,7 +201,7 @@ impl Processors {
             let waker = Waker::from(woken.clone());
             let poll = move || (Pin::new(&mut work).poll(&mut Context::from_waker(&waker)), work);
             let permit = self.handshakes.acquire(client).await;
-            work = match self.offload(permit, poll).await.ok()?.0 {
+            work = match self.offload(client, permit, poll).await.ok()?.0 {
                 (Poll::Ready(done), _) => return Some(done),
                 (Poll::Pending, work) => work,
             };
@@ -200,9 +209,31 @@ impl Processors {
         }
     }
 
+    /// Waits until a client may have work on another thread.
+    pub(super) async fn elsewhere(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
+        let is_hog = self.hogs().iter().any(|(hog, until)| *hog == client && Instant::now() < *until);
+        let [for_others, for_hogs] = &self.offloaded;
+        if is_hog { for_hogs } else { for_others }.acquire(client).await
+    }
+
+    fn hogs(&self) -> MutexGuard<'_, VecDeque<(ClientId, Instant)>> {
+        self.hogs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn worked(&self, client: ClientId, time: Duration) {
+        self.count(time, time);
+        if time >= LONG_WORK {
+            let mut hogs = self.hogs();
+            hogs.retain(|(hog, _)| *hog != client);
+            hogs.push_front((client, Instant::now() + time * APART));
+            hogs.truncate(STALLERS);
+        }
+    }
+
     /// Does work on another thread, and says how much processor time it took.
     pub(super) async fn offload<T: Send + 'static>(
         self: &Arc<Self>,
+        client: ClientId,
         permit: Option<OwnedSemaphorePermit>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<(T, Duration), JoinError> {
@@ -211,7 +242,7 @@ impl Processors {
             // It goes on when its caller is dropped, so it keeps its permit and counts itself.
             let (_permit, began, done) = (permit, thread_time(), work());
             let time = thread_time().saturating_sub(began);
-            processors.count(time, time);
+            processors.worked(client, time);
             (done, time)
         });
         done.await
@@ -296,5 +327,19 @@ mod tests {
             tokio::join!(Arc::<Processors>::default().handshake(ClientId(1), work), neighbour).0,
             Some(Ok(7))
         );
+    }
+
+    #[tokio::test]
+    async fn clients_whose_work_takes_long_queue_apart() {
+        let (processors, mut held) = (Processors::default(), Vec::new());
+        for hog in (0..processors.count.div_ceil(2)).map(ClientId) {
+            processors.worked(hog, 10 * LONG_WORK);
+            held.push(processors.elsewhere(hog).await);
+        }
+        tokio::select! {
+            biased;
+            _ = processors.elsewhere(ClientId(0)) => panic!("they have all of their places"),
+            _ = processors.elsewhere(ClientId(usize::MAX)) => {}
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Token buckets for what a module may write per second, shared by all its instances on this node.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A bucket that holds one second's worth and refills evenly.
@@ -25,6 +25,12 @@ struct State {
 }
 
 impl State {
+    fn take(&mut self, tokens: u64, now: Instant) {
+        self.micro -= i128::from(tokens) * MICRO;
+        self.begin_second(now);
+        self.taken[1] = self.taken[1].saturating_add(tokens);
+    }
+
     fn begin_second(&mut self, now: Instant) {
         let passed = now.saturating_duration_since(self.second).as_secs();
         if passed > 0 {
@@ -53,11 +59,7 @@ impl Bucket {
     /// # Errors
     /// How long until it is worth another try.
     pub(crate) fn take(&self, tokens: u64, now: Instant) -> Result<(), Duration> {
-        let mut s = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let full = i128::from(self.per_second) * MICRO;
-        let passed = i128::try_from(now.saturating_duration_since(s.at).as_micros()).unwrap_or(i128::MAX / 2);
-        s.micro = s.micro.saturating_add(passed.saturating_mul(i128::from(self.per_second))).min(full);
-        s.at = s.at.max(now);
+        let mut s = self.refilled(now);
         // All of it, or a full bucket if it is more than that.
         let enough = i128::from(tokens.min(self.per_second)) * MICRO;
         if self.per_second == 0 || s.micro < enough {
@@ -66,10 +68,22 @@ impl Bucket {
             let micros = (missing + rate - 1) / rate;
             return Err(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)));
         }
-        s.micro -= i128::from(tokens) * MICRO;
-        s.begin_second(now);
-        s.taken[1] = s.taken[1].saturating_add(tokens);
+        s.take(tokens, now);
         Ok(())
+    }
+
+    /// Takes them, whether they are there or not.
+    pub(crate) fn overdraw(&self, tokens: u64, now: Instant) {
+        self.refilled(now).take(tokens, now);
+    }
+
+    fn refilled(&self, now: Instant) -> MutexGuard<'_, State> {
+        let mut s = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let full = i128::from(self.per_second) * MICRO;
+        let passed = i128::try_from(now.saturating_duration_since(s.at).as_micros()).unwrap_or(i128::MAX / 2);
+        s.micro = s.micro.saturating_add(passed.saturating_mul(i128::from(self.per_second))).min(full);
+        s.at = s.at.max(now);
+        s
     }
 
     /// Tokens that were taken in the last whole second.
@@ -110,6 +124,8 @@ mod tests {
         bucket.take(30, start).unwrap();
         bucket.take(1, start + Duration::from_secs(1)).unwrap_err();
         bucket.take(1, start + Duration::from_millis(2_101)).unwrap();
+        bucket.overdraw(20, start + Duration::from_secs(9));
+        bucket.take(0, start + Duration::from_millis(9_900)).unwrap_err();
     }
 
     #[test]

@@ -419,6 +419,11 @@ impl ModuleGrant {
         Ok(())
     }
 
+    /// Charges bytes that have been written already: its next writes wait for them.
+    pub(crate) fn owe(&self, bytes: usize) {
+        self.bytes.iter().for_each(|bucket| bucket.overdraw(bytes as u64, self.now()));
+    }
+
     /// Whether another line of its output may go to the log. What is over the rate is dropped and counted.
     pub(crate) fn may_log(&self) -> bool {
         self.may_log_bytes(0)

@@ -18,6 +18,7 @@ pub(crate) struct Queues {
     pub(crate) loads: FairQueue,
     pub(crate) file_calls: FairQueue,
     pub(crate) syncs: FairQueue,
+    pub(crate) closes: FairQueue,
     pub(crate) served_reads: FairQueue,
 }
 
@@ -28,6 +29,7 @@ impl Default for Queues {
             loads: FairQueue::new(LOADS),
             file_calls: FairQueue::new(FILE_CALLS),
             syncs: FairQueue::new(FILE_CALLS / 2),
+            closes: FairQueue::new(FILE_CALLS / 4),
             served_reads: FairQueue::new(FILE_CALLS),
         }
     }

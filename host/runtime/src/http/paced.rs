@@ -43,6 +43,9 @@ const PER_ROUND: usize = 4;
 /// New streams that take as much of a round as a portion: each is decoded and admitted, and may be cancelled at once.
 const STREAMS_PER_PLACE: usize = 8;
 
+/// Rounds that one connection pays for those at most.
+const MOST_OWED: usize = 64;
+
 /// One client's places in the rounds of one worker.
 pub(super) struct Rounds {
     portions: Semaphore,
@@ -66,7 +69,7 @@ impl Rounds {
     /// Lets all other tasks of the worker run, in a round that few other connections of the client wait for.
     pub(super) async fn next_for_connection(&self) {
         let _place = self.portions.acquire().await;
-        for _ in 0..=self.owed.swap(0, Relaxed) {
+        for _ in 0..=self.owed.swap(0, Relaxed).min(MOST_OWED) {
             tokio::task::yield_now().await;
         }
     }
@@ -76,14 +79,14 @@ impl Rounds {
         next_round(&self.streams).await;
     }
 
-    /// The same among its requests of HTTP/1, for one that was sent in advance, and for all if it has many connections.
+    /// The same among its requests of HTTP/1, for one that was sent in advance; for all, and for new connections, if it has many.
     pub(super) async fn next_for_request(self: &Arc<Self>, was_sent_in_advance: bool) {
         if was_sent_in_advance || self.has_many_connections() {
             next_round(&self.requests).await;
         }
     }
 
-    /// The same for a new connection, if it has many: what each reads at will can be a hundred streams.
+    /// The same for a new connection of HTTP/2, if it has many: what each reads at will can be a hundred streams.
     pub(super) async fn next_for_newcomer(self: &Arc<Self>) {
         if self.has_many_connections() {
             self.next_for_connection().await;

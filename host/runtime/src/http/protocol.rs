@@ -71,7 +71,7 @@ pub(super) async fn serve(
     let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
     let last = LastRequest::default();
     let serving = async {
-        rounds.next_for_newcomer().await;
+        rounds.next_for_request(false).await;
         // Without it small answers wait for the client's acknowledgement; if it fails, they do.
         let _ = stream.set_nodelay(true);
         // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
@@ -84,6 +84,7 @@ pub(super) async fn serve(
         let (transport, is_http2) = opened??;
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
         if is_http2 {
+            rounds.next_for_newcomer().await;
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
         let served = serve_http1(&worker, stream, &connection, &rounds, &last, &stop).await;

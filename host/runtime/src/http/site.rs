@@ -29,6 +29,9 @@ const RELIEF: usize = 8;
 /// How often a request waits for what others have ended, if it finds nobody to give way itself.
 const RETRIES: usize = 3;
 
+/// How many times [`RETRY`] a request that got no instance waits before each next try: together longer than a slow client may keep one.
+const PAUSES: [u32; 12] = [1, 1, 2, 2, 4, 4, 8, 8, 16, 16, 32, 32];
+
 /// Instances whose memory a client with many requests leaves free.
 const SPARE: u64 = 16;
 
@@ -104,10 +107,7 @@ impl Site {
             }
         }
         let reuse = grant.policy().http().reuse.max;
-        let mut idle = match if reuse > 1 { self.waiting() } else { None } {
-            Some(idle) => idle,
-            None => self.room(asker.as_ref()).await?,
-        };
+        let mut idle = self.instance(reuse > 1, asker.as_ref()).await?;
         let has_guest = asker.as_ref().map(Asker::has_guest);
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
@@ -138,6 +138,23 @@ impl Site {
             }
         }
         Ok(())
+    }
+
+    /// An instance for a request. A client with no more requests than a page makes waits for one.
+    async fn instance(&self, reuses: bool, asker: Option<&Asker>) -> Result<Idle, RunError> {
+        let (grant, mut pauses) = (self.module.grant(), PAUSES.into_iter());
+        loop {
+            if let Some(idle) = reuses.then(|| self.waiting()).flatten() {
+                return Ok(idle);
+            }
+            let room = self.room(asker).await;
+            let waits = |asker: &&Asker| matches!(room, Err(RunError::Busy(_))) && asker.is_like_a_browser();
+            let Some((asker, pause)) = asker.filter(waits).zip(pauses.next()) else { return room };
+            match asker.displace_guest(grant) {
+                true => grant.held().heirs.wait(RETRY).await,
+                false => tokio::time::sleep(pause * RETRY).await,
+            }
+        }
     }
 
     /// An instance that may serve again. One that has seen what the log then lost may not.

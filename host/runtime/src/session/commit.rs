@@ -62,6 +62,8 @@ impl Session {
                     self.apart(Draft::take).await.map_err(|error| self.stopped(&error.to_string()))?;
                 // What took longer than a call may would do so wherever the document is loaded.
                 self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
+                let charged = std::mem::take(&mut self.charged_for_texts);
+                self.grant.owe(batch.text_bytes().saturating_sub(charged));
                 batch
             }
             false => open.draft.take(),
@@ -84,6 +86,11 @@ impl Session {
             }
             Err(e) => Err(self.stopped(&e.to_string())),
         }
+    }
+
+    /// An edit of a document has been charged so many bytes.
+    pub(crate) fn charged_for_text(&mut self, bytes: usize) {
+        self.charged_for_texts = self.charged_for_texts.saturating_add(bytes);
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it

@@ -89,6 +89,8 @@ pub struct Session {
     storage_failed: bool,
     /// A thread has not given the draft back.
     draft_lost: bool,
+    /// Bytes that edits of documents have been charged since the last were committed. What they take is known only then.
+    charged_for_texts: usize,
 }
 
 /// Memory that the host holds for a call.
@@ -129,6 +131,7 @@ impl Session {
             registrations: None,
             storage_failed: false,
             draft_lost: false,
+            charged_for_texts: 0,
         }
     }
 

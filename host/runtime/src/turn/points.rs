@@ -17,6 +17,9 @@ use wasmtime_wasi_http::p2::HttpResult;
 use wasmtime_wasi_http::p2::bindings::http::{outgoing_handler, types};
 use wasmtime_wasi_http::p2::types::{HostOutgoingRequest, HostOutgoingResponse, HostResponseOutparam};
 
+/// Bytes that one write to the stream of a file may have: no fewer than `check-write` permits.
+const FILE_WRITE: usize = 1 << 20;
+
 type Input = Resource<DynInputStream>;
 type Output = Resource<DynOutputStream>;
 type Answer<T, E> = Result<(std::result::Result<T, E>,)>;
@@ -110,8 +113,16 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
 /// A call of an output stream, once the stream may be written to.
 macro_rules! written {
     ($d:ident, $o:ident, $call:expr) => {{
+        let handle = $o.rep();
         let r = match may_write($d, &$o).await {
-            Ok(_permit) => $call,
+            Ok(permit) => {
+                let r = $call;
+                // A write to a file goes on after its call. It keeps its place, or any number would have found the same room.
+                if permit.is_some() {
+                    $d.table.get_mut(&Output::new_borrow(handle))?.ready().await;
+                }
+                r
+            }
             Err(e) => Err(e),
         };
         stream(&mut $d.table, r)
@@ -120,6 +131,10 @@ macro_rules! written {
 
 fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:io/streams", "[method]output-stream.write", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
+        // wasmtime would take any length for a file.
+        if d.outputs.direct.get(&o.rep()) == Some(&Direct::File) && b.len() > FILE_WRITE {
+            wasmtime::bail!("a write of {} bytes is more than check-write has permitted", b.len());
+        }
         written!(d, o, Out::write(&mut d.table, o, b))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.write-zeroes", unless stdio(d, &o), |d, o: Output, n: u64| {

@@ -2,6 +2,8 @@
 //! them, wherever `..` and links lead. What a guest opens in them counts against its share of the node's open files.
 
 use crate::error::LoadError;
+use crate::fair::ClientId;
+use crate::grant::ModuleGrant;
 use crate::instance::{Data, Direct};
 use crate::shares::Open;
 use crate::wrap::{WASI, closes, must_exist, wrap};
@@ -91,22 +93,31 @@ pub(crate) async fn stream_permit(data: &mut Data, stream: u32) -> Option<OwnedS
     if data.outputs.direct.get(&stream) == Some(&Direct::File) { file_permit(data).await } else { None }
 }
 
-/// A file that is closed on another thread: the last close of one that has been removed frees its blocks, which can take seconds.
-pub(crate) struct ClosedElsewhere(Option<Descriptor>);
+/// A file that is closed on another thread: the last close of one that has been removed frees its blocks, which can take seconds. It
+/// keeps its room until then.
+pub(crate) struct ClosedElsewhere {
+    file: Option<(Descriptor, Open)>,
+    grant: Arc<ModuleGrant>,
+    client: ClientId,
+}
 
 impl Drop for ClosedElsewhere {
     fn drop(&mut self) {
-        if let (Some(file), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
-            runtime.spawn_blocking(move || drop(file));
-        }
+        let (Some(file), Ok(runtime)) = (self.file.take(), Handle::try_current()) else { return };
+        let (grant, client) = (self.grant.clone(), self.client);
+        runtime.spawn(async move {
+            let place = grant.queues().closes.acquire(client).await;
+            tokio::task::spawn_blocking(move || drop((file, place)));
+        });
     }
 }
 
 /// Keeps the room of a file that a guest has opened, and sees to its closing.
 pub(crate) fn opened(data: &mut Data, fd: Fd, room: Open) -> Fd {
-    let file = ClosedElsewhere(data.table.get(&fd).ok().cloned());
+    let file = data.table.get(&fd).ok().map(|file| (file.clone(), room));
+    let file = ClosedElsewhere { file, grant: data.session.grant().clone(), client: data.cpu.client() };
     data.outputs.files.insert(fd.rep(), Arc::new(file));
-    data.outputs.opened(fd, room)
+    fd
 }
 
 /// The same for a stream of a file, which keeps that open too.

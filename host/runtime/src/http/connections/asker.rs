@@ -44,12 +44,17 @@ impl Asker {
     /// Whether it has far more requests than a browser makes, or enough for most of a module's instances: a few dozen interpreters
     /// fill a small machine.
     pub(in crate::http) fn has_many_requests(&self, grant: &ModuleGrant) -> bool {
-        self.client.size_by_requests() > 2 || self.client.has_most_of(places(grant))
+        !self.is_like_a_browser() || self.client.has_most_of(places(grant))
+    }
+
+    pub(in crate::http) fn is_like_a_browser(&self) -> bool {
+        self.client.size_by_requests() <= 2
     }
 
     /// Its request has an instance for as long as the answer is held.
     pub(in crate::http) fn has_guest(&self) -> HasGuest {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
+        self.client.guests.fetch_add(1, Ordering::Relaxed);
         self.state.had_guest.store(true, Ordering::Relaxed);
         HasGuest(self.state.clone())
     }
@@ -58,18 +63,24 @@ impl Asker {
     /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
     pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
         self.search(Need::Instance { memory }, grant, || {
-            let leftovers = memory && self.close_leftovers(|state| state.is_of(grant));
+            let leftovers = memory
+                && self.close_slow(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
             self.close_request(grant, State::has_guest) || leftovers
         })
     }
 
-    fn close_leftovers(&self, may: impl Fn(&State) -> bool) -> bool {
-        self.all.close(|state| state.has_leftovers() && self.is_peer(state) && may(state), State::idle_since)
+    /// Ends the youngest request whose guest waits for a client with far more instances. For a request that has waited in vain: a few
+    /// such clients fill a small machine with interpreters, and none of them has more requests than a page.
+    pub(in crate::http) fn displace_guest(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let may = |state: &State| {
+            state.has_guest() && state.waits_for_client() && state.client.has_far_more_guests(&self.client)
+        };
+        self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some()
     }
 
-    /// Whether a request is not of a far smaller client. Those never give way for being slow: see [`State::is_safe_from`].
-    fn is_peer(&self, state: &State) -> bool {
-        !self.client.crowds(&state.client, 0)
+    /// [`Connections::close_slow`] among the requests of modules.
+    fn close_slow(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
+        self.all.close_slow(&self.client, Client::requests, may, since)
     }
 
     /// Closes the youngest request of a client that has far more of a module's sockets and files, and lets it end. False if there is
@@ -105,7 +116,7 @@ impl Asker {
     /// client, else a stalled stream, else an upload if most of them are. False if there is none.
     pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: fn(&State) -> bool) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
-        let its_peers = |state: &State| self.is_peer(state) && its(state);
+        let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
         let requests =
             usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
         let evict = |is_large: &dyn Fn(&Client) -> bool| {
@@ -121,7 +132,7 @@ impl Asker {
                 .sum::<i64>()
                 > 0
         };
-        all.close(its_peers, State::idle_since)
+        self.close_slow(its, State::idle_since)
             // Many may be behind that address, and only this costs none of them a request.
             || all.close(|state| state.client.crowds(&self.client, 0) && its(state), State::endless_since)
             || evict(&|client| client.crowds(&self.client, burst(grant)))
@@ -140,7 +151,8 @@ impl Asker {
         let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
         let urgent = !shares.has_room(grant);
         let closes = self.search(Need::Relief { urgent }, grant, || {
-            let leftovers = shares.is_short_of_memory() && self.close_leftovers(is_large);
+            let leftovers = shares.is_short_of_memory()
+                && self.close_slow(|state| state.has_leftovers() && is_large(state), State::idle_since);
             self.relieve(grant, part, State::has_guest, urgent) || leftovers
         });
         if closes {
@@ -188,7 +200,7 @@ impl Asker {
                 && state.client.crowds(&self.client, slack(state))
                 && part(state) > large.max(2 * own)
         };
-        self.all.close(|state| holds(state) && self.is_peer(state) && part(state) >= large, waits)
+        self.close_slow(|state| holds(state) && part(state) >= large, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2
                 && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
             || urgent && self.all.evict(crowds, rank).is_some()
@@ -222,5 +234,6 @@ pub(in crate::http) struct HasGuest(Arc<State>);
 impl Drop for HasGuest {
     fn drop(&mut self) {
         self.0.guests.fetch_sub(1, Ordering::Relaxed);
+        self.0.client.guests.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -25,6 +25,8 @@ pub(super) struct Client {
     pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
+    /// Instances that run for it.
+    pub(super) guests: AtomicUsize,
     /// Its connections in the lobby.
     pub(super) waiting: AtomicUsize,
     /// Its part of what connections may borrow.
@@ -34,9 +36,17 @@ pub(super) struct Client {
 }
 
 impl Client {
+    pub(super) fn open(&self) -> usize {
+        self.open.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn requests(&self) -> usize {
+        self.requests.load(Ordering::Relaxed)
+    }
+
     /// Whether its connections give way to the other's, whatever they are doing. The two do not change places by that.
     pub(super) fn outweighs(&self, other: &Client) -> bool {
-        is_far_more(self.open.load(Ordering::Relaxed), other.open.load(Ordering::Relaxed))
+        is_far_more(self.open(), other.open())
     }
 
     /// The same by their sockets. Streams take none, and a browser whose connection is cut sends its requests again.
@@ -54,13 +64,18 @@ impl Client {
         self.has_more_requests(other, FEW.min(requests / 4))
     }
 
-    /// Whether it has more requests than a few, and than half of so many, which are more than a few too.
+    /// Whether it has more instances than a few, and than half of so many, which are more than a few too.
     pub(super) fn has_most_of(&self, all: usize) -> bool {
-        all > FEW && self.requests.load(Ordering::Relaxed) > FEW.max(all / 2)
+        all > FEW && self.guests.load(Ordering::Relaxed) > FEW.max(all / 2)
+    }
+
+    /// Whether it has far more instances than the other, however many requests that one has that wait for one.
+    pub(super) fn has_far_more_guests(&self, other: &Client) -> bool {
+        self.guests.load(Ordering::Relaxed) >= 2 * other.guests.load(Ordering::Relaxed) + FEW / 2
     }
 
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {
-        self.requests.load(Ordering::Relaxed) > 2 * other.requests.load(Ordering::Relaxed) + margin
+        self.requests() > 2 * other.requests() + margin
     }
 
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
@@ -75,17 +90,17 @@ impl Client {
 
     /// Larger for one that has much more open.
     pub(super) fn size(&self) -> u32 {
-        size(self.open.load(Ordering::Relaxed))
+        size(self.open())
     }
 
     /// The same by its requests.
     pub(super) fn size_by_requests(&self) -> u32 {
-        size(self.requests.load(Ordering::Relaxed))
+        size(self.requests())
     }
 
     /// The same if those in the lobby were open too.
     pub(super) fn size_with_waiting(&self) -> u32 {
-        size(self.open.load(Ordering::Relaxed) + self.waiting.load(Ordering::Relaxed))
+        size(self.open() + self.waiting.load(Ordering::Relaxed))
     }
 }
 
@@ -122,6 +137,7 @@ impl Clients {
             open: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
+            guests: 0.into(),
             waiting: 0.into(),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),

@@ -12,7 +12,7 @@ mod state;
 use super::pinned::Spare;
 use crate::shares::Supply;
 pub(super) use asker::Asker;
-use client::{Client, Clients};
+use client::{Client, Clients, is_far_more};
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};
@@ -135,7 +135,7 @@ impl Connections {
         let mut closing =
             self.open().values().filter(|state| has(state) && state.closing.load(Ordering::Relaxed)).count();
         while closing < self.ahead
-            && (self.close_stale(|state| may(state) && !state.is_safe_from(client))
+            && (self.close_slow(client, Client::open, may, State::stale_since)
                 || self.evict_for(client, &has)
                 || self.close_stream(peer)
                 || self.close(peer, State::idle_since)
@@ -183,18 +183,30 @@ impl Connections {
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        if !self.close_stale(|_| true) && !self.close_stream(|_| true) {
+        if !self.close(|_| true, State::stale_since) && !self.close_stream(|_| true) {
             self.close(|_| true, State::idle_since);
         }
     }
 
-    /// Closes what has been idle for long.
-    fn close_stale(&self, may: impl Fn(&State) -> bool) -> bool {
-        let now = self.now();
-        self.close(
-            |state| may(state) && state.idle_since(now).saturating_add(SILENCE) <= now,
-            State::idle_since,
-        )
+    /// Closes what has been slow longest. But no request while the asker, or another client that is there, `has` far more than its own:
+    /// on a mobile link a download is silent for seconds, behind its siblings or in the system's buffer. Unless slow ones have a
+    /// quarter of the room, as only a crowd does.
+    fn close_slow(
+        &self,
+        asker: &Client,
+        has: fn(&Client) -> usize,
+        may: impl Fn(&State) -> bool,
+        since: impl Fn(&State, u64) -> u64,
+    ) -> bool {
+        let (now, mut most, mut all, mut slow) = (self.now(), has(asker), 0, 0);
+        for state in self.open().values().filter(|state| may(state)) {
+            most = most.max(has(&state.client));
+            all += 1;
+            slow += usize::from(since(state, now) != BUSY);
+        }
+        let is_spared =
+            |state: &State| 4 * slow <= all && state.has_request() && is_far_more(most, has(&state.client));
+        slow > 0 && self.close(|state| may(state) && !is_spared(state), &since)
     }
 
     /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
@@ -285,7 +297,7 @@ impl Connection {
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
         self.all.search(Search::new(Need::Stream, None, client.size()), || {
-            self.all.close_stale(|state| state.has_room && !state.is_safe_from(client))
+            self.all.close_slow(client, Client::open, |state| state.has_room, State::stale_since)
                 || self.all.evict_for(client, |state| state.has_room)
                 || self.all.close_stream(|state| state.has_room && !client.outweighs(&state.client))
         })

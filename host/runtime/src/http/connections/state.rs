@@ -107,11 +107,17 @@ impl State {
             && (self.carried.load(Ordering::Relaxed) == 0 || self.client.has_far_more_sockets(client))
     }
 
-    /// Whether it stays for a client however slow it is: it has a request of a far smaller one. On a mobile link a download is silent
-    /// for seconds, behind its siblings or in the system's buffer.
-    pub(super) fn is_safe_from(&self, client: &Client) -> bool {
-        client.outweighs(&self.client)
-            && (self.asked.load(Ordering::Relaxed) || self.carried.load(Ordering::Relaxed) > 0)
+    pub(super) fn waits_for_client(&self) -> bool {
+        self.waits.iter().any(|since| since.load(Ordering::Relaxed) != BUSY)
+    }
+
+    pub(super) fn has_request(&self) -> bool {
+        self.asked.load(Ordering::Relaxed) || self.carried.load(Ordering::Relaxed) > 0
+    }
+
+    /// Since when it has been idle, if that is long.
+    pub(super) fn stale_since(&self, now: u64) -> u64 {
+        Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= now).unwrap_or(BUSY)
     }
 
     pub(super) fn has_guest(&self) -> bool {

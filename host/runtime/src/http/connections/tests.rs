@@ -291,7 +291,7 @@ async fn room_that_a_stream_has_made_is_not_taken_by_the_next_that_comes() {
 }
 
 #[tokio::test]
-async fn a_slow_download_gives_way_to_its_like_but_not_to_a_far_larger_client() {
+async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
     let (all, grant, mut flood) = (Connections::new(100), grant(), Vec::new());
     let visitor = all.admit([127, 0, 0, 2].into()).await;
     let download = Arc::new(visitor.room_for_stream().unwrap()).begin();
@@ -306,8 +306,11 @@ async fn a_slow_download_gives_way_to_its_like_but_not_to_a_far_larger_client() 
     let large = flood[0].connection();
     assert!(!large.close_for_stream() && !large.asker().close_request(&grant, |_| true));
     assert!(tokio::time::timeout(RETRY, all.admit(HERE)).await.is_err());
+    let third = all.enter(all.clients.at([127, 0, 0, 3].into()), None, None);
+    assert!(third.close_for_stream() && third.asker().close_request(&grant, |_| true));
     assert!(!download.connection.state.closing.load(Ordering::Relaxed));
-    assert!(visitor.close_for_stream() && download.connection.state.closing.load(Ordering::Relaxed));
+    drop(flood);
+    assert!(third.close_for_stream() && download.connection.state.closing.load(Ordering::Relaxed));
 }
 
 #[tokio::test]
@@ -322,4 +325,37 @@ async fn a_client_with_far_more_files_gives_one_request_up() {
     files.push(files[0].clone());
     assert!(!asker.free_files(&grant).await && small.free_files(&grant).await);
     large.connection().closed().await;
+}
+
+#[tokio::test]
+async fn a_crowd_of_silent_small_clients_gives_way_to_a_proxy() {
+    let (all, grant, mut requests) = (Connections::new(100), grant(), Vec::new());
+    for host in (2..30).chain([1; 20]) {
+        let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+        assert!(request.claim(&grant, Duration::MAX).await);
+        let silence = request.connection().silence(Side::Request);
+        (host > 1).then(|| silence.begins(Duration::from_millis(SILENCE)));
+        requests.push((request, silence));
+    }
+    let proxy = requests.last().unwrap().0.connection();
+    assert!(proxy.close_for_stream() && proxy.asker().close_request(&grant, |_| true));
+}
+
+#[tokio::test]
+async fn uploads_of_a_client_with_far_more_instances_give_way_to_one_whose_requests_only_wait() {
+    let (all, grant, mut requests) = (Connections::new(100), grant(), Vec::new());
+    for host in [1; 4].into_iter().chain([2; 20]) {
+        requests.push(Arc::new(all.admit([127, 0, 0, host].into()).await).begin());
+        assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
+    }
+    let _guests: Vec<_> = requests[..4].iter().map(|it| it.connection().asker().has_guest()).collect();
+    let page = requests[4].connection().asker();
+    assert!(!page.displace_guest(&grant), "they compute");
+    let uploading = requests[0].connection().silence(Side::Request);
+    uploading.begins(Duration::ZERO);
+    let first = page.has_guest();
+    assert!(!page.displace_guest(&grant));
+    drop(first);
+    assert!(page.displace_guest(&grant));
+    requests[0].connection().closed().await;
 }
