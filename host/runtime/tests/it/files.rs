@@ -166,7 +166,7 @@ async fn files_need_no_place_among_the_instances() {
     let module = module(&engine, "files-places", folder.path());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let mut held = Client::connect(server.addr()).await;
-    held.begin("POST", "/hold").await;
+    held.request("GET", "/stall").await;
     held.head().await.unwrap();
     assert_eq!(get(server.addr(), "/bytes?1").await.status(), 503);
     assert_eq!(get(server.addr(), "/").await.status(), 200);

@@ -1,7 +1,7 @@
 //! Folders that a policy shows to a module, and the ways out of them.
 
 use crate::guests::Guest;
-use crate::node::{Node, OPEN, engine, engine_with, load_with};
+use crate::node::{Node, OPEN, engine, engine_with, load_with, soon};
 use crate::outbound::{does, lost, outside};
 use crate::server::{serve, serve_on};
 use numax_policy::{BUILT, Policy};
@@ -84,7 +84,11 @@ async fn streams_that_outlive_their_descriptors_count_as_open_files() {
     let policy = format!("{OPEN}{grants}");
     let module = load_with(&engine, Guest::Outside, "folders-open", &policy, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    assert_eq!(does(&server, "list /rw\nwrite /rw/a\nstreams file\nstreams file").await, "7");
+    // Each keeps its file open, and counts beside that.
+    assert_eq!(does(&server, "streams file").await, "4");
+    does(&server, "list /rw\nwrite /rw/a").await;
+    // Files are closed on another thread, and have their room until then.
+    soon("all room", async { while does(&server, "streams file").await != "4" {} }).await;
 }
 
 #[tokio::test]

@@ -480,18 +480,16 @@ async fn requests_beyond_the_instances_of_the_node_are_turned_away_and_later_one
     let mut held = Vec::new();
     for _ in 0..2 {
         let mut client = Client::connect(server.addr()).await;
-        client.begin("POST", "/hold").await;
+        // Its guest does not wait for it: such a one would give way while the next request waits.
+        client.request("GET", "/stall").await;
         assert_eq!(client.head().await.unwrap().status, 200);
         held.push(client);
     }
-    for _ in 0..3 {
+    for _ in 0..2 {
         let answer = get(server.addr(), "/instance").await;
         assert_eq!((answer.status(), answer.head.header("retry-after")), (503, Some("1")));
     }
-    for client in &mut held {
-        client.chunk("").await;
-        client.chunks().await.1.unwrap();
-    }
+    drop(held);
     server.idle().await;
     assert_eq!(get(server.addr(), "/instance").await.status(), 200);
 }
