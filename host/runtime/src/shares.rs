@@ -24,6 +24,9 @@ pub(crate) fn largest_share(total: u64) -> u64 {
 /// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
 pub(crate) const BUFFERS: u64 = 256 << 10;
 
+/// Instances leave one part in so many of their module's memory to the host.
+const PARTS_FOR_HOST: u64 = 32;
+
 /// For so many sockets and files that a client has, it leaves one to the module's other clients.
 const OPEN_FOR_SPARE: u64 = 8;
 
@@ -143,9 +146,24 @@ impl Shares {
         })
     }
 
-    /// Bytes of memory for an instance of a module.
-    pub(crate) fn take_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
+    /// Bytes of memory that the host holds for a module.
+    fn take_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
         self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
+    }
+
+    /// The same for an instance itself. It can wait for them, so it leaves some for the heads and answers of those that run, which cannot.
+    pub(crate) fn take_instance_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
+        let fits = || {
+            let has = grant.held().memory.load(Ordering::Relaxed);
+            self.memory.has_room(has, bytes.saturating_add(has / PARTS_FOR_HOST))
+        };
+        while bytes > 0 && !fits() {
+            if !self.let_one_go(grant) {
+                grant.exceeded(Quota::NodeMemory);
+                return false;
+            }
+        }
+        self.take_memory(grant, bytes)
     }
 
     /// Whether one more instance of a module could grow to twice what any has wanted, or to a quarter of what the module has, and

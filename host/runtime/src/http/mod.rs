@@ -15,6 +15,7 @@ mod heavy;
 mod hpack;
 mod http2;
 mod paced;
+mod patience;
 mod pinned;
 mod protocol;
 mod received;

@@ -43,7 +43,10 @@ const PER_ROUND: usize = 4;
 /// New streams that take as much of a round as a portion: each is decoded and admitted, and may be cancelled at once.
 const STREAMS_PER_PLACE: usize = 8;
 
-/// Rounds that one connection pays for those at most.
+/// Rounds that a step of a handshake costs a client which makes several at once: a signature takes as long as many portions.
+const HANDSHAKE: usize = 16;
+
+/// Rounds that one connection pays for streams and handshakes at most.
 const MOST_OWED: usize = 64;
 
 /// One client's places in the rounds of one worker.
@@ -96,6 +99,13 @@ impl Rounds {
     /// So many streams have come at once, for which its connections wait longer.
     pub(super) fn count_streams(&self, streams: usize) {
         self.owed.fetch_add(streams / STREAMS_PER_PLACE, Relaxed);
+    }
+
+    /// One of its connections goes on with its handshake, for which those behind it wait longer.
+    fn count_handshake(&self) {
+        if self.portions.available_permits() < PER_ROUND {
+            self.owed.fetch_add(HANDSHAKE, Relaxed);
+        }
     }
 
     /// Each of them holds these rounds.
@@ -161,6 +171,9 @@ impl Pace {
             let is_due = || self.wants.load(Relaxed) || self.has_written_enough();
             poll_fn(|_| if is_due() { Poll::Ready(()) } else { Poll::Pending }).await;
             rounds.next_for_connection().await;
+            if !self.greeted.load(Relaxed) {
+                rounds.count_handshake();
+            }
             if self.wants.swap(false, Relaxed) {
                 self.left.store(PORTION, Relaxed);
             }
@@ -315,6 +328,33 @@ mod tests {
             streams.load(Relaxed)
         });
         assert!(another.await.unwrap() < 100 * 100);
+    }
+
+    #[tokio::test]
+    async fn a_client_with_many_handshakes_makes_fewer_than_there_are_rounds() {
+        let (rounds, steps) = (Arc::new(Rounds::default()), Arc::new(AtomicUsize::new(0)));
+        for (rounds, steps) in vec![(rounds.clone(), steps.clone()); 1000] {
+            tokio::spawn(async move {
+                let pace = Pace { wants: true.into(), ..Pace::default() };
+                let has_portion = |_: &mut Context<'_>| match pace.wants.load(Relaxed) {
+                    true => Poll::Pending,
+                    false => Poll::Ready(steps.fetch_add(1, Relaxed)),
+                };
+                tokio::select! {
+                    biased;
+                    _ = poll_fn(has_portion) => {}
+                    never = pace.fetch(&rounds) => match never {},
+                }
+            });
+        }
+        let another = tokio::spawn(async move {
+            for _ in 0..200 {
+                tokio::task::yield_now().await;
+            }
+            steps.load(Relaxed)
+        });
+        let steps = another.await.unwrap();
+        assert!((1..100).contains(&steps), "{steps}");
     }
 
     #[tokio::test]

@@ -1,6 +1,7 @@
 //! A module as one worker thread serves it: it makes instances, and keeps those that may serve again.
 
 use super::connections::{Asker, RETRY};
+use super::patience::Patience;
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
@@ -28,9 +29,6 @@ const RELIEF: usize = 8;
 
 /// How often a request waits for what others have ended, if it finds nobody to give way itself.
 const RETRIES: usize = 3;
-
-/// How many times [`RETRY`] a request that got no instance waits before each next try: together longer than a slow client may keep one.
-const PAUSES: [u32; 12] = [1, 1, 2, 2, 4, 4, 8, 8, 16, 16, 32, 32];
 
 /// Instances whose memory a client with many requests leaves free.
 const SPARE: u64 = 16;
@@ -112,7 +110,9 @@ impl Site {
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
         meter.serve(asker.as_ref().map(Asker::client).unwrap_or_default());
+        idle.slot.store.data_mut().memory.caller = asker.as_ref().map(|it| Box::new(Patience::of(it)) as _);
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
+        idle.slot.store.data_mut().memory.caller = None;
         let ended = call.map_err(|e| match classify(e, &self.module) {
             // Most guests have no better answer to a failing datastore than to stop.
             RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
@@ -142,17 +142,19 @@ impl Site {
 
     /// An instance for a request. A client with no more requests than a page makes waits for one.
     async fn instance(&self, reuses: bool, asker: Option<&Asker>) -> Result<Idle, RunError> {
-        let (grant, mut pauses) = (self.module.grant(), PAUSES.into_iter());
+        let mut patience = None;
         loop {
             if let Some(idle) = reuses.then(|| self.waiting()).flatten() {
                 return Ok(idle);
             }
             let room = self.room(asker).await;
-            let waits = |asker: &&Asker| matches!(room, Err(RunError::Busy(_))) && asker.is_like_a_browser();
-            let Some((asker, pause)) = asker.filter(waits).zip(pauses.next()) else { return room };
-            match asker.displace_guest(grant) {
-                true => grant.held().heirs.wait(RETRY).await,
-                false => tokio::time::sleep(pause * RETRY).await,
+            let (Err(RunError::Busy(_)), Some(asker)) = (&room, asker) else { return room };
+            if !patience
+                .get_or_insert_with(|| Patience::of(asker))
+                .wait_for_instance(self.module.grant())
+                .await
+            {
+                return room;
             }
         }
     }
@@ -191,7 +193,7 @@ impl Site {
             retries = less;
             tokio::time::sleep(RETRY).await;
         }
-        // A guest that has begun cannot wait for memory. A client with many requests leaves it to those of others.
+        // Few guests that have begun can wait for memory. A client with many requests leaves it to those of others.
         let spare = if asker.is_some_and(|asker| asker.has_many_requests(grant)) { SPARE } else { 0 };
         while let Some(asker) = asker.filter(|_| !shares.has_headroom_beside(grant, 0, spare)) {
             match asker.make_room(grant, true).await {

@@ -6,13 +6,21 @@ use crate::grant::{ModuleGrant, Quota};
 use crate::shares::{Lent, Place, Shares, TABLES};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use wasmtime::ResourceLimiter;
+use wasmtime::ResourceLimiterAsync;
 
 /// Memory of an instance whose policy sets none. Python's interpreter with a few packages fits in it.
 pub(crate) const DEFAULT_MEMORY: u64 = 256 << 20;
 
 /// Entries of one table. The largest known guest has 7,836.
 const MAX_TABLE: usize = 20_000;
+
+/// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
+/// it cannot be run again.
+#[async_trait::async_trait]
+pub(crate) trait WaitsForMemory: Send + Sync {
+    /// Returns when it is worth trying again; false if it is not.
+    async fn wait(&mut self, grant: &Arc<ModuleGrant>) -> bool;
+}
 
 /// Counts what the instance has, and ends it when it wants more than it may have.
 pub(crate) struct MemoryLimit {
@@ -24,6 +32,7 @@ pub(crate) struct MemoryLimit {
     places: Vec<Place>,
     pub(crate) shares: Arc<Shares>,
     grant: Arc<ModuleGrant>,
+    pub(crate) caller: Option<Box<dyn WaitsForMemory>>,
 }
 
 impl MemoryLimit {
@@ -31,7 +40,16 @@ impl MemoryLimit {
     pub(crate) fn new(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> MemoryLimit {
         let quota = grant.policy().quotas().memory_max_mb;
         let limit = quota.map_or(DEFAULT_MEMORY, |mib| mib.saturating_mul(1 << 20));
-        MemoryLimit { limit, used: 0, memories: 0, tables: 0, places: Vec::new(), shares, grant }
+        MemoryLimit {
+            limit,
+            used: 0,
+            memories: 0,
+            tables: 0,
+            places: Vec::new(),
+            shares,
+            grant,
+            caller: None,
+        }
     }
 
     /// The engine's pool has one memory and a few tables for each place. An instance with more takes more places, or a module
@@ -54,11 +72,22 @@ impl MemoryLimit {
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
         self.grant.held().largest.fetch_max(total, Ordering::Relaxed);
-        if !self.shares.take_memory(&self.grant, more) {
+        if !self.shares.take_instance_memory(&self.grant, more) {
             return Err(self.shares.used_up());
         }
         self.used = total;
         Ok(())
+    }
+
+    /// The same, as soon as the module has them or the caller gives up.
+    async fn grow_when_free(&mut self, bytes: usize) -> Result<(), RunError> {
+        loop {
+            let grown = self.grow(bytes);
+            let (Err(RunError::Busy(_)), Some(caller)) = (&grown, &mut self.caller) else { return grown };
+            if !caller.wait(&self.grant).await {
+                return grown;
+            }
+        }
     }
 
     /// Takes memory for what the host holds on the instance's behalf.
@@ -74,8 +103,9 @@ impl Drop for MemoryLimit {
     }
 }
 
-impl ResourceLimiter for MemoryLimit {
-    fn memory_growing(
+#[async_trait::async_trait]
+impl ResourceLimiterAsync for MemoryLimit {
+    async fn memory_growing(
         &mut self,
         current: usize,
         desired: usize,
@@ -87,11 +117,11 @@ impl ResourceLimiter for MemoryLimit {
         }
         self.memories += u32::from(current == 0);
         self.take_places()?;
-        self.grow(desired.saturating_sub(current))?;
+        self.grow_when_free(desired.saturating_sub(current)).await?;
         Ok(true)
     }
 
-    fn table_growing(
+    async fn table_growing(
         &mut self,
         current: usize,
         desired: usize,
@@ -118,29 +148,36 @@ mod tests {
         MemoryLimit::new(Arc::new(Shares::new(10, node, 0)), Arc::new(grant))
     }
 
-    #[test]
-    fn memories_and_tables_count_together() {
+    #[tokio::test]
+    async fn memories_and_tables_count_together() {
         let mut limit = limit("memory_max_mb = 1", 1 << 30);
-        assert!(limit.memory_growing(0, 600 << 10, None).unwrap());
-        let e = limit.memory_growing(0, 600 << 10, None).unwrap_err();
+        assert!(limit.memory_growing(0, 600 << 10, None).await.unwrap());
+        let e = limit.memory_growing(0, 600 << 10, None).await.unwrap_err();
         assert!(e.to_string().contains("memory_max_mb"), "{e}");
-        assert!(limit.memory_growing(600 << 10, 1 << 20, None).unwrap());
-        limit.table_growing(0, 1, None).unwrap_err();
+        assert!(limit.memory_growing(600 << 10, 1 << 20, None).await.unwrap());
+        limit.table_growing(0, 1, None).await.unwrap_err();
     }
 
-    #[test]
-    fn a_module_s_own_maximum_is_a_plain_no() {
-        assert!(!limit("", 1 << 30).memory_growing(0, 2 << 16, Some(1 << 16)).unwrap());
+    #[tokio::test]
+    async fn a_module_s_own_maximum_is_a_plain_no() {
+        assert!(!limit("", 1 << 30).memory_growing(0, 2 << 16, Some(1 << 16)).await.unwrap());
     }
 
-    #[test]
-    fn instances_share_the_memory_of_the_node() {
+    #[tokio::test]
+    async fn instances_share_the_memory_of_the_node() {
         let mut first = limit("", 10 << 20);
-        assert!(first.memory_growing(0, 6 << 20, None).unwrap());
+        assert!(first.memory_growing(0, 6 << 20, None).await.unwrap());
         let mut second = MemoryLimit::new(first.shares.clone(), first.grant.clone());
-        let e = second.memory_growing(0, 6 << 20, None).unwrap_err();
+        let e = second.memory_growing(0, 6 << 20, None).await.unwrap_err();
         assert!(e.to_string().contains("10 MiB"), "{e}");
         drop(first);
-        assert!(second.memory_growing(0, 6 << 20, None).unwrap());
+        assert!(second.memory_growing(0, 6 << 20, None).await.unwrap());
+    }
+
+    #[test]
+    fn instances_that_take_all_they_can_leave_room_for_an_answer() {
+        let mut limit = limit("", 64 << 20);
+        while limit.grow(1 << 16).is_ok() {}
+        assert!(limit.lend(1 << 20).is_ok());
     }
 }

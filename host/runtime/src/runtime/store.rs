@@ -65,7 +65,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         deterministic,
     };
     let mut store = Store::new(engine.wasmtime(), data);
-    store.limiter(|data| &mut data.memory);
+    store.limiter_async(|data| &mut data.memory);
     // With room for resources of the guest's own, so that the host's table is full first and says why.
     store.set_max_component_handles(2 * MAX_HANDLES);
     store.set_hostcall_fuel(HOSTCALL_BYTES);

@@ -229,7 +229,13 @@ async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
         // Nobody is cut off for it while there is room.
         other.request("GET", "/instance").await;
         assert_eq!(other.answer().await.unwrap().status(), 200);
-        assert_eq!(server.runtime.instances(), greedy.len());
+        // Its guest may end after its answer.
+        soon("all instances to be the greedy client's", async {
+            while server.runtime.instances() != greedy.len() {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        })
+        .await;
         for _ in 0..share {
             let mut client = Client::connect(server.addr()).await;
             client.request("GET", route).await;
@@ -335,7 +341,25 @@ async fn event_streams_leave_memory_for_a_request_that_grows() {
         client.begin("POST", "/keep?16").await;
         statuses.push(client.head().await.unwrap().status);
     }
-    assert_eq!(statuses, [503, 200], "the first shows how much it takes");
+    assert_eq!(statuses, [200, 200], "they give way to the first, and leave room for the second");
+}
+
+#[tokio::test]
+async fn a_guest_that_has_begun_waits_for_the_memory_of_one_who_has_far_more() {
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 256 << 20);
+    let module = load_with(&engine, Guest::Web, "limits-begun", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let mut uploads = Vec::new();
+    for _ in 0..12 {
+        let mut client = Client::connect(server.addr()).await;
+        client.begin("POST", "/keep?8").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        uploads.push(client);
+    }
+    let mut other = Client::connect_as_another(server.addr()).await;
+    other.request("GET", "/grow?60").await;
+    assert_eq!(other.head().await.unwrap().status, 200);
 }
 
 #[tokio::test]

@@ -14,6 +14,9 @@ use std::time::Instant;
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
 
+/// Instances of one client that are more than the parts of a page take, which end as fast as they begin.
+const MANY_GUESTS: usize = 56;
+
 /// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
 fn burst(grant: &ModuleGrant) -> usize {
     places(grant) / 4
@@ -41,14 +44,17 @@ impl Asker {
         self.client.id
     }
 
-    /// Whether it has far more requests than a browser makes, or enough for most of a module's instances: a few dozen interpreters
-    /// fill a small machine.
+    /// Whether it has more requests than a page makes, many instances, or most of a module's: a few dozen interpreters fill a small
+    /// machine.
     pub(in crate::http) fn has_many_requests(&self, grant: &ModuleGrant) -> bool {
-        !self.is_like_a_browser() || self.client.has_most_of(places(grant))
+        !self.is_like_a_page()
+            || self.client.guests() >= MANY_GUESTS
+            || self.client.has_most_of(places(grant))
     }
 
-    pub(in crate::http) fn is_like_a_browser(&self) -> bool {
-        self.client.size_by_requests() <= 2
+    /// Whether it has hardly more requests than one connection of HTTP/2 carries.
+    pub(in crate::http) fn is_like_a_page(&self) -> bool {
+        self.client.size_by_requests() <= 3
     }
 
     /// Its request has an instance for as long as the answer is held.
@@ -65,7 +71,13 @@ impl Asker {
         self.search(Need::Instance { memory }, grant, || {
             let leftovers = memory
                 && self.close_slow(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
-            self.close_request(grant, State::has_guest) || leftovers
+            // A page whose many parts wait for instances does not lose its few to those who have the rest.
+            let (now, places) = (self.all.now(), places(grant));
+            let may = |state: &State| {
+                state.has_guest()
+                    && (state.is_lasting(now) || state.client.fills_places(&self.client, places))
+            };
+            self.close_request(grant, may) || leftovers
         })
     }
 
@@ -75,7 +87,8 @@ impl Asker {
         let may = |state: &State| {
             state.has_guest() && state.waits_for_client() && state.client.has_far_more_guests(&self.client)
         };
-        self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some()
+        let search = Search::new(Need::Displacement, Some(grant), (self.client.guests() + 1).ilog2());
+        self.all.search(search, || self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some())
     }
 
     /// [`Connections::close_slow`] among the requests of modules.
@@ -114,7 +127,7 @@ impl Asker {
     /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger
     /// client, else any of a client that has a large part of the module, else the oldest endless answer, else any of a far larger
     /// client, else a stalled stream, else an upload if most of them are. False if there is none.
-    pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: fn(&State) -> bool) -> bool {
+    pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: impl Fn(&State) -> bool) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
         let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
         let requests =

@@ -44,6 +44,10 @@ impl Client {
         self.requests.load(Ordering::Relaxed)
     }
 
+    pub(super) fn guests(&self) -> usize {
+        self.guests.load(Ordering::Relaxed)
+    }
+
     /// Whether its connections give way to the other's, whatever they are doing. The two do not change places by that.
     pub(super) fn outweighs(&self, other: &Client) -> bool {
         is_far_more(self.open(), other.open())
@@ -64,14 +68,19 @@ impl Client {
         self.has_more_requests(other, FEW.min(requests / 4))
     }
 
+    /// The same by their instances, in a module that is full with so many.
+    pub(super) fn fills_places(&self, other: &Client, places: usize) -> bool {
+        self.guests() > 2 * other.guests() + FEW.min(places / 4)
+    }
+
     /// Whether it has more instances than a few, and than half of so many, which are more than a few too.
     pub(super) fn has_most_of(&self, all: usize) -> bool {
-        all > FEW && self.guests.load(Ordering::Relaxed) > FEW.max(all / 2)
+        all > FEW && self.guests() > FEW.max(all / 2)
     }
 
     /// Whether it has far more instances than the other, however many requests that one has that wait for one.
     pub(super) fn has_far_more_guests(&self, other: &Client) -> bool {
-        self.guests.load(Ordering::Relaxed) >= 2 * other.guests.load(Ordering::Relaxed) + FEW / 2
+        self.guests() >= 2 * other.guests() + FEW / 2
     }
 
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {

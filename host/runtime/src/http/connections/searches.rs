@@ -22,6 +22,7 @@ pub(super) enum Need {
     Stream,
     Connection,
     Files,
+    Displacement,
     Instance { memory: bool },
     Relief { urgent: bool },
 }

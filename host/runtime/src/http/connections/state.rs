@@ -111,6 +111,12 @@ impl State {
         self.waits.iter().any(|since| since.load(Ordering::Relaxed) != BUSY)
     }
 
+    /// Whether its request will not end by itself in a moment.
+    pub(super) fn is_lasting(&self, now: u64) -> bool {
+        self.uploads()
+            || self.idle_since(now).min(self.stalled_since(now)).min(self.endless_since(now)) != BUSY
+    }
+
     pub(super) fn has_request(&self) -> bool {
         self.asked.load(Ordering::Relaxed) || self.carried.load(Ordering::Relaxed) > 0
     }
