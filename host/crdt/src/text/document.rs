@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Clocks, EditError, Item, ItemId, State, order::Order, placed::Placed, ranges::Ranges};
+use super::{
+    Clocks, EditError, Item, ItemId, State, client_ids, order::Order, placed::Placed, ranges::Ranges,
+};
 use crate::limits::MAX_TEXT_CLOCK;
 
 /// One edit that is not placed yet.
@@ -17,6 +19,8 @@ enum Edit {
 /// A text in memory, to read and edit.
 pub struct Document {
     placed: Placed,
+    /// The writer's own client id, and the one that it [writes under](Self::choose_client) now.
+    own: u64,
     client: u64,
     /// What is here, but for the edits.
     clocks: Clocks,
@@ -36,10 +40,11 @@ pub struct Document {
 }
 
 impl Document {
-    /// An empty text, to be edited as `client`.
+    /// An empty text, to be edited as `client`, or under an id that follows from it while lies hide what `client` wrote.
     pub fn new(client: u64) -> Self {
         Self {
             placed: Placed::default(),
+            own: client,
             client,
             clocks: Clocks::new(),
             waiting: State::default(),
@@ -213,6 +218,23 @@ impl Document {
             self.placed.add(new);
             self.advance(ready.clocks, pairs);
         }
+        self.choose_client();
+    }
+
+    /// Goes on under the first of the writer's ids that nothing waiting names.
+    ///
+    /// Claims that name each other as neighbours make all that builds on them wait, also what was written here, and a peer
+    /// may have been told anything in this writer's name. The next clock of such an id is taken, and a later one would wait
+    /// too. Of any other id all is placed, so it can be taken up again at any time, and nothing need be remembered.
+    fn choose_client(&mut self) {
+        let taken = self.waiting.clients();
+        self.client = client_ids(self.own).find(|client| !taken.contains(client)).unwrap_or(self.own);
+        self.end = self.clock(self.client);
+    }
+
+    /// How many of a client's units are placed.
+    fn clock(&self, client: u64) -> u32 {
+        self.clocks.get(&client).copied().unwrap_or(0)
     }
 
     /// Merges an update of others, as something written here; says whether it brought anything new.
@@ -221,7 +243,10 @@ impl Document {
     /// See [`EditError`].
     pub fn apply_update(&mut self, update: State) -> Result<bool, EditError> {
         self.flush();
-        if update.end(self.client) > self.end {
+        if self.waiting.contradicts(&update) {
+            return Err(EditError::Contested);
+        }
+        if [self.own, self.client].into_iter().any(|client| update.end(client) > self.clock(client)) {
             return Err(EditError::Forged);
         }
         let ready = update.ready(&self.clocks);
@@ -242,7 +267,6 @@ impl Document {
 
     /// Takes note that what is placed has changed and reaches to `clocks`; `pairs`: it got characters of two units.
     fn advance(&mut self, clocks: Clocks, pairs: bool) {
-        self.end = clocks.get(&self.client).copied().unwrap_or(0);
         self.clocks = clocks;
         self.size = self.placed.order.size();
         self.pairs |= pairs;
@@ -254,7 +278,7 @@ impl Document {
         if self.edits.is_empty() {
             return;
         }
-        let from = self.clocks.get(&self.client).copied().unwrap_or(0);
+        let from = self.clock(self.client);
         let new = place(&mut self.placed.order, std::mem::take(&mut self.edits), self.client, from);
         self.placed.keep(new.clone());
         if self.end > 0 {

@@ -28,6 +28,9 @@ pub enum EditError {
     /// An update of others has units in this node's name which it never wrote.
     #[error("the update holds edits in this node's name that it did not make")]
     Forged,
+    /// An update of others tells something else of units that are stored and not shown; merged, it might not be shown either.
+    #[error("the text holds other edits under the ids of this update; open it anew in the editor")]
+    Contested,
     /// An update of others has an item between units that cannot have stood side by side.
     #[error("the update inserts between units that never were neighbours; no Yjs editor writes that")]
     NoNeighbours,

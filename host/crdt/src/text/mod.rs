@@ -53,7 +53,18 @@ pub type Clocks = BTreeMap<u64, u32>;
 pub fn client_id(origin: &Origin) -> u64 {
     let mut bytes = Vec::with_capacity(40);
     codec::put_origin(&mut bytes, origin);
-    let hash: [u8; 32] = Sha256::digest(&bytes).into();
+    hashed_client(&bytes)
+}
+
+/// The client ids that one writer may use: its own, and then as many others as are needed, which follow from that alone
+/// and are as unlikely to be somebody else's.
+fn client_ids(own: u64) -> impl Iterator<Item = u64> {
+    let spare = move |n: u64| hashed_client([own, n].map(u64::to_be_bytes).as_flattened());
+    std::iter::once(own).chain((1..).map(spare))
+}
+
+fn hashed_client(bytes: &[u8]) -> u64 {
+    let hash: [u8; 32] = Sha256::digest(bytes).into();
     let first = hash.first_chunk::<8>().copied().unwrap_or_default();
     u64::from_be_bytes(first) >> 11
 }

@@ -78,6 +78,12 @@ impl State {
         self.items.get(&client).and_then(|items| items.last()).map_or(0, Item::end)
     }
 
+    /// The clients that it names: as writers, as neighbours or in deletions.
+    pub(super) fn clients(&self) -> BTreeSet<u64> {
+        let neighbours = self.items.values().flatten().flat_map(|item| [item.origin, item.right]).flatten();
+        self.items.keys().chain(self.deletes.keys()).copied().chain(neighbours.map(|id| id.client)).collect()
+    }
+
     /// Whether some characters take two units.
     pub fn has_pairs(&self) -> bool {
         let units = self.items.values().flatten().filter_map(|item| item.units.as_ref()).flatten();

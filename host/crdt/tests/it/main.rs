@@ -10,4 +10,5 @@ mod lists;
 mod rows;
 mod text;
 mod text_cost;
+mod text_lies;
 mod text_order;
