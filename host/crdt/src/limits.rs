@@ -52,8 +52,8 @@ pub const MAX_TEXT_UPDATE: usize = 1 << 20;
 
 /// Bytes that a text takes in storage, with what is needed to merge (deleted units leave a trace) and updates that are
 /// not folded in yet. Beyond it, local insertions are refused; merging is not, or replicas would part. An editor holds
-/// a text in memory at some twenty times its stored bytes. The history of a whole scientific paper, 260,000 key
-/// strokes, takes 160 KiB.
+/// a text in memory at [many times](crate::text::Document::memory) its stored bytes. The history of a whole scientific paper,
+/// 260,000 key strokes, takes 160 KiB.
 pub const MAX_TEXT: usize = 2 << 20;
 
 /// UTF-16 units that one client may insert into one text in its life: what fits the signed 32-bit numbers that Yjs

@@ -7,8 +7,15 @@ use std::collections::BTreeMap;
 
 use super::{
     Clocks, EditError, Item, ItemId, State, client_ids, order::Order, placed::Placed, ranges::Ranges,
+    state::ENTRY,
 };
 use crate::limits::MAX_TEXT_CLOCK;
+
+/// Bytes that an edit may take once it is placed: an item there and one in what is written, the rest of one that it cuts, and
+/// their runs, in vectors with room to spare.
+const EDIT: usize = 512;
+/// The same for each unit that it inserts: two bytes, there and in what is written.
+const UNIT: usize = 4;
 
 /// One edit that is not placed yet.
 enum Edit {
@@ -37,6 +44,8 @@ pub struct Document {
     pairs: bool,
     /// The text in units, edits included, while characters of two units make it necessary to look.
     units: Option<Vec<u16>>,
+    /// Bytes of memory but for `edits` and `units`, as last [weighed](Self::weigh).
+    weight: usize,
 }
 
 impl Document {
@@ -54,12 +63,27 @@ impl Document {
             written: State::default(),
             pairs: false,
             units: None,
+            weight: 0,
         }
     }
 
     /// Units of the text.
     pub fn size(&self) -> u32 {
         self.size
+    }
+
+    /// About how many bytes of memory it keeps, with edits as they will be once placed. Cheap enough to ask after each edit.
+    /// Loading and merging take more while they last.
+    pub fn memory(&self) -> usize {
+        let inserted = (self.end - self.clock(self.client)) as usize;
+        let units = self.units.as_ref().map_or(0, Vec::capacity);
+        self.weight + EDIT * self.edits.len() + UNIT * inserted + 2 * units
+    }
+
+    /// Takes note of what a change has made of its memory.
+    fn weigh(&mut self) {
+        self.weight =
+            self.placed.memory() + self.waiting.memory() + self.written.memory() + ENTRY * self.clocks.len();
     }
 
     /// Inserts before the unit `index`.
@@ -188,7 +212,9 @@ impl Document {
     /// What was written here since it was last taken.
     pub fn take_written(&mut self) -> State {
         self.flush();
-        std::mem::take(&mut self.written)
+        let written = std::mem::take(&mut self.written);
+        self.weigh();
+        written
     }
 
     /// What was written here since it was last taken.
@@ -219,6 +245,7 @@ impl Document {
             self.advance(ready.clocks, pairs);
         }
         self.choose_client();
+        self.weigh();
     }
 
     /// Goes on under the first of the writer's ids that nothing waiting names.
@@ -262,6 +289,7 @@ impl Document {
         self.written.merge(new);
         // It may have brought what something waits for.
         self.load(State::default());
+        self.weigh();
         Ok(true)
     }
 
@@ -285,6 +313,7 @@ impl Document {
             self.clocks.insert(self.client, self.end);
         }
         self.written.merge(new);
+        self.weigh();
     }
 }
 
@@ -295,8 +324,9 @@ fn place(order: &mut Order, edits: Vec<Edit>, client: u64, mut clock: u32) -> St
         match edit {
             Edit::Insert { at, text, units: len } => {
                 let (origin, right) = order.insert(at, ItemId { client, clock }, len);
-                let units = Some(text.encode_utf16().collect());
-                items.push(Item { clock, len, origin, right, units });
+                let mut units = Vec::with_capacity(len as usize);
+                units.extend(text.encode_utf16());
+                items.push(Item { clock, len, origin, right, units: Some(units) });
                 clock += len;
             }
             Edit::Remove { at, len } => {

@@ -92,6 +92,11 @@ impl Order {
         self.chunks.iter().map(|chunk| chunk.seen).sum()
     }
 
+    /// Bytes of memory.
+    pub(super) fn memory(&self) -> usize {
+        self.chunks.iter().map(|chunk| size_of::<Chunk>() + chunk.runs.capacity() * size_of::<Run>()).sum()
+    }
+
     /// Puts a run right behind a unit, if it `fits` before the one that stands there; says whether it did.
     pub(super) fn insert_behind(
         &mut self,

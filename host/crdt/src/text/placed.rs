@@ -22,6 +22,8 @@ pub(super) struct Placed {
     /// The state is the union of these two.
     settled: State,
     recent: State,
+    /// The memory of `settled`, so that a key stroke makes no pass over it.
+    settled_memory: usize,
     /// Who edits it must [`keep`](Self::keep) what that comes to.
     pub(super) order: Order,
 }
@@ -29,8 +31,16 @@ pub(super) struct Placed {
 impl Placed {
     /// All items and deletions.
     pub(super) fn state(&mut self) -> &State {
-        self.settled.merge(std::mem::take(&mut self.recent));
+        if !self.recent.is_empty() {
+            self.settled.merge(std::mem::take(&mut self.recent));
+            self.settled_memory = self.settled.memory();
+        }
         &self.settled
+    }
+
+    /// About how many bytes of memory it takes.
+    pub(super) fn memory(&self) -> usize {
+        self.settled_memory + self.recent.memory() + self.order.memory()
     }
 
     /// The text. A half of a surrogate pair reads as U+FFFD once anything, deleted or not, parts it from its own other half:
@@ -97,7 +107,7 @@ impl Placed {
                 return Err(EditError::NoNeighbours);
             }
         }
-        (self.settled, self.order) = (all, tree.order);
+        (self.settled_memory, self.settled, self.order) = (all.memory(), all, tree.order);
         Ok(())
     }
 
@@ -147,5 +157,34 @@ impl Placed {
             ranges.iter().for_each(|(from, to)| self.order.delete(client, from, to));
         }
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One unit: its client and clock, and the unit that it was typed behind at the end of the text.
+    fn stroke((client, clock): (u64, u32), origin: Option<(u64, u32)>) -> State {
+        let origin = origin.map(|(client, clock)| ItemId { client, clock });
+        let item = Item { clock, len: 1, origin, right: None, units: Some(vec![120]) };
+        State::collect([(client, vec![item])].into(), Default::default())
+    }
+
+    /// Whether a stroke is placed without the tree; if so, it stands where the tree puts it.
+    fn is_followed(before: [State; 2], new: State) -> bool {
+        let mut placed = Placed::default();
+        before.into_iter().for_each(|state| placed.add(state));
+        let followed = placed.follow(&new);
+        placed.keep(new);
+        assert!(!followed || Tree::of(placed.state()).order.runs().eq(placed.order.runs()));
+        followed
+    }
+
+    #[test]
+    fn typing_goes_on_without_the_tree_until_another_has_typed_behind_the_same_unit() {
+        let (first, next) = (|| stroke((2, 0), None), || stroke((2, 1), Some((2, 0))));
+        assert!(is_followed([first(), stroke((3, 0), None)], next()));
+        assert!(!is_followed([first(), stroke((1, 0), Some((2, 0)))], next()));
     }
 }

@@ -19,6 +19,11 @@ impl Ranges {
         self.0.len()
     }
 
+    /// Bytes of memory.
+    pub(crate) fn memory(&self) -> usize {
+        self.0.capacity() * size_of::<(u32, u32)>()
+    }
+
     /// Builds the set from ranges in any order.
     pub(crate) fn collect(mut ranges: Vec<(u32, u32)>) -> Self {
         ranges.retain(|(start, end)| start < end);

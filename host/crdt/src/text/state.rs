@@ -7,6 +7,11 @@ use super::{
     ranges::{self, Deletes},
 };
 
+/// Bytes that an entry takes in a map by client, whose nodes may be half empty.
+pub(super) const ENTRY: usize = 64;
+/// Bytes that an allocator may add to a short text.
+const ROUNDING: usize = 16;
+
 /// What is known of a text: items by client, and deletions. Always in normal form: a client's items are sorted, do
 /// not overlap, and neighbours that can be one are one; so equal sets have equal values and equal encodings.
 ///
@@ -111,6 +116,14 @@ impl State {
     pub fn pieces(&self) -> usize {
         self.items.values().map(Vec::len).sum::<usize>()
             + self.deletes.values().map(ranges::Ranges::len).sum::<usize>()
+    }
+
+    /// About how many bytes of memory it takes. A pass over its items.
+    pub(super) fn memory(&self) -> usize {
+        let units = self.items.values().flatten().flat_map(|item| &item.units);
+        units.map(|units| ROUNDING + 2 * units.capacity()).sum::<usize>()
+            + self.items.values().map(|items| ENTRY + items.capacity() * size_of::<Item>()).sum::<usize>()
+            + self.deletes.values().map(|ranges| ENTRY + ranges.memory()).sum::<usize>()
     }
 
     /// A client's items that have units with clocks in `[from, to)`.

@@ -11,4 +11,5 @@ mod rows;
 mod text;
 mod text_cost;
 mod text_lies;
+mod text_memory;
 mod text_order;

@@ -27,9 +27,8 @@ const SHRINKS: u32 = 12;
 
 /// Texts that one turn may hold.
 const MAX_HELD: usize = 1_000;
-/// Bytes of memory that an empty document takes, and how many times its bytes in storage another takes beside them.
+/// Bytes of memory that an empty document takes.
 const EMPTY: u64 = 4 << 10;
-const UNFOLDED: u64 = 20;
 
 /// A text that the turn holds.
 #[derive(Debug)]
@@ -145,9 +144,13 @@ impl Draft {
         !self.texts.is_empty()
     }
 
-    /// About how many bytes of memory those take.
+    /// About how many bytes of memory those take, with what the turn has added.
     pub fn texts_memory(&self) -> u64 {
-        self.texts.values().flat_map(|held| &held.open).map(|open| EMPTY + UNFOLDED * open.stored).sum()
+        self.texts
+            .values()
+            .flat_map(|held| &held.open)
+            .map(|open| EMPTY + open.document.memory() as u64)
+            .sum()
     }
 
     /// Takes a text that was waited for.

@@ -64,8 +64,9 @@ impl Cost {
         Self { replaces: bytes.min(CROWDED_ROW), ..self }
     }
 
-    /// The same for a text, all of which the commit may fold. The largest can still be edited.
-    pub(super) fn folding(self, bytes: usize) -> Self {
+    /// The same for a text, all of which the commit may fold, these edits included. The largest can still be edited.
+    pub(super) fn folding(self, stored: usize) -> Self {
+        let bytes = stored.saturating_add(self.bytes);
         let replaces = bytes.saturating_mul(REPLACED_PER_TEXT_BYTE).min(MAX_REPLACED / 2);
         Self { replaces, folds: replaces - replaces / REPLACED_PER_TEXT_BYTE, ..self }
     }

@@ -8,10 +8,10 @@ use std::{
 use numax_crdt::{Key, Origin, family::text::Version, text::Document};
 use tokio::sync::oneshot;
 
-/// Documents that are kept in memory while nobody edits them, and the bytes that they take in storage (in memory they
-/// are some twenty times as large).
+/// Documents that are kept in memory while nobody edits them, and the bytes that they take there. The one that was used
+/// last stays whatever it takes, or each read would load it anew.
 const MAX_KEPT: usize = 64;
-const MAX_KEPT_BYTES: u64 = 8 << 20;
+const MAX_KEPT_BYTES: usize = 128 << 20;
 
 /// Who holds or waits: one turn of one draft.
 pub(crate) type TurnId = u64;
@@ -143,7 +143,8 @@ impl Texts {
             _ => dropped.extend(kept.insert(key.clone(), (tick, open))),
         }
         while kept.len() > MAX_KEPT
-            || kept.values().map(|(_, open)| open.stored).sum::<u64>() > MAX_KEPT_BYTES
+            || kept.len() > 1
+                && kept.values().map(|(_, open)| open.document.memory()).sum::<usize>() > MAX_KEPT_BYTES
         {
             let oldest = kept.iter().min_by_key(|(_, (used, _))| used).map(|(key, _)| key.clone());
             dropped.extend(oldest.and_then(|key| kept.remove(&key)));
@@ -253,5 +254,30 @@ impl std::fmt::Debug for Busy {
 impl std::fmt::Debug for Permit {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Permit").field(&self.0.key).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A document that takes little in storage, and at least two bytes for each of so many units in memory.
+    fn keep(texts: &Texts, name: &str, units: usize) -> Key {
+        let (key, mut document) = (Key::new(name.to_string()).unwrap(), Document::new(1));
+        document.insert(0, &"x".repeat(units)).unwrap();
+        texts.keep(
+            &key,
+            Open { document, writer: Origin::default(), generation: 0, version: Version(1), stored: 1 },
+        );
+        key
+    }
+
+    #[test]
+    fn documents_are_kept_by_their_memory_and_the_last_one_always() {
+        let texts = Texts::default();
+        let (small, other) = (keep(&texts, "small", 10), keep(&texts, "other", 10));
+        assert!(texts.take(&other).is_some());
+        let large = keep(&texts, "large", 80 << 20);
+        assert!(texts.take(&small).is_none() && texts.take(&large).is_some());
     }
 }

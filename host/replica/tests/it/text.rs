@@ -317,6 +317,7 @@ fn limits_refuse_the_call_and_leave_the_text_as_it_was() {
     draft.text_remove(&key("t"), 5, 10).unwrap();
     assert_eq!(draft.text_size(&key("t")).unwrap() as usize, size - 10);
     // Four texts of a megabyte fill a batch.
+    let mut draft = node.draft();
     for n in 0..3 {
         draft.text_insert(&key(&format!("{n}")), 0, &chunk).unwrap();
     }
@@ -339,6 +340,30 @@ fn one_turn_edits_few_large_texts() {
     let mut draft = node.draft();
     keys[..4].iter().for_each(|key| draft.text_insert(key, 0, "y").unwrap());
     assert!(invalid(draft.text_insert(&keys[4], 0, "y")).contains("a text's sixteen times"));
+}
+
+#[test]
+fn what_a_turn_adds_to_texts_counts_for_their_folds() {
+    let (mut node, keys) = (Node::new(1), ["a", "b", "c"].map(key));
+    for key in &keys {
+        node.commit(|draft| draft.text_insert(key, 0, &"x".repeat(700_000)).unwrap());
+    }
+    let (mut draft, chunk) = (node.draft(), "y".repeat(1_000_000));
+    keys[..2].iter().for_each(|key| draft.text_insert(key, 0, &chunk).unwrap());
+    assert!(invalid(draft.text_insert(&keys[2], 0, &chunk)).contains("a text's sixteen times"));
+}
+
+#[test]
+fn what_a_turn_adds_to_a_text_counts_as_its_memory() {
+    let mut browser = Document::new(4711);
+    browser.insert(0, &"x".repeat(20_000)).unwrap();
+    (0..10_000).for_each(|at| browser.remove(at, 1).unwrap());
+    let mut draft = Node::new(1).draft();
+    draft.text_apply_update(&key("holes"), &browser.take_written().write_update()).unwrap();
+    let holes = draft.texts_memory();
+    assert!(holes > 20_000 * size_of::<numax_crdt::text::Item>() as u64, "{holes}");
+    draft.text_insert(&key("paste"), 0, &"x".repeat(500_000)).unwrap();
+    assert!(draft.texts_memory() > holes + 500_000);
 }
 
 #[test]
