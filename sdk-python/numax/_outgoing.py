@@ -64,4 +64,6 @@ def _failed(url: SplitResult, why: str) -> NumaxError:
         return Denied(f'network.outbound = ["{origin}"]')
     if why == "DestinationIpProhibited":
         return Denied(f"the address of {origin}; see the node's log")
+    if why == "HttpRequestUriInvalid":
+        return Invalid("the request has a URL, a method or a header that cannot be sent")
     return Unavailable(f"{origin}: {why}")

@@ -151,13 +151,20 @@ impl Shares {
         self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
     }
 
-    /// The same for an instance itself. It can wait for them, so it leaves some for the heads and answers of those that run, which cannot.
+    /// Whether a module that `has` so much memory has room for `more` in its instances. These leave some for heads and answers, without which
+    /// a guest that has begun would fail.
+    fn has_instance_memory(&self, has: u64, more: u64) -> bool {
+        self.memory.has_room(has, more.saturating_add(has / PARTS_FOR_HOST))
+    }
+
+    /// Whether an instance of that size would fit on an empty node.
+    pub(crate) fn could_hold(&self, bytes: u64) -> bool {
+        bytes <= largest_share(self.memory.total)
+    }
+
+    /// Bytes of memory for an instance of a module.
     pub(crate) fn take_instance_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
-        let fits = || {
-            let has = grant.held().memory.load(Ordering::Relaxed);
-            self.memory.has_room(has, bytes.saturating_add(has / PARTS_FOR_HOST))
-        };
-        while bytes > 0 && !fits() {
+        while bytes > 0 && !self.has_instance_memory(grant.held().memory.load(Ordering::Relaxed), bytes) {
             if !self.let_one_go(grant) {
                 grant.exceeded(Quota::NodeMemory);
                 return false;
@@ -182,7 +189,7 @@ impl Shares {
                 .saturating_mul(2)
                 .min(has / 4)
                 .saturating_add((others + spare.min(places / 8)).saturating_mul(has / places.max(1)));
-            self.memory.has_room(has, more) && (others == 0 || self.places.has_room(places, others + 1))
+            self.has_instance_memory(has, more) && (others == 0 || self.places.has_room(places, others + 1))
         };
         while !fits() {
             if !self.let_go(|of| of.is_of(grant)) {
@@ -201,7 +208,7 @@ impl Shares {
     pub(crate) fn has_room(&self, grant: &ModuleGrant) -> bool {
         let [has, largest] =
             [&grant.held().memory, &grant.held().largest].map(|it| it.load(Ordering::Relaxed));
-        self.has_place(grant) && self.memory.has_room(has, largest)
+        self.has_place(grant) && self.has_instance_memory(has, largest)
     }
 
     /// Whether less than an eighth of the memory is free.
@@ -419,7 +426,7 @@ mod tests {
         let grant =
             Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
         let _places: Vec<_> = (0..75).map(|_| shares.place(&grant)).collect();
-        assert!(shares.take_memory(&grant, 750));
+        assert!(shares.take_memory(&grant, 725));
         assert!(shares.has_headroom_beside(&grant, 0, 4) && !shares.has_headroom_beside(&grant, 0, 16));
     }
 

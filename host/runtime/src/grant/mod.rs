@@ -404,7 +404,7 @@ impl ModuleGrant {
             self.exceeded(quota);
             let quota = quota.name();
             SessionError::Quota(format!(
-                "{quota} = {}; try again in {} ms, and write no more than that in one turn",
+                "{quota} = {0}; try again in {1} ms, but a turn that writes more than {0} at once never passes",
                 bucket.per_second(),
                 wait.as_millis() + 1
             ))

@@ -100,9 +100,11 @@ pub(crate) struct Held {
     pub(crate) memory: AtomicU64,
     /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
-    /// Requests that wait for an instance, and those that wait for their part of the connections.
+    /// Requests that wait for an instance or its memory, and those that wait for their part of the connections.
     pub(crate) heirs: Heirs,
     pub(crate) connection_heirs: Heirs,
+    /// Held by each of its guests that waits for memory.
+    pub(crate) growing: Arc<()>,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.

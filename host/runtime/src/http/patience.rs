@@ -1,50 +1,66 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
-use super::connections::{Asker, RETRY};
+use super::connections::{Asker, HasGuest, RETRY};
 use crate::grant::ModuleGrant;
-use crate::instance::WaitsForMemory;
+use crate::instance::Caller;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-/// How many times [`RETRY`] a request waits before each next try: together longer than a slow client may keep an instance.
-const PAUSES: [u32; 12] = [1, 1, 2, 2, 4, 4, 8, 8, 16, 16, 32, 32];
+/// How long a request waits for each of the two: longer than a slow client may keep an instance.
+const PATIENCE: Duration = Duration::from_millis(2500);
 
-/// What is left of a request's time to wait.
+/// The longest pause between two tries. Room that becomes free meanwhile goes to newcomers.
+const PAUSE: Duration = Duration::from_millis(160);
+
+/// A request that can wait, and how long it has.
 pub(super) struct Patience {
     asker: Asker,
-    pauses: std::slice::Iter<'static, u32>,
+    waited: Duration,
 }
 
 impl Patience {
     pub(super) fn of(asker: &Asker) -> Patience {
-        Patience { asker: asker.clone(), pauses: PAUSES.iter() }
-    }
-
-    /// The next pause, for a client with no more requests than a page makes.
-    fn pause(&mut self) -> Option<u32> {
-        self.pauses.next().copied().filter(|_| self.asker.is_like_a_page())
+        Patience { asker: asker.clone(), waited: Duration::ZERO }
     }
 
     /// Returns when it is worth asking for an instance again; false if it is not.
     pub(super) async fn wait_for_instance(&mut self, grant: &Arc<ModuleGrant>) -> bool {
-        let Some(pause) = self.pause() else { return false };
-        match self.asker.displace_guest(grant) {
-            true => grant.held().heirs.wait(RETRY).await,
-            false => tokio::time::sleep(pause * RETRY).await,
+        self.pause(grant, |asker| asker.displace_guest(grant)).await
+    }
+
+    /// Waits for the end of a request that it `closes`, or for any. A client with more requests than a page makes does not.
+    async fn pause(&mut self, grant: &ModuleGrant, closes: impl FnOnce(&Asker) -> bool) -> bool {
+        if self.waited >= PATIENCE || !self.asker.is_like_a_page() {
+            return false;
+        }
+        if closes(&self.asker) {
+            self.waited += RETRY;
+            grant.held().heirs.wait(RETRY).await;
+        } else {
+            let pause = (self.waited / 2).clamp(RETRY, PAUSE);
+            self.waited += pause;
+            tokio::time::sleep(pause).await;
         }
         true
     }
 }
 
+/// A request whose guest runs.
+pub(super) struct Served(Patience, HasGuest);
+
+impl Served {
+    pub(super) fn of(asker: &Asker) -> Box<dyn Caller> {
+        Box::new(Served(Patience::of(asker), asker.has_guest()))
+    }
+}
+
 #[async_trait::async_trait]
-impl WaitsForMemory for Patience {
+impl Caller for Served {
+    fn holds(&mut self, bytes: u64) {
+        self.1.holds(bytes);
+    }
+
     async fn wait(&mut self, grant: &Arc<ModuleGrant>) -> bool {
-        let held = grant.held();
-        // Those that wait keep what they have. If all did, none would end.
-        let are_few = 2 * held.heirs.count() + 1 < held.places.load(Ordering::Relaxed);
-        let Some(pause) = self.pause().filter(|_| are_few) else { return false };
-        let closes = self.asker.displace_guest(grant) || self.asker.close_guest(grant, true);
-        held.heirs.wait(if closes { RETRY } else { pause * RETRY }).await;
-        true
+        self.0.pause(grant, |asker| asker.displace_guest(grant) || asker.close_guest(grant, true)).await
     }
 }

@@ -9,7 +9,7 @@ use super::heavy::{HeavyThreads, schedule};
 use super::paced::{Readers, Rounds};
 use super::reply::{failed, forbidden, plain, refused};
 use super::routes::Routes;
-use super::site::{Head, Site};
+use super::site::{Head, Site, last_words, withdrawn};
 use super::tls::Certificate;
 use crate::error::RunError;
 use crate::fair::ClientId;
@@ -35,6 +35,9 @@ use wasmtime_wasi_http::WasiBody;
 
 /// The type of a stream of events, whose client asks again when it ends.
 const EVENTS: &[u8] = b"text/event-stream";
+
+/// The header of a 500 that names its line in the log.
+const ERROR_ID: &str = "numax-error-id";
 
 /// When a request looks once more for a place among its module's connections.
 const SECOND_TRY: Duration = Duration::from_millis(250);
@@ -154,7 +157,7 @@ impl Worker {
         if self.config.show_errors {
             text = format!("{text}\n\n{}", error.to_string().replace(FRAME, "\n    at "));
         }
-        plain(answer.status(), &text)
+        with_id(plain(answer.status(), &text), Some(id))
     }
 
     /// What no guest needs to see.
@@ -271,8 +274,12 @@ impl Worker {
         if response.status().is_informational() {
             return plain(StatusCode::BAD_GATEWAY, "the module's answer has a status that is not final");
         }
-        if self.config.show_errors && !errors.is_empty() && is_bare_failure(&response) {
-            return plain(response.status(), &errors);
+        if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
+            let id = log_failure(grant, &target, &own_failure(&errors));
+            if self.config.show_errors && !errors.is_empty() && is_bare_failure(&response) {
+                return with_id(plain(response.status(), &errors), id);
+            }
+            response = with_id(response, id);
         }
         let bodiless = bodiless || !has_body(response.status());
         if !bodiless
@@ -299,10 +306,6 @@ impl Worker {
     }
 }
 
-fn withdrawn() -> RunError {
-    RunError::Unavailable("a reload has taken grants from its module".to_owned())
-}
-
 /// Ends a request that would keep what the operator has taken away.
 async fn drained(version: &CancellationToken, drain: Duration) -> RunError {
     version.cancelled().await;
@@ -320,13 +323,17 @@ async fn empty(body: &mut WasiBody, gate: &Gate, limit: Duration) -> Result<(), 
     }
 }
 
-/// Whether an answer is what SDKs and routers make of an exception: they tell its reason to the log alone.
+/// What the log says of a 500 that a guest has given, with what that has written to its standard error.
+fn own_failure(errors: &str) -> String {
+    match last_words(errors) {
+        "" => "the guest answered 500".to_owned(),
+        said => format!("the guest answered 500, after it said {said:?}"),
+    }
+}
+
+/// Whether a 500 is what SDKs and routers make of an exception: they tell its reason to the log alone.
 fn is_bare_failure(response: &Response<WasiBody>) -> bool {
-    response.status() == StatusCode::INTERNAL_SERVER_ERROR
-        && response
-            .headers()
-            .get(header::CONTENT_TYPE)
-            .is_none_or(|kind| kind.as_bytes().starts_with(b"text/plain"))
+    response.headers().get(header::CONTENT_TYPE).is_none_or(|kind| kind.as_bytes().starts_with(b"text/plain"))
 }
 
 /// Whether the head may leave in spite of what came after it.
@@ -355,14 +362,26 @@ fn say(grant: &ModuleGrant, target: &Uri, error: &RunError, busy: &Seldom) -> Op
                 tracing::warn!(module, requests, %error, "requests were turned away with 503");
             }
         }
-        _ if grant.may_log_bytes(error.to_string().len()) => {
-            let id = format!("{:016x}", rand::random::<u64>());
-            // Without the query, which may have secrets.
-            let path = format!("{:.200}", target.path());
-            tracing::warn!(module, id, path, %error, "a request failed");
-            return Some(id);
-        }
-        _ => {}
+        _ => return log_failure(grant, target, &error.to_string()),
     }
     None
+}
+
+/// Logs why a request has failed, unless its module has logged too much. Gives the id of that line.
+fn log_failure(grant: &ModuleGrant, target: &Uri, error: &str) -> Option<String> {
+    grant.may_log_bytes(error.len()).then(|| {
+        let id = format!("{:016x}", rand::random::<u64>());
+        // Without the query, which may have secrets.
+        let path = format!("{:.200}", target.path());
+        tracing::warn!(module = grant.name(), id, path, %error, "a request failed");
+        id
+    })
+}
+
+fn with_id(mut answer: Response<WasiBody>, id: Option<String>) -> Response<WasiBody> {
+    if let Some(id) = id.and_then(|id| HeaderValue::try_from(id).ok()) {
+        // A guest's own headers may be as many as there can be.
+        let _ = answer.headers_mut().try_insert(ERROR_ID, id);
+    }
+    answer
 }

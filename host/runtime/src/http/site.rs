@@ -1,7 +1,7 @@
 //! A module as one worker thread serves it: it makes instances, and keeps those that may serve again.
 
 use super::connections::{Asker, RETRY};
-use super::patience::Patience;
+use super::patience::{Patience, Served};
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
@@ -106,13 +106,16 @@ impl Site {
         }
         let reuse = grant.policy().http().reuse.max;
         let mut idle = self.instance(reuse > 1, asker.as_ref()).await?;
-        let has_guest = asker.as_ref().map(Asker::has_guest);
+        // It may have waited for seconds.
+        if self.withdrawn.is_cancelled() {
+            return Err(withdrawn());
+        }
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
         meter.serve(asker.as_ref().map(Asker::client).unwrap_or_default());
-        idle.slot.store.data_mut().memory.caller = asker.as_ref().map(|it| Box::new(Patience::of(it)) as _);
+        idle.slot.store.data_mut().memory.set_caller(asker.as_ref().map(Served::of));
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
-        idle.slot.store.data_mut().memory.caller = None;
+        idle.slot.store.data_mut().memory.set_caller(None);
         let ended = call.map_err(|e| match classify(e, &self.module) {
             // Most guests have no better answer to a failing datastore than to stop.
             RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
@@ -123,7 +126,6 @@ impl Site {
             }
             e => e,
         });
-        drop(has_guest);
         if let (Err(RunError::Busy(_)), Some(asker)) = (&ended, asker) {
             // The guest has run and cannot be run again, but its client is told to come back.
             asker.close_guest(self.module.grant(), true);
@@ -247,9 +249,18 @@ impl IdlePool for Site {
     }
 }
 
+pub(super) fn withdrawn() -> RunError {
+    RunError::Unavailable("a reload has taken grants from its module".to_owned())
+}
+
+/// The end of what a guest has written to its standard error.
+pub(super) fn last_words(said: &str) -> &str {
+    said[said.floor_char_boundary(said.len().saturating_sub(LAST_WORDS))..].trim()
+}
+
 /// A trap with what its guest has written to its standard error: a panic of Rust says nothing else.
 fn with_last_words(mut trap: String, said: &str) -> String {
-    let said = said[said.floor_char_boundary(said.len().saturating_sub(LAST_WORDS))..].trim();
+    let said = last_words(said);
     if !said.is_empty() {
         trap.insert_str(trap.find(FRAME).unwrap_or(trap.len()), &format!(", after it said {said:?}"));
     }

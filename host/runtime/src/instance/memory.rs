@@ -17,7 +17,10 @@ const MAX_TABLE: usize = 20_000;
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.
 #[async_trait::async_trait]
-pub(crate) trait WaitsForMemory: Send + Sync {
+pub(crate) trait Caller: Send + Sync {
+    /// The instance has so many bytes now.
+    fn holds(&mut self, bytes: u64);
+
     /// Returns when it is worth trying again; false if it is not.
     async fn wait(&mut self, grant: &Arc<ModuleGrant>) -> bool;
 }
@@ -32,7 +35,7 @@ pub(crate) struct MemoryLimit {
     places: Vec<Place>,
     pub(crate) shares: Arc<Shares>,
     grant: Arc<ModuleGrant>,
-    pub(crate) caller: Option<Box<dyn WaitsForMemory>>,
+    caller: Option<Box<dyn Caller>>,
 }
 
 impl MemoryLimit {
@@ -50,6 +53,12 @@ impl MemoryLimit {
             grant,
             caller: None,
         }
+    }
+
+    /// Whom the next call is for, or nobody once it has ended.
+    pub(crate) fn set_caller(&mut self, mut caller: Option<Box<dyn Caller>>) {
+        caller.iter_mut().for_each(|caller| caller.holds(self.used));
+        self.caller = caller;
     }
 
     /// The engine's pool has one memory and a few tables for each place. An instance with more takes more places, or a module
@@ -76,15 +85,22 @@ impl MemoryLimit {
             return Err(self.shares.used_up());
         }
         self.used = total;
+        self.caller.iter_mut().for_each(|caller| caller.holds(total));
         Ok(())
     }
 
     /// The same, as soon as the module has them or the caller gives up.
     async fn grow_when_free(&mut self, bytes: usize) -> Result<(), RunError> {
+        let mut waiting = None;
         loop {
             let grown = self.grow(bytes);
             let (Err(RunError::Busy(_)), Some(caller)) = (&grown, &mut self.caller) else { return grown };
-            if !caller.wait(&self.grant).await {
+            let held = self.grant.held();
+            let waiting = waiting.get_or_insert_with(|| held.growing.clone());
+            // Those that wait keep what they have. If all did, none would end.
+            let are_few = 2 * (Arc::strong_count(waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
+            let is_possible = self.shares.could_hold(self.used.saturating_add(bytes as u64));
+            if !(are_few && is_possible && caller.wait(&self.grant).await) {
                 return grown;
             }
         }
@@ -179,5 +195,31 @@ mod tests {
         let mut limit = limit("", 64 << 20);
         while limit.grow(1 << 16).is_ok() {}
         assert!(limit.lend(1 << 20).is_ok());
+    }
+
+    /// Counts how often it is asked.
+    struct Impatient(Arc<std::sync::atomic::AtomicU64>);
+
+    #[async_trait::async_trait]
+    impl Caller for Impatient {
+        fn holds(&mut self, _: u64) {}
+
+        async fn wait(&mut self, _: &Arc<ModuleGrant>) -> bool {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            false
+        }
+    }
+
+    #[tokio::test]
+    async fn a_guest_waits_only_for_memory_that_others_can_free() {
+        let (mut limit, waits) = (limit("", 10 << 20), Arc::default());
+        limit.caller = Some(Box::new(Impatient(Arc::clone(&waits))));
+        let _others = limit.lend(6 << 20).unwrap();
+        let mut places = Vec::new();
+        for (instances, mib, expected) in [(1, 4, 0), (2, 9, 0), (2, 4, 1)] {
+            places.resize_with(instances, || limit.shares.place(&limit.grant));
+            limit.grow_when_free(mib << 20).await.unwrap_err();
+            assert_eq!(waits.load(Ordering::Relaxed), expected, "{mib} MiB for one of {instances}");
+        }
     }
 }

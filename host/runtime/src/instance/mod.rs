@@ -5,5 +5,5 @@ mod memory;
 mod preempt;
 
 pub(crate) use data::{Data, Direct, MAX_HANDLES, Outputs};
-pub(crate) use memory::{DEFAULT_MEMORY, MemoryLimit, WaitsForMemory};
+pub(crate) use memory::{Caller, DEFAULT_MEMORY, MemoryLimit};
 pub(crate) use preempt::Preempt;

@@ -1,6 +1,6 @@
 //! How a turn's batch gets to the committer.
 
-use super::{DRAFT_LOST, Session, SessionError};
+use super::{Session, SessionError};
 use crate::error::RunError;
 use crate::grant::Holder;
 use bytes::Bytes;
@@ -37,8 +37,8 @@ impl Session {
         if self.gate.failed() {
             return Err(self.stopped("the log failed before what it had written or seen was safe"));
         }
-        if self.draft_lost {
-            return Err(self.stopped(DRAFT_LOST));
+        if let Some(why) = self.lost {
+            return Err(self.stopped(why));
         }
         // The usual case: most calls that could end a turn end an empty one.
         if open.draft.is_empty() {

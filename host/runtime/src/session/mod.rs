@@ -46,6 +46,9 @@ const KEPT_PAGES: usize = 256 << 10;
 
 const DRAFT_LOST: &str = "work on a document ended by a fault of numax, and the turn is lost";
 
+const NO_MEMORY_FOR_EDIT: &str =
+    "the module had no memory left for a document that it edited, and the turn is lost";
+
 /// A fresh writer id for each session of this process: it is how an instance's own changes are told from others'.
 fn next_writer() -> WriterId {
     static NEXT: AtomicU64 = AtomicU64::new(1);
@@ -87,8 +90,8 @@ pub struct Session {
     registrations: Option<Registrations>,
     /// Storage has failed under a call: what the guest does now is not its fault.
     storage_failed: bool,
-    /// A thread has not given the draft back.
-    draft_lost: bool,
+    /// Why what the turn had written is gone, if it is.
+    lost: Option<&'static str>,
     /// Bytes that edits of documents have been charged since the last were committed. What they take is known only then.
     charged_for_texts: usize,
 }
@@ -130,7 +133,7 @@ impl Session {
             locks: BTreeMap::new(),
             registrations: None,
             storage_failed: false,
-            draft_lost: false,
+            lost: None,
             charged_for_texts: 0,
         }
     }
@@ -227,7 +230,16 @@ impl Session {
     ) -> Result<(), SessionError> {
         let name = key.as_str().unwrap_or_default();
         patiently("document", name, self.admit(name)).await?;
-        self.step_apart(move |draft| step(draft, &key)).await
+        let edited = self.step_apart(move |draft| step(draft, &key)).await;
+        // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
+        if let Err(error) = self.count_memory() {
+            // The edit cannot be taken back alone, and the turn must not commit without the rest.
+            self.lost = Some(NO_MEMORY_FOR_EDIT);
+            self.apart(Draft::rollback).await?;
+            self.count_memory()?;
+            return Err(error);
+        }
+        edited
     }
 
     /// The key of a value, if a guest may name it.
@@ -351,7 +363,7 @@ impl Session {
         let mut draft = std::mem::replace(&mut open.draft, Draft::new(open.reader.clone(), writer));
         let Ok((done, draft)) = cpu.offload(move || (work(&mut draft), draft)).await else {
             // The turn must not commit what it writes from here on without what it had written.
-            self.draft_lost = true;
+            self.lost = Some(DRAFT_LOST);
             return Err(SessionError::Unavailable(DRAFT_LOST.to_owned()));
         };
         open.draft = draft;

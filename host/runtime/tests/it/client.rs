@@ -63,6 +63,11 @@ impl Client {
         self.stream.get_mut().write_all(bytes.as_ref()).await.unwrap();
     }
 
+    /// The same to a server that may have closed the connection.
+    pub async fn try_send(&mut self, bytes: impl AsRef<[u8]>) {
+        let _ = self.stream.get_mut().write_all(bytes.as_ref()).await;
+    }
+
     /// Closes the sending side.
     pub async fn half_close(&mut self) {
         self.stream.get_mut().shutdown().await.unwrap();

@@ -3,8 +3,8 @@
 use crate::client::{Client, post};
 use crate::families::{FAMILIES, calls, families, tell, told};
 use crate::guests::Guest;
-use crate::node::{Node, key, load};
-use crate::server::{Server, serve};
+use crate::node::{Node, engine_with, key, load, load_with};
+use crate::server::{Server, serve, serve_on};
 use numax_replica::DraftError;
 use serde_json::{Value, json};
 
@@ -333,14 +333,27 @@ async fn an_instance_that_lives_on_lets_go_of_a_document_that_it_did_not_change(
     told!(&families(&node, "texts-next").await, ["docs.insert", "t", "text", 0, "a"] => null);
 }
 
-#[tokio::test]
-async fn an_update_that_takes_long_holds_up_nobody_else() {
-    // 70,000 clients with a letter each: nearly as much as an update may hold, and of the dearest kind.
+/// An update of 70,000 clients with a letter each, in hex: nearly as much as one may hold, and of the dearest kind.
+fn letters() -> String {
     let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
     let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
     let update: Vec<u8> = number(70_000).into_iter().chain((0..70_000).flat_map(letter)).chain([0]).collect();
-    let hex: String = update.iter().map(|byte| format!("{byte:02x}")).collect();
+    update.iter().map(|byte| format!("{byte:02x}")).collect()
+}
 
+#[tokio::test]
+async fn a_turn_whose_last_edit_takes_more_memory_than_there_is_commits_nothing() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 24 << 20));
+    let module = load_with(&engine, Guest::Families, "texts-memory", FAMILIES, Default::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let turn = json!([["docs.insert", "u", "text", 0, "a"], ["docs.apply-update", "t", {"hex": letters()}]]);
+    assert_eq!(post(server.addr(), "/", calls(&turn).to_string()).await.status(), 503);
+    told!(&server, ["docs.keys", {}] => {"keys": []});
+}
+
+#[tokio::test]
+async fn an_update_that_takes_long_holds_up_nobody_else() {
+    let hex = letters();
     let node = Node::new();
     let server = families(&node, "texts-hostile").await;
     let mut hostile = std::pin::pin!(tell(&server, json!([["docs.apply-update", "t", {"hex": hex}]])));

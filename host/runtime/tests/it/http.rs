@@ -542,6 +542,11 @@ async fn a_developer_is_shown_what_a_guest_has_logged_before_its_500() {
             serve_with(&node, vec![load(Guest::Web, "http-caught", OPEN)], |c| c.show_errors = shown).await;
         let answer = get(server.addr(), "/caught").await;
         assert_eq!((answer.status(), answer.text().trim()), (500, text));
+        let lines = logs::of(answer.head.header("numax-error-id").unwrap());
+        assert!(
+            lines.len() == 1 && lines[0].contains("/caught") && lines[0].contains("the reason"),
+            "{lines:?}"
+        );
     }
 }
 

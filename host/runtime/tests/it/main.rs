@@ -15,6 +15,7 @@ mod failures;
 mod families;
 mod files;
 mod folders;
+mod giving_way;
 mod guests;
 mod handlers;
 mod held;

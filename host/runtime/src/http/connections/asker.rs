@@ -14,6 +14,9 @@ use std::time::Instant;
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
 
+/// Requests from which on a client is no single page: a connection of HTTP/2 carries a hundred.
+const PAGE: usize = 120;
+
 /// Instances of one client that are more than the parts of a page take, which end as fast as they begin.
 const MANY_GUESTS: usize = 56;
 
@@ -52,9 +55,8 @@ impl Asker {
             || self.client.has_most_of(places(grant))
     }
 
-    /// Whether it has hardly more requests than one connection of HTTP/2 carries.
     pub(in crate::http) fn is_like_a_page(&self) -> bool {
-        self.client.size_by_requests() <= 3
+        self.client.requests() < PAGE
     }
 
     /// Its request has an instance for as long as the answer is held.
@@ -62,32 +64,32 @@ impl Asker {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
         self.client.guests.fetch_add(1, Ordering::Relaxed);
         self.state.had_guest.store(true, Ordering::Relaxed);
-        HasGuest(self.state.clone())
+        HasGuest { state: self.state.clone(), memory: 0 }
     }
 
     /// Closes a request that has one of a module's instances and, where `memory` lacks, one whose answer has waited long in that.
     /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
     pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
         self.search(Need::Instance { memory }, grant, || {
-            let leftovers = memory
-                && self.close_slow(|state| state.has_leftovers() && state.is_of(grant), State::idle_since);
+            let leftovers = memory && self.close_slow(|state| state.is_of(grant), State::leftovers_since);
             // A page whose many parts wait for instances does not lose its few to those who have the rest.
             let (now, places) = (self.all.now(), places(grant));
-            let may = |state: &State| {
-                state.has_guest()
-                    && (state.is_lasting(now) || state.client.fills_places(&self.client, places))
-            };
-            self.close_request(grant, may) || leftovers
+            let is_spared =
+                |state: &State| !state.is_lasting(now) && !state.client.fills_places(&self.client, places);
+            self.close_request(grant, State::has_guest, is_spared) || leftovers
         })
     }
 
-    /// Ends the youngest request whose guest waits for a client with far more instances. For a request that has waited in vain: a few
-    /// such clients fill a small machine with interpreters, and none of them has more requests than a page.
+    /// Ends the youngest request whose guest waits for a client with far more instances, or far more memory in them. For a request that
+    /// found nobody else: a few such clients fill a small machine, and none of them has more requests than a page.
     pub(in crate::http) fn displace_guest(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let may = |state: &State| {
-            state.has_guest() && state.waits_for_client() && state.client.has_far_more_guests(&self.client)
+        let all = grant.held().memory.load(Ordering::Relaxed);
+        let has_more = |client: &Client| {
+            client.has_far_more_guests(&self.client) || client.has_far_more_memory(&self.client, all)
         };
-        let search = Search::new(Need::Displacement, Some(grant), (self.client.guests() + 1).ilog2());
+        let may = |state: &State| state.has_guest() && state.waits_for_client() && has_more(&state.client);
+        let need = Need::Displacement(self.client.memory.load(Ordering::Relaxed).checked_ilog2());
+        let search = Search::new(need, Some(grant), (self.client.guests() + 1).ilog2());
         self.all.search(search, || self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some())
     }
 
@@ -116,7 +118,7 @@ impl Asker {
     /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
     pub(super) fn close_connection(&self, grant: &Arc<ModuleGrant>) -> bool {
         self.search(Need::Connection, grant, || {
-            self.relieve_connections(grant) || self.close_request(grant, State::is_claimed)
+            self.relieve_connections(grant) || self.close_request(grant, State::is_claimed, |_| false)
         })
     }
 
@@ -126,14 +128,21 @@ impl Asker {
 
     /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger
     /// client, else any of a client that has a large part of the module, else the oldest endless answer, else any of a far larger
-    /// client, else a stalled stream, else an upload if most of them are. False if there is none.
-    pub(super) fn close_request(&self, grant: &Arc<ModuleGrant>, may: impl Fn(&State) -> bool) -> bool {
+    /// client, else a stalled stream, else an upload if most of them are. One that `is_spared` does not end for the size of its client
+    /// alone. False if there is none.
+    pub(super) fn close_request(
+        &self,
+        grant: &Arc<ModuleGrant>,
+        may: fn(&State) -> bool,
+        is_spared: impl Fn(&State) -> bool,
+    ) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
         let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
         let requests =
             usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
         let evict = |is_large: &dyn Fn(&Client) -> bool| {
-            let evicted = all.evict(|state| is_large(&state.client) && its(state), |_| 0);
+            let evicted =
+                all.evict(|state| is_large(&state.client) && its(state) && !is_spared(state), |_| 0);
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
@@ -164,8 +173,7 @@ impl Asker {
         let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
         let urgent = !shares.has_room(grant);
         let closes = self.search(Need::Relief { urgent }, grant, || {
-            let leftovers = shares.is_short_of_memory()
-                && self.close_slow(|state| state.has_leftovers() && is_large(state), State::idle_since);
+            let leftovers = shares.is_short_of_memory() && self.close_slow(is_large, State::leftovers_since);
             self.relieve(grant, part, State::has_guest, urgent) || leftovers
         });
         if closes {
@@ -242,11 +250,24 @@ impl Asker {
 }
 
 /// See [`Asker::has_guest`].
-pub(in crate::http) struct HasGuest(Arc<State>);
+pub(in crate::http) struct HasGuest {
+    state: Arc<State>,
+    memory: u64,
+}
+
+impl HasGuest {
+    /// The instance has grown to so many bytes.
+    pub(in crate::http) fn holds(&mut self, bytes: u64) {
+        let more = bytes.saturating_sub(self.memory);
+        self.state.client.memory.fetch_add(more, Ordering::Relaxed);
+        self.memory += more;
+    }
+}
 
 impl Drop for HasGuest {
     fn drop(&mut self) {
-        self.0.guests.fetch_sub(1, Ordering::Relaxed);
-        self.0.client.guests.fetch_sub(1, Ordering::Relaxed);
+        self.state.guests.fetch_sub(1, Ordering::Relaxed);
+        self.state.client.guests.fetch_sub(1, Ordering::Relaxed);
+        self.state.client.memory.fetch_sub(self.memory, Ordering::Relaxed);
     }
 }

@@ -7,7 +7,7 @@ use crate::grant::ModuleGrant;
 use crate::in_use::InUse;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::sync::Semaphore;
@@ -27,6 +27,8 @@ pub(super) struct Client {
     pub(super) requests: AtomicUsize,
     /// Instances that run for it.
     pub(super) guests: AtomicUsize,
+    /// Bytes of memory that those have.
+    pub(super) memory: AtomicU64,
     /// Its connections in the lobby.
     pub(super) waiting: AtomicUsize,
     /// Its part of what connections may borrow.
@@ -81,6 +83,12 @@ impl Client {
     /// Whether it has far more instances than the other, however many requests that one has that wait for one.
     pub(super) fn has_far_more_guests(&self, other: &Client) -> bool {
         self.guests() >= 2 * other.guests() + FEW / 2
+    }
+
+    /// Whether its instances have more than twice the other's memory, and a large part of `all` that a module has.
+    pub(super) fn has_far_more_memory(&self, other: &Client, all: u64) -> bool {
+        let [own, others] = [self, other].map(|client| client.memory.load(Ordering::Relaxed));
+        own > 2 * others && own >= all / FEW as u64
     }
 
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {
@@ -147,6 +155,7 @@ impl Clients {
             sockets: 0.into(),
             requests: 0.into(),
             guests: 0.into(),
+            memory: 0.into(),
             waiting: 0.into(),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),

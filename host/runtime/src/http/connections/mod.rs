@@ -11,7 +11,7 @@ mod state;
 
 use super::pinned::Spare;
 use crate::shares::Supply;
-pub(super) use asker::Asker;
+pub(super) use asker::{Asker, HasGuest};
 use client::{Client, Clients, is_far_more};
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;

@@ -22,12 +22,17 @@ pub(super) enum Need {
     Stream,
     Connection,
     Files,
-    Displacement,
-    Instance { memory: bool },
-    Relief { urgent: bool },
+    /// With the order of magnitude of the memory that the asker has.
+    Displacement(Option<u32>),
+    Instance {
+        memory: bool,
+    },
+    Relief {
+        urgent: bool,
+    },
 }
 
-/// All that the outcome depends on beside the connections.
+/// What makes searches alike: their outcome depends on little else beside the connections.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Search {
     need: Need,

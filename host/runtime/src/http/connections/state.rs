@@ -130,9 +130,9 @@ impl State {
         self.guests.load(Ordering::Relaxed) > 0
     }
 
-    /// Whether its guest has ended, and may have left an answer that takes memory.
-    pub(super) fn has_leftovers(&self) -> bool {
-        !self.has_guest() && self.had_guest.load(Ordering::Relaxed)
+    /// Since when it has been idle, if its guest has ended and may have left an answer that takes memory.
+    pub(super) fn leftovers_since(&self, now: u64) -> u64 {
+        if !self.has_guest() && self.had_guest.load(Ordering::Relaxed) { self.idle_since(now) } else { BUSY }
     }
 
     pub(super) fn is_of(&self, grant: &Arc<ModuleGrant>) -> bool {

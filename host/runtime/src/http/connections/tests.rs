@@ -97,19 +97,19 @@ async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests()
     for request in [&upload, &stream] {
         assert!(request.claim(&grant, Duration::MAX).await);
     }
-    assert!(!carrier.asker().close_request(&grant, |_| true));
+    assert!(!carrier.asker().close_request(&grant, |_| true, |_| false));
     let (sending, taking) =
         (upload.connection().silence(Side::Request), stream.connection().silence(Side::Answer));
     taking.begins(Duration::ZERO);
     tokio::time::sleep(Duration::from_millis(STALL)).await;
-    assert!(carrier.asker().close_request(&grant, |_| true));
+    assert!(carrier.asker().close_request(&grant, |_| true, |_| false));
     stream.connection().closed().await;
     tokio::time::sleep(Duration::from_millis(SILENCE)).await;
     sending.begins(Duration::ZERO);
     taking.ends();
-    assert!(!carrier.asker().close_request(&grant, |_| true), "uploads are not the most");
+    assert!(!carrier.asker().close_request(&grant, |_| true, |_| false), "uploads are not the most");
     drop(stream);
-    assert!(carrier.asker().close_request(&grant, |_| true));
+    assert!(carrier.asker().close_request(&grant, |_| true, |_| false));
     upload.connection().closed().await;
 }
 
@@ -141,7 +141,7 @@ async fn room_that_was_made_for_a_small_client_is_kept_from_the_large_one() {
     }
     let (small, next) = (all.admit([127, 0, 0, 2].into()).await, all.admit(HERE).await);
     let before = Instant::now();
-    assert!(small.asker().close_request(&grant, |_| true));
+    assert!(small.asker().close_request(&grant, |_| true, |_| false));
     assert!(!Arc::new(next).begin().claim(&grant, Duration::MAX).await || before.elapsed() >= 3 * RETRY);
 }
 
@@ -303,11 +303,13 @@ async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
         flood.last().unwrap().connection.state.idle.store(BUSY, Ordering::Relaxed);
         flood.last().unwrap().claim(&grant, Duration::MAX).await;
     }
+    let _guests =
+        Vec::from_iter(flood.iter().chain([&download]).map(|it| it.connection().asker().has_guest()));
     let large = flood[0].connection();
-    assert!(!large.close_for_stream() && !large.asker().close_request(&grant, |_| true));
+    assert!(!large.close_for_stream() && !large.asker().close_guest(&grant, true));
     assert!(tokio::time::timeout(RETRY, all.admit(HERE)).await.is_err());
     let third = all.enter(all.clients.at([127, 0, 0, 3].into()), None, None);
-    assert!(third.close_for_stream() && third.asker().close_request(&grant, |_| true));
+    assert!(third.close_for_stream() && third.asker().close_request(&grant, |_| true, |_| false));
     assert!(!download.connection.state.closing.load(Ordering::Relaxed));
     drop(flood);
     assert!(third.close_for_stream() && download.connection.state.closing.load(Ordering::Relaxed));
@@ -338,7 +340,7 @@ async fn a_crowd_of_silent_small_clients_gives_way_to_a_proxy() {
         requests.push((request, silence));
     }
     let proxy = requests.last().unwrap().0.connection();
-    assert!(proxy.close_for_stream() && proxy.asker().close_request(&grant, |_| true));
+    assert!(proxy.close_for_stream() && proxy.asker().close_request(&grant, |_| true, |_| false));
 }
 
 #[tokio::test]
