@@ -7844,7 +7844,8 @@ pub mod numax {
         /// `unavailable` after 10 s or when two wait for each other.
         ///
         /// A document takes at most 2 MiB as it is stored, with the traces of what was removed, and the edits of one turn 1 MiB. An edit that
-        /// passes either is `invalid`; one that only removes is not held to the first.
+        /// passes either is `invalid`; one that only removes is not held to the first if it removes all that is left, or 12 units or
+        /// more (an update: on average, for each range of ids that it newly deletes).
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod docs {
             #[used]

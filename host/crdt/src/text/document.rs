@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Clocks, EditError, Item, ItemId, State, client_ids, order::Order, placed::Placed, ranges::Ranges,
+    Clocks, EditError, Item, ItemId, State, client_ids, merge, order::Order, placed::Placed, ranges::Ranges,
     state::ENTRY,
 };
 use crate::limits::MAX_TEXT_CLOCK;
@@ -148,6 +148,18 @@ impl Document {
         Ok(())
     }
 
+    /// Puts `chunk` in the place of `len` units from `index` on.
+    ///
+    /// # Errors
+    /// See [`EditError`].
+    pub fn replace(&mut self, index: u32, len: u32, chunk: &str) -> Result<(), EditError> {
+        // So the removal cannot fail once the insertion is made.
+        self.check(index, len)?;
+        let before = self.size;
+        self.insert(index, chunk)?;
+        self.remove(index + (self.size - before), len)
+    }
+
     /// `Ok` when a range is in the text and cuts no character.
     fn check(&mut self, index: u32, len: u32) -> Result<(), EditError> {
         let end = u64::from(index) + u64::from(len);
@@ -226,9 +238,14 @@ impl Document {
     /// Merges what is committed. What builds on something that is not there waits in the document for it.
     pub fn load(&mut self, state: State) {
         self.flush();
-        if state.is_empty() && self.waiting.is_empty() {
-            return;
+        // Edits never bring what something waits for: see `choose_client`.
+        if !state.is_empty() {
+            self.merge_with_waiting(state);
         }
+    }
+
+    /// Places what can be placed of a state and of all that waits.
+    fn merge_with_waiting(&mut self, state: State) {
         let mut all = std::mem::take(&mut self.waiting);
         all.merge(state);
         if self.placed.contradicts(&all) {
@@ -264,6 +281,19 @@ impl Document {
         self.clocks.get(&client).copied().unwrap_or(0)
     }
 
+    /// How many of a client's units are here without a gap, placed or waiting.
+    fn known(&self, client: u64) -> u32 {
+        merge::reach(self.waiting.items.get(&client).map_or(&[], Vec::as_slice), self.clock(client))
+    }
+
+    /// The lengths of the ranges that an update would delete and that are not deleted yet; none if it brings items too.
+    pub fn removals(&mut self, update: &State) -> Option<Vec<u32>> {
+        self.flush();
+        let new = self.placed.without_known_deletions(update.since(&self.clocks));
+        let ranges = new.deletes.values().flat_map(Ranges::iter);
+        new.items.is_empty().then(|| ranges.map(|(from, to)| to - from).collect())
+    }
+
     /// Merges an update of others, as something written here; says whether it brought anything new.
     ///
     /// # Errors
@@ -273,7 +303,7 @@ impl Document {
         if self.waiting.contradicts(&update) {
             return Err(EditError::Contested);
         }
-        if [self.own, self.client].into_iter().any(|client| update.end(client) > self.clock(client)) {
+        if [self.own, self.client].into_iter().any(|client| update.end(client) > self.known(client)) {
             return Err(EditError::Forged);
         }
         let ready = update.ready(&self.clocks);
@@ -288,7 +318,9 @@ impl Document {
         self.advance(ready.clocks, new.has_pairs());
         self.written.merge(new);
         // It may have brought what something waits for.
-        self.load(State::default());
+        if !self.waiting.is_empty() {
+            self.merge_with_waiting(State::default());
+        }
         self.weigh();
         Ok(true)
     }

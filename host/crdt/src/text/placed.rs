@@ -1,8 +1,8 @@
 //! Items that have their neighbours, together with their order.
 //!
 //! The order is always that of the [`Tree`]. A key stroke does not pay for making that anew: an item whose neighbours still
-//! stand side by side belongs between them in the tree too, and moves nothing else. So does the first child of a unit,
-//! whatever others have typed behind that meanwhile.
+//! stand side by side belongs between them in the tree too, and moves nothing else. So does one that goes on where its origin
+//! was typed, whatever has come to stand behind that meanwhile, as long as no other item has the same origin.
 
 use super::{
     EditError, Item, ItemId, State,

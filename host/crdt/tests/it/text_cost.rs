@@ -1,5 +1,7 @@
 //! Updates within the limits that take the square of their size if each item is placed by a walk or a copy.
 
+use std::time::{Duration, Instant};
+
 use numax_crdt::text::{Document, State};
 
 use crate::text_order::{deletion, items, shown};
@@ -58,6 +60,17 @@ fn many_clients_that_wait_for_the_end_of_a_dialogue() {
     let crowd = (100..35_100).map(|client| items((client, 0), [(Some((2, 34_999)), None, "c")]));
     let text = applied([State::union(crowd.chain([one, two]).collect())]);
     assert!(text == "ab".repeat(35_000) + &"c".repeat(35_000));
+}
+
+#[test]
+fn a_reader_with_no_news_does_not_walk_over_what_waits() {
+    let mut document = Document::new(0);
+    document.load(items((2, 0), vec![(Some((1, 0)), None, "a"); 100_000]));
+    let began = Instant::now();
+    for _ in 0..100_000 {
+        document.load(State::default());
+        assert!(began.elapsed() < Duration::from_secs(5));
+    }
 }
 
 #[test]

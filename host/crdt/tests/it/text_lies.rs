@@ -67,6 +67,30 @@ fn nobody_else_writes_under_either_id_of_such_a_node() {
 }
 
 #[test]
+fn who_sends_back_the_nodes_hidden_word_is_no_forger() {
+    let (mut node, _) = ringed();
+    let word = items((NODE, 0), [(Some((2, 0)), None, "hidden")]);
+    assert_eq!(node.apply_update(word.clone()), Err(EditError::Missing));
+
+    // With what the word waits for, it is shown.
+    let before = items((2, 0), [(None, None, "2")]);
+    let mut node = opened(&word);
+    assert_eq!(node.apply_update(State::union(vec![before, word])), Ok(true));
+    assert_eq!(node.text(), "2hidden");
+
+    // A gap before what waits is not the node's.
+    let mut node = opened(&items((NODE, 5), [(None, None, "x")]));
+    assert_eq!(node.apply_update(items((NODE, 0), [(None, None, "gap")])), Err(EditError::Forged));
+}
+
+#[test]
+fn an_update_brings_out_what_has_waited_for_it() {
+    let mut node = opened(&items((2, 0), [(Some((1, 0)), None, "2")]));
+    assert_eq!(node.apply_update(one(None)), Ok(true));
+    assert_eq!(node.text(), "12");
+}
+
+#[test]
 fn an_update_that_the_ring_would_swallow_is_refused() {
     let (mut node, _) = ringed();
     let update = items((1, 0), [(None, None, "1"), (Some((1, 0)), None, "more")]);

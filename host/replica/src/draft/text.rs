@@ -40,13 +40,26 @@ pub(super) struct HeldText {
     cost: Cost,
 }
 
+/// What a removal of so many units takes of the update.
+fn removal_bytes(len: u32) -> usize {
+    EDIT + UNIT * len.min(MAX_UNITS) as usize
+}
+
+/// Whether removing ranges of these lengths from a text of `size` units frees as much as their records take, or leaves nothing.
+fn shrinks(ranges: &[u32], size: u32) -> bool {
+    let units: u64 = ranges.iter().copied().map(u64::from).sum();
+    units >= u64::from(SHRINKS) * ranges.len() as u64 || units >= size.into()
+}
+
 impl Draft {
     /// Inserts `chunk` before the UTF-16 unit at `index`.
     ///
     /// # Errors
     /// See [`DraftError`], as for every function here. [`DraftError::Busy`] when somebody else edits the text.
     pub fn text_insert(&mut self, key: &Key, index: u32, chunk: &str) -> Result<(), DraftError> {
-        self.text_edit(key, EDIT + chunk.len(), !chunk.is_empty(), |document| document.insert(index, chunk))
+        let bytes = EDIT + chunk.len();
+        let grows = if chunk.is_empty() { 0 } else { bytes };
+        self.text_edit(key, bytes, grows, |document| document.insert(index, chunk))
     }
 
     /// Removes `len` UTF-16 units from `index` on.
@@ -54,11 +67,12 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_remove(&mut self, key: &Key, index: u32, len: u32) -> Result<(), DraftError> {
-        let grows = (1..SHRINKS).contains(&len) && len < self.text_held(key)?.0.document.size();
-        self.text_cut(key, index, len, grows)
+        let (bytes, size) = (removal_bytes(len), self.text_held(key)?.0.document.size());
+        let grows = if shrinks(&[len], size) || len == 0 { 0 } else { bytes };
+        self.text_edit(key, bytes, grows, |document| document.remove(index, len))
     }
 
-    /// Puts `chunk` in the place of `len` UTF-16 units that the text has from `index` on.
+    /// Puts `chunk` in the place of `len` UTF-16 units from `index` on: all of that, or nothing.
     ///
     /// # Errors
     /// See [`DraftError`].
@@ -66,15 +80,8 @@ impl Draft {
         if chunk.is_empty() {
             return self.text_remove(key, index, len);
         }
-        // What may be refused comes first.
-        self.text_insert(key, index, chunk)?;
-        let behind = index.saturating_add(u32::try_from(chunk.encode_utf16().count()).unwrap_or(u32::MAX));
-        self.text_cut(key, behind, len, false)
-    }
-
-    fn text_cut(&mut self, key: &Key, index: u32, len: u32, grows: bool) -> Result<(), DraftError> {
-        let bytes = EDIT + UNIT * len.min(MAX_UNITS) as usize;
-        self.text_edit(key, bytes, grows, |document| document.remove(index, len))
+        let grows = EDIT + chunk.len();
+        self.text_edit(key, grows + removal_bytes(len), grows, |document| document.replace(index, len, chunk))
     }
 
     /// Removes all that is seen.
@@ -98,7 +105,10 @@ impl Draft {
         let state = State::read_update(update).map_err(|error| DraftError::Invalid(error.to_string()))?;
         // Its deletions cut its items, and each piece is written with its neighbours.
         let bytes = EDIT + update.len().max(state.write_update().len());
-        self.text_edit(key, bytes, true, |document| document.apply_update(state).map(drop))
+        let document = &mut self.text_held(key)?.0.document;
+        let frees = document.removals(&state).is_some_and(|ranges| shrinks(&ranges, document.size()));
+        let grows = if frees { 0 } else { bytes };
+        self.text_edit(key, bytes, grows, |document| document.apply_update(state).map(drop))
     }
 
     /// The text.
@@ -196,15 +206,16 @@ impl Draft {
         }
     }
 
-    /// Edits a text that the turn holds. `bytes` is what that takes of the batch at most.
+    /// Edits a text that the turn holds. `bytes` is what that takes of the batch at most, and `grows` what it may add to the
+    /// stored text: with 0 it is held neither to the quota nor to the size of a text.
     fn text_edit(
         &mut self,
         key: &Key,
         bytes: usize,
-        grows: bool,
+        grows: usize,
         edit: impl FnOnce(&mut Document) -> Result<(), EditError>,
     ) -> Result<(), DraftError> {
-        self.may_add(grows)?;
+        self.may_add(grows > 0)?;
         let (open, cost) = self.text_held(key)?;
         let replaces = usize::try_from(open.stored).unwrap_or(usize::MAX);
         let mut new = Cost::text(key.as_bytes(), bytes).plus(cost.without_op()).folding(replaces);
@@ -223,9 +234,9 @@ impl Draft {
                 )));
             }
             let rows = self.text_held(key)?.0.stored.saturating_add(edits as u64);
-            if grows && rows > MAX_TEXT as u64 {
+            if grows > 0 && rows > MAX_TEXT as u64 {
                 // What was removed since its rows were last folded is still in them, and not in the whole text.
-                let stored = self.text_held(key)?.0.document.state().store().len().saturating_add(bytes);
+                let stored = self.text_held(key)?.0.document.state().store().len().saturating_add(grows);
                 if stored > MAX_TEXT {
                     return Err(DraftError::Invalid(format!(
                         "text too large: {} would take {stored} bytes with its history, the limit is {MAX_TEXT}; remove \

@@ -396,6 +396,97 @@ fn a_full_text_that_is_made_smaller_takes_insertions_at_once() {
 }
 
 #[test]
+fn a_replacement_is_made_whole_or_not_at_all() {
+    let (mut node, old) = (Node::new(1), "😀".repeat(2_500));
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &old).unwrap());
+    let mut draft = node.draft();
+    for (len, bytes, why) in [(5_000, 1_000_000, "in one turn"), (5_001, 1, "no unit"), (1, 1, "second half")]
+    {
+        assert!(invalid(draft.text_replace(&key("t"), 0, len, &"x".repeat(bytes))).contains(why));
+        assert!(draft.text_read(&key("t")).unwrap() == old, "{why}");
+    }
+    assert!(draft.take().is_empty());
+    node.commit(|draft| draft.text_replace(&key("t"), 2, 4_996, "🙂 x").unwrap());
+    assert_eq!(read(&node, "t"), "😀🙂 x😀");
+}
+
+/// An editor in a browser that has opened the text.
+fn editor(node: &Node) -> Document {
+    let mut browser = Document::new(4711);
+    browser.load(State::load(&node.draft().text_diff(&key("t"), None).unwrap()).unwrap());
+    browser
+}
+
+/// What such an editor sends after these removals, each an index and a length: as Yjs does, with all older deletions.
+fn removals(node: &Node, removals: impl IntoIterator<Item = (u32, u32)>) -> Vec<u8> {
+    let mut browser = editor(node);
+    removals.into_iter().for_each(|(index, len)| browser.remove(index, len).unwrap());
+    browser.state().since(browser.clocks()).write_update()
+}
+
+#[test]
+fn a_full_quota_lets_pass_only_removals_that_free_more_than_they_take() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(1_000)).unwrap());
+    node.commit(|draft| draft.text_insert(&key("short"), 0, "short").unwrap());
+    node.commit(|draft| draft.text_remove(&key("t"), 500, 1).unwrap());
+    let mut draft = node.draft();
+    draft.set_full(true);
+    for len in [1, 11] {
+        assert!(matches!(draft.text_remove(&key("t"), 5, len), Err(DraftError::Full)));
+        assert!(matches!(draft.text_replace(&key("t"), 5, len, ""), Err(DraftError::Full)));
+    }
+    draft.text_remove(&key("t"), 5, 12).unwrap();
+    draft.text_remove(&key("short"), 0, 5).unwrap();
+    assert_eq!(draft.stored_at_last_addition(), None);
+}
+
+#[test]
+fn an_editor_may_remove_as_much_under_a_full_quota() {
+    let mut node = Node::new(1);
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(1_000)).unwrap());
+    node.commit(|draft| (900..930).for_each(|at| draft.text_remove(&key("t"), at, 1).unwrap()));
+    node.commit(|draft| draft.text_remove(&key("t"), 500, 100).unwrap());
+    let passes = |node: &Node, update: Vec<u8>| {
+        let mut draft = node.draft();
+        draft.set_full(true);
+        match draft.text_apply_update(&key("t"), &update) {
+            Err(DraftError::Full) => false,
+            other => other.map(|()| true).unwrap(),
+        }
+    };
+    assert!(passes(&node, removals(&node, [(5, 12)])), "older deletions do not count against it");
+    assert!(!passes(&node, removals(&node, [(5, 11)])));
+    assert!(!passes(&node, removals(&node, [(499, 1)])), "nor for it");
+    assert!(!passes(&node, removals(&node, (0..100).map(|at| (at, 1)))));
+    assert!(passes(&node, removals(&node, [(0, 100), (5, 1)])));
+    assert!(!passes(&node, removals(&node, (0..100).map(|at| (at, if at == 0 { 100 } else { 1 })))));
+    let mut browser = editor(&node);
+    browser.remove(0, 100).unwrap();
+    browser.insert(0, "y").unwrap();
+    assert!(!passes(&node, browser.take_written().write_update()));
+    node.commit(|draft| draft.text_remove(&key("t"), 0, 865).unwrap());
+    assert!(passes(&node, removals(&node, [(0, 5)])), "all that is left");
+}
+
+#[test]
+fn an_editor_makes_a_full_text_smaller() {
+    let (mut node, chunk) = (Node::new(1), "x".repeat(limits::MAX_TEXT_UPDATE - 500));
+    for _ in 0..2 {
+        node.commit(|draft| draft.text_insert(&key("t"), 0, &chunk).unwrap());
+    }
+    // Only merging goes beyond the limit.
+    let theirs = Node::new(2).commit(|draft| draft.text_insert(&key("t"), 0, &"y".repeat(2_000)).unwrap());
+    node.ingest(vec![theirs.bytes.clone()]);
+    let (short, long) = (removals(&node, [(5, 11)]), removals(&node, [(5, 5_000)]));
+    assert!(invalid(node.draft().text_remove(&key("t"), 5, 11)).contains("text too large"));
+    assert!(invalid(node.draft().text_apply_update(&key("t"), &short)).contains("text too large"));
+    node.commit(|draft| draft.text_apply_update(&key("t"), &long).unwrap());
+    // What a replacement removes needs no room.
+    node.commit(|draft| draft.text_replace(&key("t"), 0, 5_000, "room").unwrap());
+}
+
+#[test]
 fn damaged_batches_are_refused_and_strange_ones_do_no_harm() {
     let (mut one, mut two) = (Node::new(1), Node::new(2));
     let applied = one.commit(|draft| draft.text_insert(&key("t"), 0, "text").unwrap());
