@@ -31,9 +31,9 @@ pub fn exact_line(capability: Capability, subject: Subject<'_>) -> Option<String
     let unfit = match (capability, subject) {
         (_, Subject::Keys(keys)) => keys.start().contains('*'),
         // A subscription is meant as a pattern.
-        (Capability::Subscribe, _) => false,
+        (Capability::Subscribe, _) => name.len() > crate::parse::MAX_TOPIC,
         (Capability::KeyValue, _) => crate::parse::store(&name).is_err(),
-        (Capability::Publish, _) => name.contains(['*', '>']),
+        (Capability::Publish, _) => name.len() > crate::parse::MAX_TOPIC || name.contains(['*', '>']),
         _ => name.contains('*'),
     };
     (!unfit).then(|| line(capability, &name))

@@ -1,10 +1,13 @@
 //! What a module wins and loses when one policy replaces another.
 
+use std::collections::HashSet;
+
 use crate::capability::{Capability, FsGrant, Values};
-use crate::denial;
-use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
+use crate::network::{Endpoint, Host, Outbound};
+use crate::pattern::{KeyPattern, KeyPatterns};
 use crate::policy::{BUILT, Http, Policy, Quotas, WasiVersion};
 use crate::text::quote;
+use crate::{cover, denial};
 
 /// The difference in meaning between two policies. Order, comments and old names make none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -77,40 +80,47 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
     let mut add = |capability, subjects: Vec<String>| {
         lines.extend(subjects.iter().map(|subject| denial::line(capability, subject)));
     };
-    let keys = |own: &KeyPatterns, other: &KeyPatterns| -> Vec<String> {
-        own.iter().filter(|keys| !other.cover(keys)).map(ToString::to_string).collect()
-    };
+    let keys =
+        |own: &KeyPatterns, other: &KeyPatterns| words(cover::keys(own.iter(), other.iter(), Clone::clone));
     for (values, access) in Values::ALL.into_iter().zip(access) {
         add(Capability::Read(values), keys(&access.read, &other.access(values).read));
         add(Capability::Write(values), keys(&access.write, &other.access(values).write));
     }
-    add(Capability::KeyValue, uncovered(stores, &other.stores, PartialEq::eq));
+    add(
+        Capability::KeyValue,
+        words(cover::keys(stores, &other.stores, |name| KeyPattern::exactly(name.clone()))),
+    );
     add(Capability::Env, keys(env, &other.env));
-    add(Capability::Publish, uncovered(publish, &other.publish, TopicPattern::contains));
-    add(Capability::Subscribe, uncovered(subscribe, &other.subscribe, TopicPattern::contains));
-    let flag = |granted: &bool| Vec::from_iter(granted.then(String::new));
-    for (capability, mut subjects) in [
-        (Capability::Outbound, uncovered(outbound, &other.outbound, PartialEq::eq)),
-        (Capability::Tcp, uncovered(tcp, &other.tcp, PartialEq::eq)),
-        (Capability::Udp, uncovered(udp, &other.udp, PartialEq::eq)),
-        (Capability::Resolve, uncovered(resolve, &other.resolve, PartialEq::eq)),
-        (Capability::Serve, flag(serve)),
-        (Capability::Cluster, flag(cluster)),
-        (Capability::Random, flag(random)),
-        (Capability::Time, flag(time)),
+    add(Capability::Publish, words(cover::topics(publish, &other.publish)));
+    add(Capability::Subscribe, words(cover::topics(subscribe, &other.subscribe)));
+    let origin = |one: &Outbound| cover::host(&format!("{} {}", one.tls, one.port), &one.host);
+    add(Capability::Outbound, words(cover::keys(outbound, &other.outbound, origin)));
+    let endpoint = |one: &Endpoint| cover::host(&one.port.to_string(), &one.host);
+    add(Capability::Tcp, words(cover::keys(tcp, &other.tcp, endpoint)));
+    add(Capability::Udp, words(cover::keys(udp, &other.udp, endpoint)));
+    add(
+        Capability::Resolve,
+        words(cover::keys(resolve, other.resolvable(), |one: &Host| cover::host("", one))),
+    );
+    for (capability, granted) in [
+        (Capability::Serve, serve),
+        (Capability::Cluster, cluster),
+        (Capability::Random, random),
+        (Capability::Time, time),
     ] {
-        subjects.retain(|subject| !other.allows(capability, subject));
-        add(capability, subjects);
+        add(capability, Vec::from_iter((*granted && !other.allows(capability, "")).then(String::new)));
     }
-    let folder = |a: &FsGrant, b: &FsGrant| a.host == b.host && a.guest == b.guest && (a.write || !b.write);
-    lines.extend(uncovered(fs, &other.fs, folder).iter().map(|folder| format!("fs = [{folder}]")));
-    let routes = uncovered(&http.routes, &other.http.routes, KeyPattern::covers);
+    let folders: HashSet<_> = other.fs.iter().map(|one| (&one.host, &one.guest, one.write)).collect();
+    let has = |one: &FsGrant, write| folders.contains(&(&one.host, &one.guest, write));
+    let fs = fs.iter().filter(|one| !has(one, true) && !has(one, one.write));
+    lines.extend(fs.map(|folder| format!("fs = [{folder}]")));
+    let routes = words(cover::keys(&http.routes, &other.http.routes, Clone::clone));
     lines.extend(routes.iter().map(|route| format!("http.routes = [{}]", quote(route))));
     lines
 }
 
-fn uncovered<T: ToString>(own: &[T], others: &[T], covers: impl Fn(&T, &T) -> bool) -> Vec<String> {
-    own.iter().filter(|one| !others.iter().any(|other| covers(other, one))).map(T::to_string).collect()
+fn words<T: ToString>(entries: Vec<&T>) -> Vec<String> {
+    entries.into_iter().map(T::to_string).collect()
 }
 
 fn settings(policy: &Policy) -> Vec<(&'static str, String)> {
@@ -181,6 +191,15 @@ mod tests {
             assert_eq!(diff(narrow, wide), Diff { won: vec![line.into()], ..Diff::default() });
             assert_eq!(diff(wide, narrow), Diff { lost: vec![line.into()], ..Diff::default() });
         }
+    }
+
+    #[test]
+    fn a_host_is_covered_on_its_own_scheme_and_port_and_a_socket_resolves() {
+        let old = "network = { outbound = ['https://*.org:1'], tcp = ['*.org:1'] }";
+        let new = "network = { outbound = ['http://a.org:1', 'https://a.org:1', 'https://a.org:11'], resolve = ['*.org'] }";
+        let won =
+            ["http://a.org:1", "https://a.org:11"].map(|origin| denial::line(Capability::Outbound, origin));
+        assert_eq!(diff(old, new).won, won);
     }
 
     #[test]

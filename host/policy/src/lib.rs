@@ -12,6 +12,7 @@
 //! complains about it; the node's `numax.toml` goes through them too.
 
 mod capability;
+mod cover;
 pub mod denial;
 mod diff;
 mod grants;

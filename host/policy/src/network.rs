@@ -53,8 +53,13 @@ pub(crate) fn is_metadata(address: IpAddr) -> bool {
     METADATA.contains(&destination(address).into())
 }
 
+/// The special ranges that this one lies within.
+pub(crate) fn specials_around(range: IpNet) -> impl Iterator<Item = &'static IpNet> {
+    SPECIAL.iter().chain(METADATA).filter(move |special| special.contains(&range))
+}
+
 /// Where packets for an address end up: the IPv4 address inside of one that is IPv4-mapped or of NAT64.
-fn destination(address: IpAddr) -> IpAddr {
+pub(crate) fn destination(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V6(long) if v6([0x64, 0xff9b, 0], 96).contains(&address) => {
             let [.., a, b, c, d] = long.octets();
@@ -124,12 +129,11 @@ impl Host {
             (Self::Address(own), Self::Address(address)) => destination(*own) == destination(*address),
             (Self::Range(range), Self::Address(address)) => {
                 let address = destination(*address);
-                let mut around = SPECIAL.iter().chain(METADATA).filter(|special| special.contains(&address));
-                range.contains(&address) && around.all(|special| special.contains(range))
+                range.contains(&address)
+                    && specials_around(address.into()).all(|special| special.contains(range))
             }
             (Self::Range(own), Self::Range(range)) => {
-                let mut around = SPECIAL.iter().chain(METADATA).filter(|special| special.contains(range));
-                own.contains(range) && around.all(|special| special.contains(own))
+                own.contains(range) && specials_around(*range).all(|special| special.contains(own))
             }
             _ => false,
         }

@@ -4,12 +4,21 @@ use std::path::{Component, Path, PathBuf};
 
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
+use toml::de::DeTable;
+use toml_parser::lexer::TokenKind;
 
 /// Entries of a list of grants. Each change and each message is compared with them.
-const MAX_LIST: usize = 1000;
+pub(crate) const MAX_LIST: usize = 1000;
 
 /// Folders, which are open files, and routes, with which every request is compared.
-const MAX_SHORT: usize = 100;
+pub(crate) const MAX_SHORT: usize = 100;
+
+/// Bytes of a topic pattern. The runtime takes no longer topic or pattern from a guest, so a longer grant would match nothing.
+pub(crate) const MAX_TOPIC: usize = 255;
+
+/// Keys, values, signs, comments and line ends. Reading TOML takes up to a microsecond for each, and 1 MiB has room for a million.
+/// This is enough for every list at its longest, with a line and a comment for each entry.
+const MAX_TOKENS: usize = 100_000;
 
 use crate::capability::{Access, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
@@ -17,7 +26,7 @@ use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
 use crate::policy::{BUILT, Http, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
 use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};
-use crate::toml_report::TomlError;
+use crate::toml_report::{Issue, TomlError};
 
 const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas"];
 const HTTP: &[&str] = &["routes", "reuse", "files"];
@@ -28,6 +37,11 @@ const OLD: &[&str] = &["db", "crdt", "net"];
 
 /// Reads a whole policy.
 pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
+    if let Some(at) = excess(text) {
+        let message =
+            format!("a policy has at most {MAX_TOKENS} keys, values, signs, comments and line ends");
+        return Err(TomlError::new(file, text, vec![Issue::new(at..at, message)]));
+    }
     read(file, text, ROOT, |root| {
         let mut policy = Policy { text: text.to_owned(), ..Policy::default_denied() };
         version(root);
@@ -59,9 +73,19 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
     })
 }
 
+/// Where the first token beyond [`MAX_TOKENS`] begins.
+fn excess(text: &str) -> Option<usize> {
+    let tokens = toml_parser::Source::new(text).lex();
+    let mut tokens = tokens.filter(|token| !matches!(token.kind(), TokenKind::Whitespace | TokenKind::Eof));
+    tokens.nth(MAX_TOKENS).map(|token| token.span().start())
+}
+
 /// The routes in a policy, whatever is wrong with it, also with their own key: the paths in all lists but those of grants.
 pub(crate) fn routes(text: &str) -> Vec<KeyPattern> {
-    let (root, _) = toml::de::DeTable::parse_recoverable(text);
+    let whole = excess(text).is_none().then(|| DeTable::parse(text).ok()).flatten();
+    // Each byte can be a mistake, and going on after one costs as much as a token.
+    let root =
+        whole.unwrap_or_else(|| DeTable::parse_recoverable(&text[..text.floor_char_boundary(MAX_TOKENS)]).0);
     let sections = root.get_ref().iter().filter(|(name, _)| name.get_ref() != "capabilities");
     let values =
         sections.filter_map(|(_, section)| section.get_ref().as_table()).flat_map(|table| table.values());
@@ -168,9 +192,14 @@ fn pattern(value: &Value<'_>) -> Option<KeyPattern> {
 
 fn topics(section: &Section<'_>, key: &str) -> Vec<TopicPattern> {
     let list = section.get(key).map(|v| list(&v, MAX_LIST)).unwrap_or_default();
-    list.iter()
-        .filter_map(|value| parse_string(value, "is not a topic pattern", TopicPattern::parse))
-        .collect()
+    list.iter().filter_map(|value| parse_string(value, "is not a topic pattern", topic)).collect()
+}
+
+fn topic(text: &str) -> Result<TopicPattern, String> {
+    if text.len() > MAX_TOPIC {
+        return Err(format!("a topic has at most {MAX_TOPIC} bytes"));
+    }
+    TopicPattern::parse(text).map_err(|error| error.to_string())
 }
 
 /// A list of strings, each through its own parser.
@@ -222,12 +251,11 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
 
 /// A list of at most so many entries, else an empty one. The whole node pays for them.
 fn list<'a>(value: &Value<'a>, most: usize) -> Vec<Value<'a>> {
-    let list = value.list().unwrap_or_default();
-    if list.len() > most {
+    if value.entries() > most {
         value.report(format!("`{}` has more than {most} entries", value.name()), None);
         return Vec::new();
     }
-    list
+    value.list().unwrap_or_default()
 }
 
 fn http(section: &Section<'_>) -> Http {

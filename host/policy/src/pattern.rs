@@ -64,6 +64,10 @@ impl KeyPattern {
         Self { text: prefix.to_owned(), prefix: true }
     }
 
+    pub(crate) fn exactly(key: String) -> Self {
+        Self { text: key, prefix: false }
+    }
+
     /// The key, or what every key that is covered begins with.
     #[must_use]
     pub fn start(&self) -> &str {
@@ -190,15 +194,22 @@ impl TopicPattern {
         Ok(Self { text: text.to_owned() })
     }
 
+    pub(crate) fn segments(&self) -> impl Iterator<Item = &[u8]> {
+        segments(&self.text)
+    }
+
     /// True if the topic is covered.
     #[must_use]
     pub fn matches(&self, topic: &str) -> bool {
-        let mut topic = topic.split('.');
-        for wanted in self.text.split('.') {
+        self.matches_segments(segments(topic))
+    }
+
+    pub(crate) fn matches_segments<'a>(&self, mut topic: impl Iterator<Item = &'a [u8]>) -> bool {
+        for wanted in self.segments() {
             match (wanted, topic.next()) {
                 (_, None) => return false,
-                (">", Some(segment)) => return !segment.is_empty(),
-                ("*", Some(segment)) if !segment.is_empty() => {}
+                (b">", Some(segment)) => return !segment.is_empty(),
+                (b"*", Some(segment)) if !segment.is_empty() => {}
                 (wanted, Some(segment)) if wanted == segment => {}
                 _ => return false,
             }
@@ -209,19 +220,24 @@ impl TopicPattern {
     /// True if every topic that `other` covers is covered by this pattern too.
     #[must_use]
     pub fn contains(&self, other: &Self) -> bool {
-        let mut theirs = other.text.split('.');
-        for ours in self.text.split('.') {
+        let mut theirs = other.segments();
+        for ours in self.segments() {
             match (ours, theirs.next()) {
                 (_, None) => return false,
-                (">", Some(_)) => return true,
-                (_, Some(">")) => return false,
-                ("*", Some(_)) => {}
+                (b">", Some(_)) => return true,
+                (_, Some(b">")) => return false,
+                (b"*", Some(_)) => {}
                 (ours, Some(theirs)) if ours == theirs => {}
                 _ => return false,
             }
         }
         theirs.next().is_none()
     }
+}
+
+/// By bytes, which is several times as fast for short segments.
+pub(crate) fn segments(topic: &str) -> impl Iterator<Item = &[u8]> {
+    topic.as_bytes().split(|byte| *byte == b'.')
 }
 
 impl fmt::Display for TopicPattern {

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::network::{Endpoint, Host, Outbound};
-use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
+use crate::parse::MAX_TOPIC;
+use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern, segments};
 
 /// How a policy begins that `numax build` has put beside a component.
 pub const BUILT: &str = "# Written by `numax build`";
@@ -143,9 +144,14 @@ impl Policy {
                 Subject::One(key) => self.access(values).can_write(key),
                 Subject::Keys(keys) => self.access(values).can_write_all(keys),
             },
-            Capability::KeyValue => self.stores.iter().any(|granted| *granted == name()),
+            Capability::KeyValue => self.stores.contains(&name().into_owned()),
             Capability::Cluster => self.cluster,
-            Capability::Publish => self.publish.iter().any(|granted| granted.matches(&name())),
+            Capability::Publish => {
+                // A guest's topic may have any length here. It is read once, and no further than a grant can look.
+                let name = name();
+                let topic: Vec<_> = segments(&name).take(MAX_TOPIC).collect();
+                self.publish.iter().any(|granted| granted.matches_segments(topic.iter().copied()))
+            }
             Capability::Subscribe => TopicPattern::parse(&name())
                 .is_ok_and(|wanted| self.subscribe.iter().any(|granted| granted.contains(&wanted))),
             Capability::Serve => self.serve,
@@ -153,15 +159,18 @@ impl Policy {
                 .is_ok_and(|one| self.outbound.iter().any(|granted| granted.covers(&one))),
             Capability::Tcp => listed(&self.tcp),
             Capability::Udp => listed(&self.udp),
-            // A socket cannot be connected to a name without looking it up.
-            Capability::Resolve => Host::parse(&name()).is_ok_and(|one| {
-                let of_sockets = self.tcp.iter().chain(&self.udp).map(|endpoint| &endpoint.host);
-                self.resolve.iter().chain(of_sockets).any(|granted| granted.covers(&one))
-            }),
+            Capability::Resolve => {
+                Host::parse(&name()).is_ok_and(|one| self.resolvable().any(|granted| granted.covers(&one)))
+            }
             Capability::Random => self.random,
             Capability::Time => self.time,
             Capability::Env => self.env.matches(name().as_bytes()),
         }
+    }
+
+    /// What may be looked up. A socket cannot be connected to a name without that.
+    pub(crate) fn resolvable(&self) -> impl Iterator<Item = &Host> {
+        self.resolve.iter().chain(self.tcp.iter().chain(&self.udp).map(|endpoint| &endpoint.host))
     }
 
     /// True if some key of some store may be read or written: the module cannot do without a datastore.

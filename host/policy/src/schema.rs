@@ -4,6 +4,7 @@ use numax_crdt::Kind;
 use serde_json::{Map, Value, json};
 
 use crate::capability::Values;
+use crate::parse::{MAX_LIST, MAX_SHORT, MAX_TOPIC};
 
 fn table<'a>(about: &str, keys: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
     let properties: Map<_, _> = keys.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
@@ -15,7 +16,15 @@ fn typed(ty: &str, about: &str) -> Value {
 }
 
 fn list(about: &str) -> Value {
-    json!({ "description": about, "type": "array", "items": { "type": "string" } })
+    json!({ "description": about, "type": "array", "maxItems": MAX_LIST, "items": { "type": "string" } })
+}
+
+fn short(list: Value) -> Value {
+    with(list, "maxItems", json!(MAX_SHORT))
+}
+
+fn topics(about: &str) -> Value {
+    with(list(about), "items", json!({ "type": "string", "maxLength": MAX_TOPIC }))
 }
 
 fn number(about: &str) -> Value {
@@ -32,7 +41,7 @@ fn with(mut schema: Value, keyword: &str, value: Value) -> Value {
 fn capabilities() -> Value {
     let access = |name| (name, json!({ "$ref": "#/definitions/access" }));
     let old_families = Kind::ALL.iter().flat_map(|kind| kind.old_names()).copied();
-    let messaging = [("publish", list("Topics to send to")), ("subscribe", list("Topics to receive"))];
+    let messaging = [("publish", topics("Topics to send to")), ("subscribe", topics("Topics to receive"))];
     let network = [
         ("serve", typed("boolean", "Answer HTTP")),
         ("outbound", list("Origins to call, such as https://*.example.org:8443")),
@@ -54,7 +63,7 @@ fn capabilities() -> Value {
         ("random", typed("boolean", "Secure random numbers")),
         ("time", typed("boolean", "Clocks and timers")),
         ("env", list("Names of the settings to see; a trailing * makes a prefix")),
-        ("fs", with(typed("array", "Folders to see"), "items", folder)),
+        ("fs", with(short(typed("array", "Folders to see")), "items", folder)),
         access("db"),
         ("crdt", table("The families by their old names", old_families.map(access))),
         ("net", table("Old names", [("peers", typed("boolean", "The old name of `cluster`"))])),
@@ -70,7 +79,7 @@ pub fn schema() -> Value {
         ("idle", typed("string", "How long it waits for the next one, such as 1s")),
     ];
     let http = [
-        ("routes", list("Paths that reach the module; a trailing * makes a prefix")),
+        ("routes", short(list("Paths that reach the module; a trailing * makes a prefix"))),
         ("reuse", table("Whether an instance serves several requests", reuse)),
         ("files", typed("string", "A folder of the project that the node serves itself")),
     ];

@@ -51,9 +51,11 @@ pub fn quote(text: &str) -> String {
 pub fn suggest<'a>(word: &str, candidates: &[&'a str]) -> Option<&'a str> {
     // A third of the word may be wrong, at least one letter and at most three: enough for a
     // swapped pair, an underscore for a dash, a forgotten plural.
-    let allowed = (word.chars().count() / 3).clamp(1, 3);
+    let letters = word.chars().count();
+    let allowed = (letters / 3).clamp(1, 3);
     candidates
         .iter()
+        .filter(|candidate| letters <= candidate.len() + allowed)
         .map(|candidate| (distance(word, candidate), *candidate))
         .filter(|(far, _)| *far <= allowed)
         .min_by_key(|(far, _)| *far)
@@ -110,6 +112,8 @@ mod tests {
         assert_eq!(suggest("gcountre", &names), Some("gcounter"));
         assert_eq!(suggest("lww-map", &names), Some("lww_map"));
         assert_eq!(suggest("or_set", &names), Some("orset"));
+        assert_eq!(suggest("pncounter123", &names), Some("pncounter"));
+        assert_eq!(suggest(&"orset".repeat(200_000), &names), None);
         assert_eq!(suggest("zzz", &names), None);
         assert_eq!(suggest("", &names), None);
     }

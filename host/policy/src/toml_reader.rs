@@ -38,6 +38,9 @@ pub fn read<T>(
     if issues.is_empty() { Ok(value) } else { Err(TomlError::new(file, source, issues)) }
 }
 
+/// More than anybody reads.
+const MAX_ISSUES: usize = 50;
+
 /// Where issues are collected.
 #[derive(Debug, Default)]
 pub struct Sink {
@@ -45,9 +48,8 @@ pub struct Sink {
 }
 
 impl Sink {
-    /// Notes one issue, unless there are more than anybody reads: showing each takes a pass over the whole file.
+    /// Notes one issue, unless there are more than anybody reads.
     pub fn push(&self, issue: Issue) {
-        const MAX_ISSUES: usize = 50;
         let mut issues = self.issues.borrow_mut();
         if issues.len() < MAX_ISSUES {
             issues.push(issue);
@@ -67,11 +69,10 @@ pub struct Section<'a> {
 impl<'a> Section<'a> {
     fn new(table: &'a DeTable<'a>, span: Range<usize>, path: String, known: &[&str], sink: &'a Sink) -> Self {
         let section = Self { table, span, path, sink };
-        for key in table.keys() {
+        let unknown = table.keys().filter(|key| !known.contains(&key.get_ref().as_ref()));
+        let room = MAX_ISSUES - sink.issues.borrow().len();
+        for key in unknown.take(room) {
             let name: &str = key.get_ref();
-            if known.contains(&name) {
-                continue;
-            }
             let issue = Issue::new(key.span(), format!("unknown key `{}`", section.name_of(name)));
             section.sink.push(match text::suggest(name, known) {
                 Some(near) => issue.help(format!("did you mean `{}`?", section.name_of(near))),
@@ -262,6 +263,11 @@ impl<'a> Value<'a> {
         };
         self.report(format!("`{}` cannot be {}", self.path, text::quote(&word)), Some(&help));
         None
+    }
+
+    /// The length of a list; 0 for anything else.
+    pub(crate) fn entries(&self) -> usize {
+        self.value.get_ref().as_array().map_or(0, |array| array.len())
     }
 
     /// A list, each element with its own place.

@@ -130,3 +130,46 @@ fn lists_are_short_and_a_route_is_one_line() {
         assert!(Policy::parse(&text, "").unwrap_err().to_string().contains(words), "{words}");
     }
 }
+
+#[test]
+fn a_topic_is_as_long_as_a_guest_may_name_it() {
+    let longest = format!("{}a", "a.".repeat(127));
+    let policy = with(&denial::line(Capability::Publish, &longest));
+    assert!(policy.allows(Capability::Publish, &longest));
+    assert!(!policy.allows(Capability::Publish, &format!("{longest}.a")));
+    assert!(with("messaging.publish = ['a.>']").allows(Capability::Publish, &longest.repeat(10)));
+
+    let longer = format!("{longest}a");
+    for capability in [Capability::Publish, Capability::Subscribe] {
+        let text = format!("[capabilities]\n{}", denial::line(capability, &longer));
+        assert!(Policy::parse(&text, "").unwrap_err().to_string().contains("at most 255 bytes"));
+        assert_eq!(denial::exact_line(capability, (&longer).into()), None);
+    }
+}
+
+#[test]
+fn the_errors_of_a_huge_policy_are_few_and_short() {
+    let long_line = format!("capabilities.maps = [{}]", format!("'*{}',", "x".repeat(20_000)).repeat(51));
+    let many_keys: String = (0..10_000).map(|n| format!("k{n} = 1\n")).collect();
+    for text in [long_line, many_keys] {
+        let error = Policy::parse(&text, "").unwrap_err().to_string();
+        assert_eq!(error.matches("error: ").count(), 50);
+        assert!(error.len() < 100_000, "{}", error.len());
+    }
+}
+
+#[test]
+fn a_policy_has_room_for_full_lists_and_not_for_a_million_signs() {
+    let apart = Values::ALL.map(|values| ["read", "write"].map(|way| format!("{}.{way}", values.name())));
+    let others = ["keyvalue", "env", "messaging.publish", "messaging.subscribe", "network.resolve"];
+    let names = apart.iter().flatten().map(String::as_str).chain(others).map(|name| (name, "a"));
+    let sockets = [("network.outbound", "http://a"), ("network.tcp", "a:1"), ("network.udp", "a:1")];
+    let list = |(name, entry)| format!("{name} = [\n{}]\n", format!("  '{entry}', # why\n").repeat(1000));
+    with(&names.chain(sockets).map(list).collect::<String>());
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("policy.toml");
+    std::fs::write(&file, format!("[http]\nroutes = ['/a']\n{}late = ['/b']", "\n".repeat(100_000))).unwrap();
+    assert!(Policy::load(&file).unwrap_err().to_string().contains("at most 100000 keys"));
+    assert_eq!(Policy::meant_routes(&file).iter().map(ToString::to_string).collect::<Vec<_>>(), ["/a"]);
+}
