@@ -1,7 +1,5 @@
 //! Updates within the limits that take the square of their size if each item is placed by a walk or a copy.
 
-use std::time::{Duration, Instant};
-
 use numax_crdt::text::{Document, State};
 
 use crate::text_order::{deletion, items, shown};
@@ -66,11 +64,8 @@ fn many_clients_that_wait_for_the_end_of_a_dialogue() {
 fn a_reader_with_no_news_does_not_walk_over_what_waits() {
     let mut document = Document::new(0);
     document.load(items((2, 0), vec![(Some((1, 0)), None, "a"); 100_000]));
-    let began = Instant::now();
-    for _ in 0..100_000 {
-        document.load(State::default());
-        assert!(began.elapsed() < Duration::from_secs(5));
-    }
+    let allocated = allocation_counter::measure(|| document.load(State::default()));
+    assert!(allocated.bytes_total < 10_000, "{allocated:?}");
 }
 
 #[test]

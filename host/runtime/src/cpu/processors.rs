@@ -211,7 +211,9 @@ impl Processors {
 
     /// Waits until a client may have work on another thread.
     pub(super) async fn elsewhere(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
-        let is_hog = self.hogs().iter().any(|(hog, until)| *hog == client && Instant::now() < *until);
+        // A client's holders have its number inverted, and who has written a dear document will read it.
+        let is_it = |hog: &ClientId| [client.0, !client.0].contains(&hog.0);
+        let is_hog = self.hogs().iter().any(|(hog, until)| is_it(hog) && Instant::now() < *until);
         let [for_others, for_hogs] = &self.offloaded;
         if is_hog { for_hogs } else { for_others }.acquire(client).await
     }

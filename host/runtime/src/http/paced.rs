@@ -89,7 +89,8 @@ impl Rounds {
         }
     }
 
-    /// The same for a new connection of HTTP/2, if it has many: what each reads at will can be a hundred streams.
+    /// The same for a new connection of TLS or HTTP/2, if it has many: the one is dear to set up, and what the other reads at will can be a
+    /// hundred streams.
     pub(super) async fn next_for_newcomer(self: &Arc<Self>) {
         if self.has_many_connections() {
             self.next_for_connection().await;
@@ -101,11 +102,9 @@ impl Rounds {
         self.owed.fetch_add(streams / STREAMS_PER_PLACE, Relaxed);
     }
 
-    /// One of its connections goes on with its handshake, for which those behind it wait longer.
-    fn count_handshake(&self) {
-        if self.portions.available_permits() < PER_ROUND {
-            self.owed.fetch_add(HANDSHAKE, Relaxed);
-        }
+    /// Whether none of its connections waits for a portion.
+    fn is_unused(&self) -> bool {
+        self.portions.available_permits() == PER_ROUND
     }
 
     /// Each of them holds these rounds.
@@ -141,15 +140,20 @@ async fn next_round(places: &Semaphore) {
 }
 
 /// How much one connection may read and write.
-#[derive(Default)]
 pub(super) struct Pace {
     left: AtomicUsize,
     /// Until then it reads nothing at will.
     greeted: AtomicBool,
     /// There is more to read than is left.
     wants: AtomicBool,
-    /// Bytes that it has written since its last round.
-    written: AtomicUsize,
+    /// Bytes until its output waits for a round.
+    may_write: AtomicUsize,
+}
+
+impl Default for Pace {
+    fn default() -> Pace {
+        Pace { left: 0.into(), greeted: false.into(), wants: false.into(), may_write: OUTPUT.into() }
+    }
 }
 
 impl Pace {
@@ -160,7 +164,7 @@ impl Pace {
     }
 
     fn has_written_enough(&self) -> bool {
-        self.written.load(Relaxed) >= OUTPUT
+        self.may_write.load(Relaxed) == 0
     }
 
     /// Fetches portions. To be polled by the task that reads and writes, each time after that.
@@ -170,14 +174,18 @@ impl Pace {
         loop {
             let is_due = || self.wants.load(Relaxed) || self.has_written_enough();
             poll_fn(|_| if is_due() { Poll::Ready(()) } else { Poll::Pending }).await;
+            let was_alone = rounds.is_unused();
             rounds.next_for_connection().await;
-            if !self.greeted.load(Relaxed) {
-                rounds.count_handshake();
+            let (is_alone, is_greeted) = (rounds.is_unused(), self.greeted.load(Relaxed));
+            if !is_alone && !is_greeted {
+                rounds.owed.fetch_add(HANDSHAKE, Relaxed);
             }
+            // One connection that is alone has all places of its client.
+            let places = if was_alone && is_alone && is_greeted { PER_ROUND } else { 1 };
             if self.wants.swap(false, Relaxed) {
-                self.left.store(PORTION, Relaxed);
+                self.left.store(places * PORTION, Relaxed);
             }
-            self.written.store(0, Relaxed);
+            self.may_write.store(places * OUTPUT, Relaxed);
             poll_fn(|cx| {
                 cx.waker().wake_by_ref();
                 Poll::Ready(())
@@ -236,7 +244,7 @@ impl AsyncWrite for PacedOutput<'_> {
             return Poll::Pending;
         }
         let written = ready!(Pin::new(&mut self.output).poll_write_vectored(cx, parts))?;
-        self.pace.written.fetch_add(written, Relaxed);
+        self.pace.may_write.store(self.pace.may_write.load(Relaxed).saturating_sub(written), Relaxed);
         Poll::Ready(Ok(written))
     }
 

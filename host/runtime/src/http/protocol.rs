@@ -71,7 +71,10 @@ pub(super) async fn serve(
     let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
     let last = LastRequest::default();
     let serving = async {
-        rounds.next_for_request(false).await;
+        match worker.certificate {
+            Some(_) => rounds.next_for_newcomer().await,
+            None => rounds.next_for_request(false).await,
+        }
         // Without it small answers wait for the client's acknowledgement; if it fails, they do.
         let _ = stream.set_nodelay(true);
         // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
