@@ -17,6 +17,10 @@ const LARGE_PART: u64 = WHOLE / 32;
 /// Requests from which on a client is no single page: a connection of HTTP/2 carries a hundred.
 const PAGE: usize = 120;
 
+/// Milliseconds in which the guest of a page's part mostly ends by itself, and after which a request has waited in vain for that.
+const BRIEF: u64 = 500;
+const IN_VAIN: u64 = 2 * BRIEF;
+
 /// Instances of one client that are more than the parts of a page take, which end as fast as they begin.
 const MANY_GUESTS: usize = 56;
 
@@ -63,19 +67,35 @@ impl Asker {
     pub(in crate::http) fn has_guest(&self) -> HasGuest {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
         self.client.guests.fetch_add(1, Ordering::Relaxed);
+        self.state.guest_began.store(self.all.now(), Ordering::Relaxed);
         self.state.had_guest.store(true, Ordering::Relaxed);
         HasGuest { state: self.state.clone(), memory: 0 }
+    }
+
+    /// Whether it has waited for long while its client has no instance.
+    fn is_starving(&self) -> bool {
+        let claimed = self.state.claimed.load(Ordering::Relaxed);
+        self.client.guests() == 0 && claimed.saturating_add(IN_VAIN) <= self.all.now()
+    }
+
+    /// Whether it had better wait for a guest than end it.
+    fn waits_for(&self, state: &State) -> bool {
+        state.client.requests() < PAGE
+            && self.all.now() < state.guest_began.load(Ordering::Relaxed) + BRIEF
+            && !self.is_starving()
     }
 
     /// Closes a request that has one of a module's instances and, where `memory` lacks, one whose answer has waited long in that.
     /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
     pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
-        self.search(Need::Instance { memory }, grant, || {
+        self.search(Need::Instance { memory, starving: self.is_starving() }, grant, || {
             let leftovers = memory && self.close_slow(|state| state.is_of(grant), State::leftovers_since);
             // A page whose many parts wait for instances does not lose its few to those who have the rest.
             let (now, places) = (self.all.now(), places(grant));
-            let is_spared =
-                |state: &State| !state.is_lasting(now) && !state.client.fills_places(&self.client, places);
+            let is_spared = |state: &State| {
+                self.waits_for(state)
+                    || !state.is_lasting(now) && !state.client.fills_places(&self.client, places)
+            };
             self.close_request(grant, State::has_guest, is_spared) || leftovers
         })
     }
@@ -87,8 +107,11 @@ impl Asker {
         let has_more = |client: &Client| {
             client.has_far_more_guests(&self.client) || client.has_far_more_memory(&self.client, all)
         };
-        let may = |state: &State| state.has_guest() && state.waits_for_client() && has_more(&state.client);
-        let need = Need::Displacement(self.client.memory.load(Ordering::Relaxed).checked_ilog2());
+        let may = |state: &State| {
+            state.has_guest() && state.waits_for_client() && has_more(&state.client) && !self.waits_for(state)
+        };
+        let memory = self.client.memory.load(Ordering::Relaxed).checked_ilog2();
+        let need = Need::Displacement { memory, starving: self.is_starving() };
         let search = Search::new(need, Some(grant), (self.client.guests() + 1).ilog2());
         self.all.search(search, || self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some())
     }

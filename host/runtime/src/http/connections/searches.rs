@@ -23,9 +23,13 @@ pub(super) enum Need {
     Connection,
     Files,
     /// With the order of magnitude of the memory that the asker has.
-    Displacement(Option<u32>),
+    Displacement {
+        memory: Option<u32>,
+        starving: bool,
+    },
     Instance {
         memory: bool,
+        starving: bool,
     },
     Relief {
         urgent: bool,

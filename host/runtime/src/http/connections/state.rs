@@ -38,6 +38,8 @@ pub(super) struct State {
     pub(super) grant: Mutex<Option<Arc<ModuleGrant>>>,
     /// Guests that run for it.
     pub(super) guests: AtomicUsize,
+    /// When the last of them began.
+    pub(super) guest_began: AtomicU64,
     /// A guest has had its request, so what waits of the answer counts as the module's memory.
     pub(super) had_guest: AtomicBool,
     /// Of a stream, its connection.
