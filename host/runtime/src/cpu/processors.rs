@@ -341,7 +341,9 @@ mod tests {
         tokio::select! {
             biased;
             _ = processors.elsewhere(ClientId(0)) => panic!("they have all of their places"),
-            _ = processors.elsewhere(ClientId(usize::MAX)) => {}
+            _ = processors.elsewhere(ClientId(!0)) => panic!("their holders count as they do"),
+            _ = processors.elsewhere(ClientId(1 << 20)) => {}
+            () = async {} => panic!("another client waits behind them"),
         }
     }
 }
