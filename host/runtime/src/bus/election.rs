@@ -4,8 +4,11 @@
 //! its own share of the timers. Members tell which modules they run in their facts:
 //!
 //! ```text
-//! facts = count u8 | count x the first 4 bytes of BLAKE3(module's name) | what later versions add
+//! facts = salt 8 bytes | count u8 | count x the first 4 bytes of BLAKE3(salt | module's name) | what later versions add
 //! ```
+//!
+//! A node draws its salt when it starts. Without that anybody could find a name with a neighbour's four bytes, and win its timers on
+//! nodes that do not run it.
 
 use super::Bus;
 use crate::backend::PeerState;
@@ -18,21 +21,41 @@ use std::sync::PoisonError;
 const MAX_MARKS: usize = 100;
 
 /// Stands for a module's name.
-pub(super) type Mark = [u8; 4];
+type Mark = [u8; 4];
+
+type Salt = [u8; 8];
+
+fn mark(salt: &Salt, module: &str) -> Mark {
+    let [a, b, c, d, ..] =
+        *blake3::Hasher::new().update(salt).update(module.as_bytes()).finalize().as_bytes();
+    [a, b, c, d]
+}
+
+/// The modules of this node that have such timers.
+#[derive(Debug)]
+pub(super) struct Candidates {
+    salt: Salt,
+    modules: Vec<String>,
+}
+
+impl Default for Candidates {
+    fn default() -> Self {
+        Self { salt: rand::random(), modules: Vec::new() }
+    }
+}
 
 /// This node runs a module with such timers, for as long as this lives.
 #[derive(Debug)]
 pub(crate) struct Candidacy {
     bus: Bus,
     node: NodeId,
-    mark: Mark,
+    module: String,
 }
 
 impl Candidacy {
     pub(crate) fn new(bus: &Bus, node: NodeId, module: &str) -> Self {
-        let [a, b, c, d, ..] = *blake3::hash(module.as_bytes()).as_bytes();
-        let candidacy = Self { bus: bus.clone(), node, mark: [a, b, c, d] };
-        candidacy.change(|marks| marks.push(candidacy.mark));
+        let candidacy = Self { bus: bus.clone(), node, module: module.to_owned() };
+        candidacy.change(|modules| modules.push(module.to_owned()));
         if !candidacy.is_in(&bus.0.facts.borrow()) {
             tracing::warn!(
                 module,
@@ -52,7 +75,7 @@ impl Candidacy {
         let weight = |node: &NodeId| {
             *blake3::Hasher::new()
                 .update(&node.0)
-                .update(&self.mark)
+                .update(self.module.as_bytes())
                 .update(timer.as_bytes())
                 .finalize()
                 .as_bytes()
@@ -61,26 +84,31 @@ impl Candidacy {
     }
 
     fn is_in(&self, facts: &[u8]) -> bool {
-        let Some((count, marks)) = facts.split_first() else { return false };
-        marks.as_chunks().0.iter().take(usize::from(*count)).any(|mark| *mark == self.mark)
+        let Some((salt, [count, marks @ ..])) = facts.split_first_chunk() else { return false };
+        let own = mark(salt, &self.module);
+        marks.as_chunks().0.iter().take(usize::from(*count)).any(|mark| *mark == own)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Vec<Mark>)) {
-        let mut marks = self.bus.0.candidacies.lock().unwrap_or_else(PoisonError::into_inner);
-        change(&mut marks);
+    fn change(&self, change: impl FnOnce(&mut Vec<String>)) {
+        let mut candidates = self.bus.0.candidates.lock().unwrap_or_else(PoisonError::into_inner);
+        let Candidates { salt, modules } = &mut *candidates;
+        change(modules);
         // Two versions of a module overlap when one replaces the other.
-        let distinct: BTreeSet<Mark> = marks.iter().copied().collect();
+        let distinct: BTreeSet<Mark> = modules.iter().map(|module| mark(salt, module)).collect();
         let count = distinct.len().min(MAX_MARKS);
-        let facts = [count as u8].into_iter().chain(distinct.into_iter().take(count).flatten());
-        self.bus.0.facts.send_replace(facts.collect::<Bytes>());
+        let marks = distinct.into_iter().take(count).flatten();
+        self.bus
+            .0
+            .facts
+            .send_replace(salt.iter().copied().chain([count as u8]).chain(marks).collect::<Bytes>());
     }
 }
 
 impl Drop for Candidacy {
     fn drop(&mut self) {
-        self.change(|marks| {
-            if let Some(at) = marks.iter().position(|mark| *mark == self.mark) {
-                marks.swap_remove(at);
+        self.change(|modules| {
+            if let Some(at) = modules.iter().position(|module| *module == self.module) {
+                modules.swap_remove(at);
             }
         });
     }
@@ -115,5 +143,17 @@ mod tests {
         assert!((30..70).contains(&timers().filter(|timer| a.wins(timer)).count()));
         tell(&a, &b, PeerState::Dead);
         assert!(timers().all(|timer| a.wins(&timer)));
+    }
+
+    #[test]
+    fn a_name_that_looks_like_another_on_one_node_does_not_on_the_next() {
+        let (here, mut seen) = (Bus::default(), std::collections::HashMap::new());
+        let salt = here.0.candidates.lock().unwrap().salt;
+        let mut names = (0..).map(|number: u64| number.to_string());
+        let (own, twin) =
+            names.find_map(|name| Some((seen.insert(mark(&salt, &name), name.clone())?, name))).unwrap();
+        let own = Candidacy::new(&here, NodeId([1; 32]), &own);
+        tell(&own, &Candidacy::new(&Bus::default(), NodeId([2; 32]), &twin), PeerState::Alive);
+        assert!((0..100).all(|timer| own.wins(&timer.to_string())));
     }
 }

@@ -46,7 +46,7 @@ struct Shared {
     members: watch::Sender<Members>,
     inboxes: RwLock<Vec<Weak<Inbox>>>,
     outgoing: OnceLock<mpsc::Sender<Message>>,
-    candidacies: Mutex<Vec<election::Mark>>,
+    candidates: Mutex<election::Candidates>,
     facts: watch::Sender<Bytes>,
     is_lagging: AtomicBool,
 }
