@@ -7845,7 +7845,7 @@ pub mod numax {
         ///
         /// A document takes at most 2 MiB as it is stored, with the traces of what was removed, and the edits of one turn 1 MiB. An edit that
         /// passes either is `invalid`; one that only removes is not held to the first if it removes all that is left, or 12 units or
-        /// more (an update: on average, for each range of ids that it newly deletes).
+        /// more (an update: for each range of ids that it newly deletes) and one for each byte of its name, four for one of over 512.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod docs {
             #[used]

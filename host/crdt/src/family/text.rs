@@ -28,6 +28,8 @@ const PART: usize = 256 << 10;
 const FOLD_ROWS: u64 = 256;
 /// ...or when they have so many bytes, and half as many as the state.
 const FOLD_BYTES: u64 = 64 << 10;
+/// Bytes of a text's name beyond which they count as an update's: each row has the name, and a fold removes them all.
+const SHORT_NAME: u64 = FOLD_BYTES / FOLD_ROWS;
 
 /// How far a reader has read a text: the number of the next update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -44,7 +46,7 @@ pub(super) struct Head {
     /// Parts and bytes of the state.
     parts: u32,
     state_bytes: u64,
-    /// Bytes of the updates.
+    /// Bytes of the updates, with long names.
     update_bytes: u64,
 }
 
@@ -121,7 +123,7 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     // A copy, so that the row does not keep the whole batch in memory.
     rows.add(&update_key(head.next), Bytes::copy_from_slice(&put.value))?;
     head.next += 1;
-    head.update_bytes += put.value.len() as u64;
+    head.update_bytes += put.value.len() as u64 + (op.key.as_bytes().len() as u64).saturating_sub(SHORT_NAME);
     if head.is_due() {
         let state = union(rows, head, head.first)?;
         head = store(rows, head, &state)?;

@@ -11,6 +11,7 @@ use numax_crdt::{
     text::{Document, EditError, State, read_state_vector, write_state_vector},
 };
 
+use super::usage::stored_name;
 use super::{Cost, Draft, DraftError, allowed, named};
 use crate::texts::{Acquired, Hold, Open, Permit};
 
@@ -22,7 +23,7 @@ const UNIT: usize = 16;
 /// too large is refused as a whole.
 const MAX_UNITS: u32 = 1 << 12;
 
-/// Units from which on a removal frees as much as its record takes. A shorter one is refused where an insertion would be.
+/// Units from which on a removal frees as much as its record takes, without the text's name. A shorter one is refused where an insertion would be.
 const SHRINKS: u32 = 12;
 
 /// Texts that one turn may hold.
@@ -45,10 +46,12 @@ fn removal_bytes(len: u32) -> usize {
     EDIT + UNIT * len.min(MAX_UNITS) as usize
 }
 
-/// Whether removing ranges of these lengths from a text of `size` units frees as much as their records take, or leaves nothing.
-fn shrinks(ranges: &[u32], size: u32) -> bool {
+/// Whether removing ranges of these lengths from a text of `size` units frees as much as their row takes, or leaves nothing.
+fn shrinks(key: &Key, ranges: &[u32], size: u32) -> bool {
     let units: u64 = ranges.iter().copied().map(u64::from).sum();
-    units >= u64::from(SHRINKS) * ranges.len() as u64 || units >= size.into()
+    ranges.is_empty()
+        || units >= u64::from(SHRINKS) * ranges.len() as u64 + stored_name(key.as_bytes()) as u64
+        || units >= size.into()
 }
 
 impl Draft {
@@ -68,7 +71,7 @@ impl Draft {
     /// See [`DraftError`].
     pub fn text_remove(&mut self, key: &Key, index: u32, len: u32) -> Result<(), DraftError> {
         let (bytes, size) = (removal_bytes(len), self.text_held(key)?.0.document.size());
-        let grows = if shrinks(&[len], size) || len == 0 { 0 } else { bytes };
+        let grows = if shrinks(key, &[len], size) || len == 0 { 0 } else { bytes };
         self.text_edit(key, bytes, grows, |document| document.remove(index, len))
     }
 
@@ -106,7 +109,7 @@ impl Draft {
         // Its deletions cut its items, and each piece is written with its neighbours.
         let bytes = EDIT + update.len().max(state.write_update().len());
         let document = &mut self.text_held(key)?.0.document;
-        let frees = document.removals(&state).is_some_and(|ranges| shrinks(&ranges, document.size()));
+        let frees = document.removals(&state).is_some_and(|ranges| shrinks(key, &ranges, document.size()));
         let grows = if frees { 0 } else { bytes };
         self.text_edit(key, bytes, grows, |document| document.apply_update(state).map(drop))
     }
@@ -240,8 +243,9 @@ impl Draft {
                 if stored > MAX_TEXT {
                     return Err(DraftError::Invalid(format!(
                         "text too large: {} would take {stored} bytes with its history, the limit is {MAX_TEXT}; remove \
-                         {SHRINKS} units or more at once, or go on under a new key",
-                        named(key)
+                         {} units or more at once, or go on under a new key",
+                        named(key),
+                        u64::from(SHRINKS) + stored_name(key.as_bytes()) as u64
                     )));
                 }
             }

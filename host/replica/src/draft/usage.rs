@@ -34,10 +34,20 @@ const MAX_REPLACED: usize = REPLACED_PER_BYTE * MAX_BATCH_BYTES;
 /// What a counter's totals take.
 const TOTALS: usize = 20;
 
+/// Bytes of a key in the name of a row, where zeros are escaped.
+fn escaped(key: &[u8]) -> usize {
+    key.iter().map(|byte| 1 + usize::from(*byte == 0)).sum()
+}
+
+/// What a key takes in the engine with each of its rows.
+pub(super) fn stored_name(key: &[u8]) -> usize {
+    footprint(escaped(key), 0)
+}
+
 impl Cost {
     fn op(key: &[u8], row: usize, dots: usize, value: usize) -> Self {
-        // Zeros in a key are escaped, and it stands in its value's head too.
-        let name = key.iter().map(|byte| 1 + usize::from(*byte == 0)).sum::<usize>() + row;
+        // The key stands in its value's head too.
+        let name = escaped(key) + row;
         let names = 2 * (footprint(name, 0) - name);
         Self { ops: 1, bytes: Op::bound(key.len(), row, dots, value), dots, replaces: 0, folds: 0, names }
     }

@@ -432,13 +432,34 @@ fn a_full_quota_lets_pass_only_removals_that_free_more_than_they_take() {
     node.commit(|draft| draft.text_remove(&key("t"), 500, 1).unwrap());
     let mut draft = node.draft();
     draft.set_full(true);
-    for len in [1, 11] {
+    for len in [1, 12] {
         assert!(matches!(draft.text_remove(&key("t"), 5, len), Err(DraftError::Full)));
         assert!(matches!(draft.text_replace(&key("t"), 5, len, ""), Err(DraftError::Full)));
     }
-    draft.text_remove(&key("t"), 5, 12).unwrap();
+    draft.text_remove(&key("t"), 5, 13).unwrap();
     draft.text_remove(&key("short"), 0, 5).unwrap();
     assert_eq!(draft.stored_at_last_addition(), None);
+}
+
+#[test]
+fn a_long_name_counts_with_each_edit() {
+    let (mut node, long) = (Node::new(1), key(&"n".repeat(8_000)));
+    node.commit(|draft| draft.text_insert(&long, 0, &"x".repeat(100_000)).unwrap());
+    let mut draft = node.draft();
+    draft.set_full(true);
+    assert!(matches!(draft.text_remove(&long, 5, 8_000), Err(DraftError::Full)));
+    draft.text_remove(&long, 5, 70_000).unwrap();
+    drop(draft);
+    let weight = |node: &Node| {
+        let mut draft = node.draft();
+        draft.text_insert(&long, 0, "y").unwrap();
+        draft.weight()
+    };
+    let before = weight(&node);
+    for _ in 0..3 {
+        node.commit(|draft| draft.text_remove(&long, 5, 1).unwrap());
+    }
+    assert!(weight(&node) > before + 3 * 7_000 / 16, "a fold removes the rows with their names");
 }
 
 #[test]
@@ -455,8 +476,8 @@ fn an_editor_may_remove_as_much_under_a_full_quota() {
             other => other.map(|()| true).unwrap(),
         }
     };
-    assert!(passes(&node, removals(&node, [(5, 12)])), "older deletions do not count against it");
-    assert!(!passes(&node, removals(&node, [(5, 11)])));
+    assert!(passes(&node, removals(&node, [(5, 13)])), "older deletions do not count against it");
+    assert!(!passes(&node, removals(&node, [(5, 12)])));
     assert!(!passes(&node, removals(&node, [(499, 1)])), "nor for it");
     assert!(!passes(&node, removals(&node, (0..100).map(|at| (at, 1)))));
     assert!(passes(&node, removals(&node, [(0, 100), (5, 1)])));
