@@ -21,8 +21,8 @@ pub(crate) trait Caller: Send + Sync {
     /// The instance has so many bytes now.
     fn holds(&mut self, bytes: u64);
 
-    /// Returns when it is worth trying again; false if it is not.
-    async fn wait(&mut self, grant: &Arc<ModuleGrant>) -> bool;
+    /// Returns when it is worth trying again; false if it is not. Unless it `may_idle`, it waits only for a guest that it has ended.
+    async fn wait(&mut self, grant: &Arc<ModuleGrant>, may_idle: bool) -> bool;
 }
 
 /// Counts what the instance has, and ends it when it wants more than it may have.
@@ -100,7 +100,7 @@ impl MemoryLimit {
             // Those that wait keep what they have. If all did, none would end.
             let are_few = 2 * (Arc::strong_count(waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
             let is_possible = self.shares.could_hold(self.used.saturating_add(bytes as u64));
-            if !(are_few && is_possible && caller.wait(&self.grant).await) {
+            if !(is_possible && caller.wait(&self.grant, are_few).await) {
                 return grown;
             }
         }
@@ -197,15 +197,15 @@ mod tests {
         assert!(limit.lend(1 << 20).is_ok());
     }
 
-    /// Counts how often it is asked.
+    /// Counts how often it may idle.
     struct Impatient(Arc<std::sync::atomic::AtomicU64>);
 
     #[async_trait::async_trait]
     impl Caller for Impatient {
         fn holds(&mut self, _: u64) {}
 
-        async fn wait(&mut self, _: &Arc<ModuleGrant>) -> bool {
-            self.0.fetch_add(1, Ordering::Relaxed);
+        async fn wait(&mut self, _: &Arc<ModuleGrant>, may_idle: bool) -> bool {
+            self.0.fetch_add(may_idle.into(), Ordering::Relaxed);
             false
         }
     }

@@ -235,6 +235,24 @@ async fn a_guest_that_has_begun_waits_for_the_memory_of_one_who_has_far_more() {
 }
 
 #[tokio::test]
+async fn guests_that_wait_for_something_else_than_their_client_give_way_in_the_end() {
+    let node = Node::new();
+    let engine = engine_with(|config| config.max_memory = 256 << 20);
+    let module = load_with(&engine, Guest::Web, "limits-upstream", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let mut jobs = Vec::new();
+    for _ in 0..3 {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/keep-stalled?40").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        jobs.push(client);
+    }
+    let mut other = Client::connect_as_another(server.addr()).await;
+    other.request("GET", "/grow?45").await;
+    assert_eq!(other.head().await.unwrap().status, 200);
+}
+
+#[tokio::test]
 async fn a_client_with_one_huge_instance_gives_way_to_one_with_a_small_one() {
     let node = Node::new();
     let engine = engine_with(|config| config.max_memory = 256 << 20);

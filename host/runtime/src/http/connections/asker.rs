@@ -1,7 +1,7 @@
 //! Who gives way when a module has no room for a request.
 
 use super::client::{Client, is_far_more};
-use super::searches::{Need, Search};
+use super::searches::{Need, Search, Whom};
 use super::{BUSY, Connection, Connections, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
@@ -18,7 +18,7 @@ const LARGE_PART: u64 = WHOLE / 32;
 const PAGE: usize = 120;
 
 /// Milliseconds in which the guest of a page's part mostly ends by itself, and after which a request has waited in vain for that.
-const BRIEF: u64 = 500;
+pub(super) const BRIEF: u64 = 500;
 const IN_VAIN: u64 = 2 * BRIEF;
 
 /// Instances of one client that are more than the parts of a page take, which end as fast as they begin.
@@ -103,17 +103,39 @@ impl Asker {
     /// Ends the youngest request whose guest waits for a client with far more instances, or far more memory in them. For a request that
     /// found nobody else: a few such clients fill a small machine, and none of them has more requests than a page.
     pub(in crate::http) fn displace_guest(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let all = grant.held().memory.load(Ordering::Relaxed);
-        let has_more = |client: &Client| {
-            client.has_far_more_guests(&self.client) || client.has_far_more_memory(&self.client, all)
-        };
         let may = |state: &State| {
-            state.has_guest() && state.waits_for_client() && has_more(&state.client) && !self.waits_for(state)
+            state.has_guest()
+                && state.waits_for_client()
+                && self.has_far_less_than(&state.client, grant)
+                && !self.waits_for(state)
         };
-        let memory = self.client.memory.load(Ordering::Relaxed).checked_ilog2();
-        let need = Need::Displacement { memory, starving: self.is_starving() };
-        let search = Search::new(need, Some(grant), (self.client.guests() + 1).ilog2());
-        self.all.search(search, || self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some())
+        self.displace(grant, Whom::Waiting { starving: self.is_starving() }, || {
+            self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some()
+        })
+    }
+
+    /// Ends the youngest request of the client whose instances have most memory, whatever it is doing, if that one has far more. For a
+    /// request that would be turned away otherwise: one of the two fails either way.
+    pub(in crate::http) fn displace_largest(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let its = |state: &State| state.has_guest() && state.is_of(grant);
+        self.displace(grant, Whom::Largest, || {
+            let open = self.all.open();
+            let clients = open.values().filter(|state| its(state)).map(|state| &state.client);
+            let Some(largest) = clients.max_by_key(|client| client.memory()).cloned() else { return false };
+            drop(open);
+            self.has_far_less_than(&largest, grant)
+                && self.all.evict(|state| Arc::ptr_eq(&state.client, &largest) && its(state), |_| 0).is_some()
+        })
+    }
+
+    fn has_far_less_than(&self, other: &Client, grant: &ModuleGrant) -> bool {
+        let all = grant.held().memory.load(Ordering::Relaxed);
+        other.has_far_more_guests(&self.client) || other.has_far_more_memory(&self.client, all)
+    }
+
+    fn displace(&self, grant: &ModuleGrant, whom: Whom, find: impl FnOnce() -> bool) -> bool {
+        let need = Need::Displacement { memory: self.client.memory().checked_ilog2(), whom };
+        self.all.search(Search::new(need, Some(grant), (self.client.guests() + 1).ilog2()), find)
     }
 
     /// [`Connections::close_slow`] among the requests of modules.

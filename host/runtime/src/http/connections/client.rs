@@ -50,6 +50,10 @@ impl Client {
         self.guests.load(Ordering::Relaxed)
     }
 
+    pub(super) fn memory(&self) -> u64 {
+        self.memory.load(Ordering::Relaxed)
+    }
+
     /// Whether its connections give way to the other's, whatever they are doing. The two do not change places by that.
     pub(super) fn outweighs(&self, other: &Client) -> bool {
         is_far_more(self.open(), other.open())
@@ -87,8 +91,7 @@ impl Client {
 
     /// Whether its instances have more than twice the other's memory, and a large part of `all` that a module has.
     pub(super) fn has_far_more_memory(&self, other: &Client, all: u64) -> bool {
-        let [own, others] = [self, other].map(|client| client.memory.load(Ordering::Relaxed));
-        own > 2 * others && own >= all / FEW as u64
+        self.memory() > 2 * other.memory() && self.memory() >= all / FEW as u64
     }
 
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {

@@ -25,7 +25,7 @@ pub(super) enum Need {
     /// With the order of magnitude of the memory that the asker has.
     Displacement {
         memory: Option<u32>,
-        starving: bool,
+        whom: Whom,
     },
     Instance {
         memory: bool,
@@ -34,6 +34,13 @@ pub(super) enum Need {
     Relief {
         urgent: bool,
     },
+}
+
+/// Whose guest is displaced: one that waits for its client, or any of the largest client.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Whom {
+    Waiting { starving: bool },
+    Largest,
 }
 
 /// What makes searches alike: their outcome depends on little else beside the connections.

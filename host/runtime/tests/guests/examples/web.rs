@@ -39,10 +39,10 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 std::hint::black_box(new).fill(0xAA);
                 answer(out, 200, &left.to_string());
             }
-            "/keep" => {
+            "/keep" | "/keep-stalled" => {
                 let mib: usize = query.parse().expect("a number");
                 let block = std::hint::black_box(Vec::<u8>::with_capacity(mib << 20));
-                hold(&request, out);
+                if path == "/keep" { hold(&request, out) } else { events("text/plain", out) }
                 drop(block);
             }
             "/go-on" => {
