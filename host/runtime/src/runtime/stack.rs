@@ -1,5 +1,6 @@
 //! Where a guest was when it trapped, in the names of its source.
 
+use std::fmt::{self, Write};
 use wasmtime::{FrameInfo, WasmBacktrace};
 
 /// Stands before each frame.
@@ -28,10 +29,44 @@ fn is_of_panic(name: &str) -> bool {
 /// Its function's name, or in a module without names the offset, by which tools find it in a copy that has them. That is
 /// near and not exact: code is changed a little before it is compiled.
 fn frame(frame: &FrameInfo) -> String {
-    let name = match frame.func_name() {
-        Some(name) if name.len() <= MAX_SYMBOL => &format!("{:#}", rustc_demangle::demangle(name)),
-        Some(name) => name,
-        None => return format!("{:#x}", frame.module_offset().unwrap_or_default()),
+    frame.func_name().map_or_else(|| format!("{:#x}", frame.module_offset().unwrap_or_default()), name)
+}
+
+fn name(symbol: &str) -> String {
+    let mut name = Name { text: String::new(), room: MAX_NAME };
+    // An error says that it is full.
+    let _ = match symbol.len() {
+        ..=MAX_SYMBOL => write!(name, "{:#}", rustc_demangle::demangle(symbol)),
+        _ => name.write_str(symbol),
     };
-    name.chars().take(MAX_NAME).filter(|c| !c.is_control()).collect()
+    name.text
+}
+
+/// Stops whoever writes into it when it is full: a symbol with back-references takes seconds to write out.
+struct Name {
+    text: String,
+    room: usize,
+}
+
+impl Write for Name {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        for character in text.chars() {
+            self.room = self.room.checked_sub(1).ok_or(fmt::Error)?;
+            self.text.extend(Some(character).filter(|it| !it.is_control()));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_cut_while_it_is_written() {
+        assert_eq!(name("_RNvCs1234_3app4main"), "app::main");
+        assert_eq!(name("a\nb"), "ab");
+        assert_eq!(name(&format!("_RNvC3app500{}", "x".repeat(500))).len(), MAX_NAME);
+        assert!(Name { text: String::new(), room: 1 }.write_str("ab").is_err());
+    }
 }
