@@ -13,7 +13,7 @@ use wasmtime_wasi::p2::bindings::filesystem::types::{
 
 type Fd = Resource<Descriptor>;
 
-/// Whether a change can take more of the disk. A greater size alone takes none.
+/// Whether a change can take more of the disk. A greater size alone takes none; a folder that gets a name grows, and may never shrink.
 const GROWS: bool = true;
 
 macro_rules! change {
@@ -70,7 +70,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     );
     change!(l, "[method]descriptor.link-at", link_at, GROWS, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
-    change!(l, "[method]descriptor.rename-at", rename_at, |fd, from: String, new: Fd, to: String|);
+    change!(l, "[method]descriptor.rename-at", rename_at, GROWS, |fd, from: String, new: Fd, to: String|);
     // No guest gets out through a link, but other programs that read the folder would.
     point!(
         l,

@@ -114,7 +114,7 @@ async fn within_the_reserve_of_a_disk_files_are_read_and_removed_and_do_not_grow
     let policy = format!("{OPEN}{grants}");
     let module = load_with(&engine, Guest::Outside, "folders-full", &policy, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    for step in ["write /rw/new", "folder /rw/new", "link /rw/file /rw/new"] {
+    for step in ["write /rw/new", "folder /rw/new", "link /rw/file /rw/new", "rename /rw/file /rw/new"] {
         assert_eq!(does(&server, step).await, "StorageFull", "{step}");
     }
     assert_ne!(does(&server, "append /rw/file").await, "ok");
