@@ -142,16 +142,6 @@ impl KeyPatterns {
         self.0.iter().any(|own| own.covers(pattern))
     }
 
-    /// The first place from `from` on where a key may be covered; none when nothing is any more.
-    #[must_use]
-    pub fn seek<'a>(&'a self, from: &'a [u8]) -> Option<&'a [u8]> {
-        let places = self.0.iter().filter_map(|pattern| match pattern.text.as_bytes() {
-            text if text >= from => Some(text),
-            text => (pattern.prefix && from.starts_with(text)).then_some(from),
-        });
-        places.min()
-    }
-
     /// True if nothing is covered.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -159,7 +149,7 @@ impl KeyPatterns {
     }
 
     /// The patterns, as written.
-    pub fn iter(&self) -> impl Iterator<Item = &KeyPattern> {
+    pub fn iter(&self) -> impl Iterator<Item = &KeyPattern> + Clone {
         self.0.iter()
     }
 }
@@ -299,24 +289,6 @@ mod tests {
                 (overlaps, covers),
                 "{own} and {other}"
             );
-        }
-    }
-
-    #[test]
-    fn what_is_not_covered_is_leapt_over() {
-        let patterns = ["b:*", "d", "d:x*"].map(|text| KeyPattern::parse(text).unwrap());
-        let patterns = KeyPatterns::new(patterns.to_vec());
-        for (from, place) in [
-            ("", Some("b:")),
-            ("b:", Some("b:")),
-            ("b:7", Some("b:7")),
-            ("c", Some("d")),
-            ("d", Some("d")),
-            ("da", None),
-            ("d:", Some("d:x")),
-            ("d:y", None),
-        ] {
-            assert_eq!(patterns.seek(from.as_bytes()), place.map(str::as_bytes), "from {from:?}");
         }
     }
 

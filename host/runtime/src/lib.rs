@@ -35,6 +35,7 @@ mod reactive;
 mod runtime;
 pub mod session;
 mod shares;
+mod stretch;
 pub mod turn;
 mod wasi;
 mod wrap;

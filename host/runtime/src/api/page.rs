@@ -3,10 +3,11 @@
 use super::Answer;
 use crate::bindings::host::common::Range;
 use crate::session::{Cost, Session, SessionError};
+use crate::stretch::{after, stretch};
 use bytes::Bytes;
-use numax_crdt::rows::{next, past};
+use numax_crdt::rows::next;
 use numax_crdt::{Key, Kind, Range as Names};
-use numax_policy::{Capability, KeyPattern, KeyPatterns, Subject, Values};
+use numax_policy::{Capability, Subject, Values};
 use numax_replica::{Draft, DraftError, Page};
 
 /// Entries of one page; whoever asks for more gets this many and the place to go on.
@@ -72,29 +73,6 @@ fn names_of(range: &Range) -> Names {
     Names { back: range.backwards, ..names }
 }
 
-/// What is left of a range behind the keys, in its direction, that are not granted; none if nothing is.
-fn leap(granted: &KeyPatterns, mut range: Names) -> Option<Names> {
-    if range.back {
-        let below = granted
-            .iter()
-            .filter(|pattern| range.to.as_ref().is_none_or(|to| pattern.start().as_bytes() < &to[..]));
-        let ends = below.map(|pattern| [end(pattern), range.to.clone()].into_iter().flatten().min());
-        range.to = ends.max_by_key(|end| (end.is_none(), end.clone()))?;
-    } else {
-        range.from = Bytes::copy_from_slice(granted.seek(&range.from)?);
-    }
-    Some(range)
-}
-
-/// The first key behind all that a pattern covers, if there is one.
-fn end(pattern: &KeyPattern) -> Option<Bytes> {
-    let start = pattern.start();
-    match *pattern == KeyPattern::below(start) {
-        true => past(start.as_bytes()),
-        false => Some(next(start.as_bytes())),
-    }
-}
-
 /// The entries within a range. `read` gives those of a range of names. Names that are no text are left out; and if they are the
 /// keys of `values`, those that the module may not read.
 pub(super) async fn within<T: Size>(
@@ -111,13 +89,10 @@ pub(super) async fn within<T: Size>(
     let (limit, mut rest) = (limit(range), names_of(range));
     let (mut found, mut bytes) = (Vec::<(String, T)>::new(), 0);
     loop {
-        if let Some(access) = access {
-            match leap(&access.read, rest) {
-                None => break,
-                Some(readable) => rest = readable,
-            }
-        }
-        let page = session.step(|draft| read(draft, &rest, STEP.min(limit + 1))).await?;
+        let Some(stretch) = access.map_or_else(|| Some(rest.clone()), |it| stretch(&it.read, &rest)) else {
+            break;
+        };
+        let page = session.step(|draft| read(draft, &stretch, STEP.min(limit + 1))).await?;
         for (name, value) in page.items {
             let Ok(name) = String::from_utf8(name.into()) else { continue };
             if access.is_some_and(|access| !access.can_read(name.as_bytes())) {
@@ -130,10 +105,8 @@ pub(super) async fn within<T: Size>(
             }
             found.push((name, value));
         }
-        match page.next {
-            None => break,
-            Some(next) => rest = rest.behind(&next),
-        }
+        let Some(left) = after(&rest, &stretch, page.next.as_deref()) else { break };
+        rest = left;
     }
     Ok((found, None))
 }
@@ -266,31 +239,6 @@ pub(super) async fn remove_all<N>(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn keys_that_are_not_granted_are_leapt_over_from_both_ends() {
-        let granted = ["b:*", "d", "d:x*"].map(|text| KeyPattern::parse(text).unwrap());
-        let granted = KeyPatterns::new(granted.to_vec());
-        let back = |to: Option<&'static str>| {
-            let range = Names { to: to.map(Bytes::from), back: true, ..Names::default() };
-            leap(&granted, range).map(|range| String::from_utf8(range.to.unwrap().into()).unwrap())
-        };
-        for (to, end) in [
-            (None, Some("d:y")),
-            (Some("d:x7"), Some("d:x7")),
-            (Some("d:x"), Some("d\0")),
-            (Some("d"), Some("b;")),
-            (Some("b:7"), Some("b:7")),
-            (Some("b:"), None),
-        ] {
-            assert_eq!(back(to).as_deref(), end, "up to {to:?}");
-        }
-        let all = KeyPatterns::new(vec![KeyPattern::any()]);
-        let range = Names { back: true, ..Names::default() };
-        assert_eq!(leap(&all, range.clone()), Some(range));
-        let behind = leap(&granted, Names::after(Some(b"c"))).unwrap();
-        assert_eq!(&behind.from[..], b"d");
-    }
 
     #[test]
     fn a_page_has_room_for_one_entry_of_any_size() {

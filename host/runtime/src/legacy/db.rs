@@ -2,6 +2,7 @@
 
 use super::call::{Answer, Call, Failure, Listing, Span, invalid, with_room};
 use crate::grant::Cost;
+use crate::stretch::{after, stretch};
 use bytes::Bytes;
 use numax_crdt::Range;
 use numax_policy::Capability::{Read, Write};
@@ -95,11 +96,10 @@ impl Scan {
         let (mut listing, mut rest) = (Listing::new(out)?, self.range(&c)?);
         let grant = c.data.session.grant().clone();
         let access = grant.policy().access(Local);
-        while let Some(from) = access.read.seek(&rest.from).filter(|from| rest.contains(from)) {
-            rest.from = Bytes::copy_from_slice(from);
+        while let Some(stretch) = stretch(&access.read, &rest) {
             let wanted =
                 self.skip.saturating_add((self.limit - listing.count()).into()).min(MAX_LIMIT.into());
-            let page = c.data.session.step(|d| d.kv_scan(&rest, wanted as usize)).await?;
+            let page = c.data.session.step(|d| d.kv_scan(&stretch, wanted as usize)).await?;
             for (key, value) in page.items.iter().filter(|(key, _)| access.can_read(key)) {
                 match self.skip.checked_sub(1) {
                     Some(left) => self.skip = left,
@@ -107,8 +107,9 @@ impl Scan {
                     None => listing.push(&[key])?,
                 }
             }
-            let Some(last) = page.next.filter(|_| listing.count() < self.limit) else { break };
-            rest = rest.behind(&last);
+            let left = after(&rest, &stretch, page.next.as_deref());
+            let Some(left) = left.filter(|_| listing.count() < self.limit) else { break };
+            rest = left;
         }
         listing.write(&mut c.memory)
     }
