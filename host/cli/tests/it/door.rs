@@ -84,7 +84,8 @@ fn who_has_edited_a_policy_that_does_not_count_yet_is_told() {
         &["policy", "sign", "web.wasm", "--data", "d"],
     ];
     let told = || {
-        commands.map(|args| run(folder, args).expect(0, &[]).err.contains("policy.toml was changed since"))
+        commands
+            .map(|args| run(folder, args).expect(0, &[]).err.contains("policy.toml differs from the copy"))
     };
     assert_eq!(told(), [false; 3]);
     std::fs::write(&source, "version = 1\n").unwrap();

@@ -112,7 +112,7 @@ impl ModuleConfig {
         let source = Policy::newer_source(&self.path).filter(|_| self.policy.is_none())?;
         let source = std::fs::canonicalize(&source).unwrap_or(source);
         Some(format!(
-            "{} was changed since the last `numax build` and counts from the next one on; `--policy` takes it now",
+            "{} differs from the copy beside the module, which counts until the next `numax build`; `--policy` takes it now",
             source.display()
         ))
     }
