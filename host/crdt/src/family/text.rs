@@ -28,6 +28,8 @@ const PART: usize = 256 << 10;
 const FOLD_ROWS: u64 = 256;
 /// ...or when they have so many bytes, and half as many as the state.
 const FOLD_BYTES: u64 = 64 << 10;
+/// A small text has only so many in place of [`FOLD_ROWS`], and four for each KiB: one turn can make a thousand texts due.
+const FEW_ROWS: u64 = 8;
 /// Bytes of a text's name beyond which they count as an update's: each row has the name, and a fold removes them all.
 const SHORT_NAME: u64 = FOLD_BYTES / FOLD_ROWS;
 
@@ -91,7 +93,7 @@ impl Head {
     }
 
     fn is_due(self) -> bool {
-        self.next - self.first >= FOLD_ROWS + (self.state_bytes >> 10)
+        self.next - self.first >= FOLD_ROWS.min(FEW_ROWS + (self.state_bytes >> 8)) + (self.state_bytes >> 10)
             || self.update_bytes >= FOLD_BYTES.max(self.state_bytes / 2)
     }
 }

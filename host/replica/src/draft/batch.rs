@@ -135,12 +135,6 @@ impl LocalBatch {
         self.replaces + self.bytes + GROWTH
     }
 
-    /// Bytes of its updates of texts.
-    pub fn text_bytes(&self) -> usize {
-        let bytes = |op: &LocalOp| if let What::Text { update, .. } = &op.what { update.len() } else { 0 };
-        self.ops.iter().map(bytes).sum()
-    }
-
     /// An upper bound of its bytes in the log.
     pub fn bytes(&self) -> usize {
         self.bytes

@@ -83,8 +83,10 @@ impl Draft {
         if chunk.is_empty() {
             return self.text_remove(key, index, len);
         }
-        let grows = EDIT + chunk.len();
-        self.text_edit(key, grows + removal_bytes(len), grows, |document| document.replace(index, len, chunk))
+        let adds = EDIT + chunk.len();
+        let frees = len.saturating_sub(u32::try_from(adds).unwrap_or(u32::MAX));
+        let grows = if shrinks(key, &[frees], u32::MAX) { 0 } else { adds };
+        self.text_edit(key, adds + removal_bytes(len), grows, |document| document.replace(index, len, chunk))
     }
 
     /// Removes all that is seen.
@@ -191,7 +193,9 @@ impl Draft {
             if written.is_empty() {
                 held.hold.keep(open);
             } else {
-                ops.push((key, written.write_update().into(), open.writer));
+                let update = written.write_update();
+                self.usage.settle(held.cost, Cost::text(key.as_bytes(), update.len()));
+                ops.push((key, update.into(), open.writer));
                 holds.push(held.hold, open);
             }
         }

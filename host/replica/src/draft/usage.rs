@@ -155,6 +155,11 @@ impl Usage {
         Ok(())
     }
 
+    /// Counts the bytes that an operation has turned out to take in place of its bound.
+    pub(super) fn settle(&mut self, bound: Cost, exact: Cost) {
+        self.0.bytes = self.0.bytes.saturating_sub(bound.bytes).saturating_add(exact.bytes);
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.ops == 0
     }

@@ -68,7 +68,6 @@ impl Session {
         step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Answer<()> {
         let key = self.writable(Doc, name, bytes)?;
-        self.charged_for_text(bytes);
         self.edit(key, step).await
     }
 }
@@ -91,7 +90,6 @@ impl Host for Session {
     async fn set(&mut self, key: String, part: String, value: String) -> Answer<()> {
         is_text(&part)?;
         let key = self.writable(Doc, &key, value.len())?;
-        self.charged_for_text(value.len());
         // What it does not change shows what was there.
         self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
         self.edit(key, move |d, key| set(d, key, &value)).await

@@ -280,7 +280,10 @@ impl Reactive {
             }
             (_, [letter]) if self.attempts + 1 >= MAX_ATTEMPTS => {
                 let (kind, key) = (letter.change.kind, &letter.change.key);
-                tracing::error!(module, %kind, ?key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
+                let key = format!("{key:?}");
+                if instance.module().grant().may_log_bytes(key.len()) {
+                    tracing::error!(module, %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
+                }
             }
             _ => {
                 self.attempts += 1;

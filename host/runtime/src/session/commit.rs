@@ -4,7 +4,7 @@ use super::{Session, SessionError};
 use crate::error::RunError;
 use crate::grant::Holder;
 use bytes::Bytes;
-use numax_crdt::{Key, Kind};
+use numax_crdt::{Key, Kind, Op};
 use numax_replica::Draft;
 
 impl Session {
@@ -32,6 +32,7 @@ impl Session {
 
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
+        let charged = std::mem::take(self.charged.get_mut());
         let Some(open) = &mut self.open else { return Ok(()) };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
@@ -48,10 +49,15 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append(holder, (locks, held))).await
+        Box::pin(self.append(holder, charged, (locks, held))).await
     }
 
-    async fn append(&mut self, holder: Option<Holder>, held: impl Send + 'static) -> Result<(), RunError> {
+    async fn append(
+        &mut self,
+        holder: Option<Holder>,
+        charged: usize,
+        held: impl Send + 'static,
+    ) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let (stored, weight) = (open.draft.stored(), open.draft.weight());
         let added_at = open.draft.stored_at_last_addition();
@@ -62,12 +68,11 @@ impl Session {
                     self.apart(Draft::take).await.map_err(|error| self.stopped(&error.to_string()))?;
                 // What took longer than a call may would do so wherever the document is loaded.
                 self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
-                let charged = std::mem::take(&mut self.charged_for_texts);
-                self.grant.owe(batch.text_bytes().saturating_sub(charged));
                 batch
             }
             false => open.draft.take(),
         };
+        self.grant.owe(batch.bytes().saturating_sub(charged));
         // Only now, or all commits of the module would wait for this one's turn on another thread.
         let room = self.room_to_commit(stored.max(batch.bytes()), weight, added_at).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
@@ -86,11 +91,6 @@ impl Session {
             }
             Err(e) => Err(self.stopped(&e.to_string())),
         }
-    }
-
-    /// An edit of a document has been charged so many bytes.
-    pub(crate) fn charged_for_text(&mut self, bytes: usize) {
-        self.charged_for_texts = self.charged_for_texts.saturating_add(bytes);
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it
@@ -141,6 +141,7 @@ impl Session {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };
+        self.grant.owe(Op::bound(map.as_bytes().len(), 0, 1, 0));
         let Some(open) = &mut self.open else { return Ok(Ok(false)) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();

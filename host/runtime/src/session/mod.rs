@@ -27,7 +27,7 @@ use numax_policy::{Capability, KeyPattern, Subject, Values};
 use numax_replica::{Draft, DraftError, Mark, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
@@ -92,8 +92,8 @@ pub struct Session {
     storage_failed: bool,
     /// Why what the turn had written is gone, if it is.
     lost: Option<&'static str>,
-    /// Bytes that edits of documents have been charged since the last were committed. What they take is known only then.
-    charged_for_texts: usize,
+    /// Bytes that the turn's writes have been charged. What they take in the log is known only at its commit.
+    charged: AtomicUsize,
 }
 
 /// Memory that the host holds for a call.
@@ -134,7 +134,7 @@ impl Session {
             registrations: None,
             storage_failed: false,
             lost: None,
-            charged_for_texts: 0,
+            charged: 0.into(),
         }
     }
 
@@ -164,6 +164,9 @@ impl Session {
     /// Forgets what the turn has written. It goes on, with its locks.
     pub fn rollback(&mut self) {
         self.outbox.clear();
+        *self.charged.get_mut() = 0;
+        // The guest has given up what was lost.
+        self.lost.take_if(|why| *why == NO_MEMORY_FOR_EDIT);
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
@@ -230,6 +233,8 @@ impl Session {
     ) -> Result<(), SessionError> {
         let name = key.as_str().unwrap_or_default();
         patiently("document", name, self.admit(name)).await?;
+        // What earlier steps have taken refuses this one, and loses nothing.
+        self.count_memory()?;
         let edited = self.step_apart(move |draft| step(draft, &key)).await;
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
         if let Err(error) = self.count_memory() {
@@ -454,6 +459,10 @@ impl Session {
 
     /// Gets what a step has lacked, or gives its error.
     async fn prepare_retry(&mut self, error: DraftError) -> Result<(), SessionError> {
+        if matches!(error, DraftError::Miss(_)) {
+            // A step can miss thousands of times, and begins again after each.
+            self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
+        }
         let (grant, client) = (self.grant.clone(), self.cpu.client());
         let draft = &mut self.open().await?.draft;
         match error {
@@ -489,7 +498,13 @@ impl Session {
         cost: Cost,
     ) -> Result<(), SessionError> {
         tracing::trace!(needs = ?capability, "guest call");
-        self.grant.authorise(capability, subject, cost)
+        self.grant.authorise(capability, subject, cost)?;
+        if let Cost::Write(bytes) = cost
+            && capability != Capability::Publish
+        {
+            self.charged.fetch_add(bytes, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// The same for a function that has no error to answer with: a denial ends the guest.

@@ -352,6 +352,16 @@ async fn a_turn_whose_last_edit_takes_more_memory_than_there_is_commits_nothing(
 }
 
 #[tokio::test]
+async fn a_guest_that_rolls_back_after_an_edit_without_memory_goes_on() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 24 << 20));
+    let policy = "[capabilities]\ncounters = [\"*\"]\ndocs = [\"*\"]\nnetwork.serve = true\n";
+    let module = load_with(&engine, Guest::Turns, "texts-rollback", policy, Default::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let answer = post(server.addr(), "/outgrow", "").await;
+    assert!(answer.status() == 409 && answer.text().contains("Quota"), "{}", answer.text());
+}
+
+#[tokio::test]
 async fn an_update_that_takes_long_holds_up_nobody_else() {
     let hex = letters();
     let node = Node::new();

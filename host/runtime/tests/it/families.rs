@@ -216,6 +216,17 @@ async fn everything_that_one_call_removes_is_a_write() {
 }
 
 #[tokio::test]
+async fn what_a_batch_takes_beyond_its_arguments_is_paid_for() {
+    let node = Node::new();
+    fill(&node, 5000).await;
+    let policy = format!("{FAMILIES}\n[quotas]\nbytes_written_per_sec = 100\n");
+    let server = serve(&node, load(Guest::Families, "families-bytes", &policy)).await;
+    told!(&server, ["local.clear", {}] => true);
+    let next = tell(&server, json!([["local.set", "k", "v"]])).await.to_string();
+    assert!(next.contains("bytes_written_per_sec"), "{next}");
+}
+
+#[tokio::test]
 async fn a_listing_has_what_is_granted_in_its_order() {
     let node = Node::new();
     let names = ["a", "a:1", "b1", "b2", "c", "zz", "zzz"];
