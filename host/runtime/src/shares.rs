@@ -95,12 +95,19 @@ pub(crate) trait IdlePool: Send + Sync {
     fn let_one_go(&self) -> bool;
 }
 
+/// The requests of a server.
+pub(crate) trait Requests: Send + Sync {
+    /// Ends one whose client has far more memory than a module `wants` for itself. False if there is none.
+    fn displace(self: Arc<Self>, grant: &Arc<ModuleGrant>, wants: u64) -> bool;
+}
+
 /// What the node has for instances.
 pub(crate) struct Shares {
     places: Supply,
     memory: Supply,
     open: Supply,
     pools: Mutex<Vec<Weak<dyn IdlePool>>>,
+    requests: Mutex<Option<Weak<dyn Requests>>>,
 }
 
 impl Shares {
@@ -111,6 +118,7 @@ impl Shares {
             memory: Supply::new(memory),
             open: Supply::new(open),
             pools: Mutex::default(),
+            requests: Mutex::default(),
         }
     }
 
@@ -129,6 +137,17 @@ impl Shares {
         let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
         pools.retain(|pool| pool.strong_count() > 0);
         pools.push(pool);
+    }
+
+    /// Whose guests may be ended when timers and handlers need their memory.
+    pub(crate) fn set_requests(&self, requests: Weak<dyn Requests>) {
+        *self.requests.lock().unwrap_or_else(PoisonError::into_inner) = Some(requests);
+    }
+
+    /// See [`Requests::displace`].
+    pub(crate) fn displace_request(&self, grant: &Arc<ModuleGrant>, wants: u64) -> bool {
+        let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        requests.and_then(|it| it.upgrade()).is_some_and(|it| it.displace(grant, wants))
     }
 
     /// A place for an instance, unless the node or the module has too many.
@@ -154,12 +173,12 @@ impl Shares {
     /// Whether a module that `has` so much memory has room for `more` in its instances. These leave some for heads and answers, without which
     /// a guest that has begun would fail.
     fn has_instance_memory(&self, has: u64, more: u64) -> bool {
-        self.memory.has_room(has, more.saturating_add(has / PARTS_FOR_HOST))
+        self.memory.has_room(has, more.saturating_add(has.saturating_add(more) / PARTS_FOR_HOST))
     }
 
     /// Whether an instance of that size would fit on an empty node.
     pub(crate) fn could_hold(&self, bytes: u64) -> bool {
-        bytes <= largest_share(self.memory.total)
+        bytes.saturating_add(bytes / PARTS_FOR_HOST) <= largest_share(self.memory.total)
     }
 
     /// Bytes of memory for an instance of a module.

@@ -78,10 +78,18 @@ async fn verify(data: &mut Data, password: String, hash: String) -> Answer<bool>
 async fn compute<T: Send + 'static>(
     data: &mut Data,
     kib: u32,
-    work: impl FnOnce() -> T + Send + 'static,
+    mut work: impl FnOnce() -> T + Send + 'static,
 ) -> Answer<T> {
-    let mut memory = data.memory.lend(0).map_err(|error| SessionError::Quota(error.to_string()))?;
-    let done = data.cpu.offload(move || memory.resize(u64::from(kib) << 10).then(work)).await;
-    let done = done.map_err(|error| SessionError::Unavailable(error.to_string()))?;
-    done.ok_or_else(|| SessionError::Quota("the module's share of the node's memory; try again".to_owned()))
+    let bytes = u64::from(kib) << 10;
+    loop {
+        let mut memory = data.memory.lend(0).map_err(|error| SessionError::Quota(error.to_string()))?;
+        let done = data.cpu.offload(move || if memory.resize(bytes) { Ok(work()) } else { Err(work) }).await;
+        work = match done.map_err(|error| SessionError::Unavailable(error.to_string()))? {
+            Ok(done) => return Ok(done),
+            Err(work) => work,
+        };
+        if !data.memory.wait_for(bytes).await {
+            return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
+        }
+    }
 }

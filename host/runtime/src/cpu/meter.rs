@@ -78,10 +78,14 @@ impl CpuMeter {
         self.is_holder.store(is_holder, Ordering::Relaxed);
     }
 
+    pub(crate) fn is_holder(&self) -> bool {
+        self.is_holder.load(Ordering::Relaxed)
+    }
+
     /// In whose line the running call waits. A client's holders have one of their own, by a number that is no client's.
     pub(crate) fn client(&self) -> ClientId {
         let client = self.client.load(Ordering::Relaxed);
-        ClientId(if self.is_holder.load(Ordering::Relaxed) { !client } else { client })
+        ClientId(if self.is_holder() { !client } else { client })
     }
 
     /// Waits until the module may have more work on another thread.

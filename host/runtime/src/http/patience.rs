@@ -1,9 +1,11 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
 use super::connections::{Asker, HasGuest, RETRY};
+use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
 use crate::instance::Caller;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long a request waits for each of the two: longer than a slow client may keep an instance.
@@ -15,38 +17,50 @@ const LAST_RESORT: Duration = Duration::from_secs(2);
 /// The longest pause between two tries. Room that becomes free meanwhile goes to newcomers.
 const PAUSE: Duration = Duration::from_millis(160);
 
+/// How long a guest that was displaced may take to end.
+const ENDING: Duration = Duration::from_millis(200);
+
 /// A request that can wait, and how long it has.
 pub(super) struct Patience {
     asker: Asker,
     waited: Duration,
+    /// Until when it waits for that, even if it may not linger.
+    expects: Duration,
 }
 
 impl Patience {
     pub(super) fn of(asker: &Asker) -> Patience {
-        Patience { asker: asker.clone(), waited: Duration::ZERO }
+        Patience { asker: asker.clone(), waited: Duration::ZERO, expects: Duration::ZERO }
     }
 
     /// Returns when it is worth asking for an instance again; false if it is not.
     pub(super) async fn wait_for_instance(&mut self, grant: &Arc<ModuleGrant>) -> bool {
-        self.pause(grant, true, |asker| asker.displace_guest(grant)).await
+        let [memory, places] =
+            [&grant.held().memory, &grant.held().places].map(|it| it.load(Ordering::Relaxed));
+        self.pause(grant, memory / places.max(1), true, |_| false).await
     }
 
-    /// Waits for the end of a request that it `closes`, or for any if it `may_idle`. A client with more requests than a page makes
-    /// does neither.
+    /// Waits for the end of a request that it displaces for the bytes that it `wants`, or `closes`; or for any, if it `may_linger`. A
+    /// client with more requests than a page makes does neither.
     async fn pause(
         &mut self,
         grant: &Arc<ModuleGrant>,
-        may_idle: bool,
+        wants: u64,
+        may_linger: bool,
         closes: impl FnOnce(&Asker) -> bool,
     ) -> bool {
         if self.waited >= PATIENCE || !self.asker.is_like_a_page() {
             return false;
         }
-        let is_last_resort = !may_idle || self.waited >= LAST_RESORT;
-        if closes(&self.asker) || is_last_resort && self.asker.displace_largest(grant) {
+        let displaces = |last_resort| self.asker.displace_guest(grant, wants, last_resort);
+        // Most of a full module's guests would end each other if those that may not linger closed any.
+        if may_linger && (displaces(false) || closes(&self.asker))
+            || (!may_linger || self.waited >= LAST_RESORT) && displaces(true)
+        {
+            self.expects = self.waited + ENDING;
             self.waited += RETRY;
             grant.held().heirs.wait(RETRY).await;
-        } else if may_idle {
+        } else if may_linger || self.waited < self.expects {
             let pause = (self.waited / 2).clamp(RETRY, PAUSE);
             self.waited += pause;
             tokio::time::sleep(pause).await;
@@ -58,24 +72,27 @@ impl Patience {
 }
 
 /// A request whose guest runs.
-pub(super) struct Served(Patience, HasGuest);
+pub(super) struct Served {
+    patience: Patience,
+    guest: HasGuest,
+    meter: Arc<CpuMeter>,
+}
 
 impl Served {
-    pub(super) fn of(asker: &Asker) -> Box<dyn Caller> {
-        Box::new(Served(Patience::of(asker), asker.has_guest()))
+    pub(super) fn of(asker: &Asker, meter: Arc<CpuMeter>) -> Box<dyn Caller> {
+        Box::new(Served { patience: Patience::of(asker), guest: asker.has_guest(), meter })
     }
 }
 
 #[async_trait::async_trait]
 impl Caller for Served {
     fn holds(&mut self, bytes: u64) {
-        self.1.holds(bytes);
+        self.guest.holds(bytes);
     }
 
-    async fn wait(&mut self, grant: &Arc<ModuleGrant>, may_idle: bool) -> bool {
-        // One that would not wait ends nobody but the largest, or most of a full module's guests would end each other.
-        let closes =
-            |asker: &Asker| may_idle && (asker.displace_guest(grant) || asker.close_guest(grant, true));
-        self.0.pause(grant, may_idle, closes).await
+    async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool {
+        // All who want its locks and documents would wait with it.
+        let may_linger = may_linger && !self.meter.is_holder();
+        self.patience.pause(grant, wants, may_linger, |asker| asker.close_guest(grant, true)).await
     }
 }

@@ -136,6 +136,7 @@ impl HttpServer {
             server.workers.push(ended);
         }
         let connections = Connections::new(config.max_connections);
+        runtime.shares().set_requests(Arc::<Connections>::downgrade(&connections));
         let lobby = Lobby::new(connections.clone(), LOBBY.min(files / 8));
         thread("numax-http", async move {
             if let Some(certificate) = certificate {

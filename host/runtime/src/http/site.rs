@@ -113,7 +113,11 @@ impl Site {
         begin_call(&mut idle.slot.store)?;
         let meter = idle.slot.store.data().cpu.clone();
         meter.serve(asker.as_ref().map(Asker::client).unwrap_or_default());
-        idle.slot.store.data_mut().memory.set_caller(asker.as_ref().map(Served::of));
+        idle.slot
+            .store
+            .data_mut()
+            .memory
+            .set_caller(asker.as_ref().map(|asker| Served::of(asker, meter.clone())));
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
         idle.slot.store.data_mut().memory.set_caller(None);
         let ended = call.map_err(|e| match classify(e, &self.module) {

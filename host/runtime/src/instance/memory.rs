@@ -21,8 +21,8 @@ pub(crate) trait Caller: Send + Sync {
     /// The instance has so many bytes now.
     fn holds(&mut self, bytes: u64);
 
-    /// Returns when it is worth trying again; false if it is not. Unless it `may_idle`, it waits only for a guest that it has ended.
-    async fn wait(&mut self, grant: &Arc<ModuleGrant>, may_idle: bool) -> bool;
+    /// Returns when it is worth asking again for the bytes that it `wants`; false if it is not. Unless it `may_linger`, it waits only for a guest that it has ended.
+    async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool;
 }
 
 /// Counts what the instance has, and ends it when it wants more than it may have.
@@ -91,19 +91,22 @@ impl MemoryLimit {
 
     /// The same, as soon as the module has them or the caller gives up.
     async fn grow_when_free(&mut self, bytes: usize) -> Result<(), RunError> {
-        let mut waiting = None;
         loop {
             let grown = self.grow(bytes);
-            let (Err(RunError::Busy(_)), Some(caller)) = (&grown, &mut self.caller) else { return grown };
-            let held = self.grant.held();
-            let waiting = waiting.get_or_insert_with(|| held.growing.clone());
-            // Those that wait keep what they have. If all did, none would end.
-            let are_few = 2 * (Arc::strong_count(waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
-            let is_possible = self.shares.could_hold(self.used.saturating_add(bytes as u64));
-            if !(is_possible && caller.wait(&self.grant, are_few).await) {
+            if !matches!(grown, Err(RunError::Busy(_))) || !self.wait_for(bytes as u64).await {
                 return grown;
             }
         }
+    }
+
+    /// Returns when it is worth asking again for bytes that the module has not had; false if it is not.
+    pub(crate) async fn wait_for(&mut self, bytes: u64) -> bool {
+        let (Some(caller), held) = (&mut self.caller, self.grant.held()) else { return false };
+        let waiting = held.growing.clone();
+        // Those that wait keep what they have. If all did, none would end.
+        let are_few = 2 * (Arc::strong_count(&waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
+        self.shares.could_hold(self.used.saturating_add(bytes))
+            && caller.wait(&self.grant, bytes, are_few).await
     }
 
     /// Takes memory for what the host holds on the instance's behalf.
@@ -192,20 +195,21 @@ mod tests {
 
     #[test]
     fn instances_that_take_all_they_can_leave_room_for_an_answer() {
-        let mut limit = limit("", 64 << 20);
-        while limit.grow(1 << 16).is_ok() {}
-        assert!(limit.lend(1 << 20).is_ok());
+        let (mut by_steps, mut at_once) = (limit("", 64 << 20), limit("", 64 << 20));
+        while by_steps.grow(1 << 16).is_ok() {}
+        (1..1024).rev().find(|pages| at_once.grow(pages << 16).is_ok()).unwrap();
+        assert!(by_steps.lend(1 << 20).is_ok() && at_once.lend(1 << 20).is_ok());
     }
 
-    /// Counts how often it may idle.
+    /// Counts how often it may linger.
     struct Impatient(Arc<std::sync::atomic::AtomicU64>);
 
     #[async_trait::async_trait]
     impl Caller for Impatient {
         fn holds(&mut self, _: u64) {}
 
-        async fn wait(&mut self, _: &Arc<ModuleGrant>, may_idle: bool) -> bool {
-            self.0.fetch_add(may_idle.into(), Ordering::Relaxed);
+        async fn wait(&mut self, _: &Arc<ModuleGrant>, _: u64, may_linger: bool) -> bool {
+            self.0.fetch_add(may_linger.into(), Ordering::Relaxed);
             false
         }
     }

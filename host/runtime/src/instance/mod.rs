@@ -3,7 +3,9 @@
 mod data;
 mod memory;
 mod preempt;
+mod resident;
 
 pub(crate) use data::{Data, Direct, MAX_HANDLES, Outputs};
 pub(crate) use memory::{Caller, DEFAULT_MEMORY, MemoryLimit};
 pub(crate) use preempt::Preempt;
+pub(crate) use resident::Resident;

@@ -10,7 +10,7 @@ use crate::backend::Backend;
 use crate::cpu::metered;
 use crate::engine::Engine;
 use crate::error::RunError;
-use crate::instance::Data;
+use crate::instance::{Data, Resident};
 use crate::module::Module;
 use crate::outbound::{Tls, Uplink};
 use crate::shares::{Place, Shares};
@@ -76,7 +76,9 @@ impl Runtime {
 
     /// The same for the one that has its timers and handlers.
     pub(crate) fn resident_slot(&self, module: &Module) -> Result<Slot, RunError> {
-        self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log)
+        let mut slot = self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log)?;
+        slot.store.data_mut().memory.set_caller(Some(Resident::of(self.shares().clone())));
+        Ok(slot)
     }
 
     fn slot_in(&self, place: Option<Place>, module: &Module, stdio: Stdio) -> Result<Slot, RunError> {

@@ -1,8 +1,10 @@
 //! Messages, members and cron expressions on one node. The crate `node` has the same among five.
 
+use crate::client::Client;
 use crate::guests::Guest;
-use crate::handlers::start;
-use crate::node::{Node, OPEN, engine, key, load_with, soon};
+use crate::handlers::{start, start_in};
+use crate::node::{Node, OPEN, engine, engine_with, key, load_with, soon};
+use crate::server::serve_on;
 use numax_crdt::NodeId;
 use numax_runtime::{Message, Module, ModuleOptions, PeerState, PeerView};
 
@@ -43,6 +45,23 @@ async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed
     assert_eq!(["news.a", "other"].map(|topic| node.counter(&format!("{topic} hello {own}"))), [0, 0]);
     let left: Vec<_> = std::iter::from_fn(|| outgoing.try_recv().ok()).map(|message| message.topic).collect();
     assert_eq!(left, ["other", "news.b.c"]);
+}
+
+#[tokio::test]
+async fn a_handler_gets_the_memory_that_requests_hold() {
+    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 256 << 20));
+    let web = load_with(&engine, Guest::Web, "events-memory", OPEN, ModuleOptions::default());
+    let server = serve_on(engine.clone(), &node, vec![web.clone()], |_| {}).await;
+    let mut job = Client::connect(server.addr()).await;
+    job.request("GET", "/keep-stalled?140").await;
+    assert_eq!(job.head().await.unwrap().status, 200);
+    // As its next version it has the same share.
+    let policy = format!("{OPEN}cluster = true\nmessaging.publish = ['>']\nmessaging.subscribe = ['>']");
+    let options = ModuleOptions { before: Some(web), ..ModuleOptions::default() };
+    let events = load_with(&engine, Guest::Events, "events-memory", &policy, options);
+    let _running = start_in(server.runtime.clone(), events).await.unwrap();
+    order(&node, "grow", "other");
+    soon("the handler's commit", counted(&mut node, "orders", 1)).await;
 }
 
 #[tokio::test]

@@ -34,7 +34,11 @@ impl Kept {
 }
 
 pub async fn start(node: &Node, module: Module) -> Result<Kept, RunError> {
-    let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::from_secs(600));
+    start_in(Runtime::new(engine(), node.backend()), module).await
+}
+
+pub async fn start_in(runtime: Runtime, module: Module) -> Result<Kept, RunError> {
+    let mut reactive = Reactive::new(runtime, Duration::from_secs(600));
     let first = reactive.prepare(&module).await?;
     reactive.turn_to(Some(first)).await;
     let stop = CancellationToken::new();

@@ -1,12 +1,13 @@
 //! Who gives way when a module has no room for a request.
 
 use super::client::{Client, is_far_more};
-use super::searches::{Need, Search, Whom};
+use super::searches::{Need, Search};
 use super::{BUSY, Connection, Connections, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
-use crate::shares::{Shares, WHOLE};
+use crate::shares::{Requests, Shares, WHOLE};
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -100,42 +101,36 @@ impl Asker {
         })
     }
 
-    /// Ends the youngest request whose guest waits for a client with far more instances, or far more memory in them. For a request that
-    /// found nobody else: a few such clients fill a small machine, and none of them has more requests than a page.
-    pub(in crate::http) fn displace_guest(&self, grant: &Arc<ModuleGrant>) -> bool {
+    /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Client::has_far_more_than) than this
+    /// one would with what it `wants`: a few such clients fill a small machine, and none of them has more requests than a page. Only a
+    /// request whose guest waits for its client, unless this one would be turned away otherwise; then also of a far larger module.
+    pub(in crate::http) fn displace_guest(
+        &self,
+        grant: &Arc<ModuleGrant>,
+        wants: u64,
+        last_resort: bool,
+    ) -> bool {
+        let memory_of = |module: &ModuleGrant| module.held().memory.load(Ordering::Relaxed);
+        let far_more = memory_of(grant).saturating_add(wants).saturating_mul(2);
         let may = |state: &State| {
             state.has_guest()
-                && state.waits_for_client()
-                && self.has_far_less_than(&state.client, grant)
-                && !self.waits_for(state)
+                && (last_resort || state.waits_for_client() && !self.waits_for(state))
+                && state.grant().as_deref().is_some_and(|of| {
+                    (of.is_of(grant) || last_resort && memory_of(of) > far_more)
+                        && state.client.has_far_more_than(&self.client, wants, memory_of(of))
+                })
         };
-        self.displace(grant, Whom::Waiting { starving: self.is_starving() }, || {
-            self.all.evict(|state| may(state) && state.is_of(grant), |_| 0).is_some()
-        })
-    }
-
-    /// Ends the youngest request of the client whose instances have most memory, whatever it is doing, if that one has far more. For a
-    /// request that would be turned away otherwise: one of the two fails either way.
-    pub(in crate::http) fn displace_largest(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let its = |state: &State| state.has_guest() && state.is_of(grant);
-        self.displace(grant, Whom::Largest, || {
+        let memory = self.client.memory().saturating_add(wants).checked_ilog2();
+        let need = Need::Displacement { memory, starving: self.is_starving(), last_resort };
+        self.all.search(Search::new(need, Some(grant), (self.client.guests() + 1).ilog2()), || {
             let open = self.all.open();
-            let clients = open.values().filter(|state| its(state)).map(|state| &state.client);
+            let clients = open.values().filter(|state| may(state)).map(|state| &state.client);
             let Some(largest) = clients.max_by_key(|client| client.memory()).cloned() else { return false };
             drop(open);
-            self.has_far_less_than(&largest, grant)
-                && self.all.evict(|state| Arc::ptr_eq(&state.client, &largest) && its(state), |_| 0).is_some()
+            // Or a few dozen small ones would use up the asker's time. Times are far from 2⁴⁸ ms.
+            let rank = |state: &State| u64::from(state.memory.load(Ordering::Relaxed).leading_zeros()) << 48;
+            self.all.evict(|state| Arc::ptr_eq(&state.client, &largest) && may(state), rank).is_some()
         })
-    }
-
-    fn has_far_less_than(&self, other: &Client, grant: &ModuleGrant) -> bool {
-        let all = grant.held().memory.load(Ordering::Relaxed);
-        other.has_far_more_guests(&self.client) || other.has_far_more_memory(&self.client, all)
-    }
-
-    fn displace(&self, grant: &ModuleGrant, whom: Whom, find: impl FnOnce() -> bool) -> bool {
-        let need = Need::Displacement { memory: self.client.memory().checked_ilog2(), whom };
-        self.all.search(Search::new(need, Some(grant), (self.client.guests() + 1).ilog2()), find)
     }
 
     /// [`Connections::close_slow`] among the requests of modules.
@@ -294,6 +289,14 @@ impl Asker {
     }
 }
 
+impl Requests for Connections {
+    /// It asks as a client that has nothing.
+    fn displace(self: Arc<Self>, grant: &Arc<ModuleGrant>, wants: u64) -> bool {
+        let nobody = self.clients.at(Ipv4Addr::UNSPECIFIED.into());
+        Asker::of(&self.enter(nobody, None, None)).displace_guest(grant, wants, true)
+    }
+}
+
 /// See [`Asker::has_guest`].
 pub(in crate::http) struct HasGuest {
     state: Arc<State>,
@@ -304,6 +307,7 @@ impl HasGuest {
     /// The instance has grown to so many bytes.
     pub(in crate::http) fn holds(&mut self, bytes: u64) {
         let more = bytes.saturating_sub(self.memory);
+        self.state.memory.fetch_add(more, Ordering::Relaxed);
         self.state.client.memory.fetch_add(more, Ordering::Relaxed);
         self.memory += more;
     }
@@ -313,6 +317,7 @@ impl Drop for HasGuest {
     fn drop(&mut self) {
         self.state.guests.fetch_sub(1, Ordering::Relaxed);
         self.state.client.guests.fetch_sub(1, Ordering::Relaxed);
+        self.state.memory.fetch_sub(self.memory, Ordering::Relaxed);
         self.state.client.memory.fetch_sub(self.memory, Ordering::Relaxed);
     }
 }

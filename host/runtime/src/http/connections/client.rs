@@ -27,7 +27,7 @@ pub(super) struct Client {
     pub(super) requests: AtomicUsize,
     /// Instances that run for it.
     pub(super) guests: AtomicUsize,
-    /// Bytes of memory that those have.
+    /// Bytes of memory that those have, in all modules.
     pub(super) memory: AtomicU64,
     /// Its connections in the lobby.
     pub(super) waiting: AtomicUsize,
@@ -84,14 +84,13 @@ impl Client {
         all > FEW && self.guests() > FEW.max(all / 2)
     }
 
-    /// Whether it has far more instances than the other, however many requests that one has that wait for one.
-    pub(super) fn has_far_more_guests(&self, other: &Client) -> bool {
-        self.guests() >= 2 * other.guests() + FEW / 2
-    }
-
-    /// Whether its instances have more than twice the other's memory, and a large part of `all` that a module has.
-    pub(super) fn has_far_more_memory(&self, other: &Client, all: u64) -> bool {
-        self.memory() > 2 * other.memory() && self.memory() >= all / FEW as u64
+    /// Whether its instances have more memory than the other's will with what it `wants`, and are far more; or have far more memory, and
+    /// a large part of `all` that a module has. So the two do not change places, and nobody ends small guests for a large one.
+    pub(super) fn has_far_more_than(&self, other: &Client, wants: u64, all: u64) -> bool {
+        let (own, wanted) = (self.memory(), other.memory().saturating_add(wants));
+        own > wanted
+            && (self.guests() >= 2 * other.guests() + FEW / 2
+                || own - wanted > other.memory() + wants / 2 && own >= all / FEW as u64)
     }
 
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {

@@ -166,6 +166,7 @@ impl Connections {
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
             guests: AtomicUsize::new(0),
+            memory: 0.into(),
             guest_began: AtomicU64::new(self.now()),
             had_guest: AtomicBool::new(false),
             has_room: room.as_ref().is_some_and(|room| Arc::ptr_eq(room.semaphore(), &self.room)),

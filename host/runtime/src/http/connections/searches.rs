@@ -22,10 +22,11 @@ pub(super) enum Need {
     Stream,
     Connection,
     Files,
-    /// With the order of magnitude of the memory that the asker has.
+    /// With the order of magnitude of the memory that the asker would have.
     Displacement {
         memory: Option<u32>,
-        whom: Whom,
+        starving: bool,
+        last_resort: bool,
     },
     Instance {
         memory: bool,
@@ -34,13 +35,6 @@ pub(super) enum Need {
     Relief {
         urgent: bool,
     },
-}
-
-/// Whose guest is displaced: one that waits for its client, or any of the largest client.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Whom {
-    Waiting { starving: bool },
-    Largest,
 }
 
 /// What makes searches alike: their outcome depends on little else beside the connections.

@@ -38,6 +38,8 @@ pub(super) struct State {
     pub(super) grant: Mutex<Option<Arc<ModuleGrant>>>,
     /// Guests that run for it.
     pub(super) guests: AtomicUsize,
+    /// Bytes of memory that they have.
+    pub(super) memory: AtomicU64,
     /// When the last of them began.
     pub(super) guest_began: AtomicU64,
     /// A guest has had its request, so what waits of the answer counts as the module's memory.

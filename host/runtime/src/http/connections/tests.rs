@@ -350,33 +350,47 @@ async fn uploads_of_a_client_with_far_more_instances_give_way_to_one_whose_reque
         requests.push(Arc::new(all.admit([127, 0, 0, host].into()).await).begin());
         assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
     }
-    let _guests: Vec<_> = requests[..4].iter().map(|it| it.connection().asker().has_guest()).collect();
+    let mut guests: Vec<_> = requests[..4].iter().map(|it| it.connection().asker().has_guest()).collect();
+    guests.iter_mut().for_each(|guest| guest.holds(1));
+    // None of them has much of that.
+    grant.held().memory.store(1000, Ordering::Relaxed);
     let page = requests[4].connection().asker();
     tokio::time::sleep(Duration::from_millis(asker::BRIEF + 1)).await;
-    assert!(!page.displace_guest(&grant), "they compute");
+    assert!(!page.displace_guest(&grant, 1, false), "they compute");
     let uploading = requests[0].connection().silence(Side::Request);
     uploading.begins(Duration::ZERO);
     let first = page.has_guest();
-    assert!(!page.displace_guest(&grant));
+    assert!(!page.displace_guest(&grant, 1, false));
     drop(first);
-    // The first search answers for this one for a moment.
-    tokio::time::sleep(Duration::from_millis(50)).await;
-    assert!(page.displace_guest(&grant));
+    let began = &requests[0].connection().state.guest_began;
+    // The last search answers for the next for a moment.
+    let rest = || tokio::time::sleep(Duration::from_millis(50));
+    // However slowly this test runs.
+    began.store(BUSY / 2, Ordering::Relaxed);
+    requests[4].connection().state.claimed.store(BUSY / 2, Ordering::Relaxed);
+    rest().await;
+    assert!(!page.displace_guest(&grant, 1, false), "it has just begun");
+    began.store(0, Ordering::Relaxed);
+    rest().await;
+    assert!(page.displace_guest(&grant, 1, false));
     requests[0].connection().closed().await;
 }
 
 #[tokio::test]
 async fn the_last_resort_is_the_client_with_most_memory_and_not_the_one_with_most_requests() {
     let (all, grant, mut requests, mut guests) = (Connections::new(100), grant(), Vec::new(), Vec::new());
-    for (host, mib) in [(1, 1), (2, 100)].into_iter().chain([(3, 2); 20]) {
+    for (host, mib) in [(1, 1), (2, 100), (2, 1)].into_iter().chain([(3, 2); 20]) {
         let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
         assert!(request.claim(&grant, Duration::MAX).await);
         guests.push(request.connection().asker().has_guest());
         guests.last_mut().unwrap().holds(mib << 20);
         requests.push(request);
     }
-    assert!(!requests[1].connection().asker().displace_largest(&grant));
-    assert!(requests[0].connection().asker().displace_largest(&grant));
+    let displaces =
+        |at: usize, mib: u64| requests[at].connection().asker().displace_guest(&grant, mib << 20, true);
+    assert!(!displaces(1, 1), "many small guests do not end for one who has more");
+    assert!(!displaces(0, 90), "nor a large one for its equal");
+    assert!(displaces(0, 1));
     let closing = requests.iter().map(|it| it.connection().state.closing.load(Ordering::Relaxed));
     assert!(closing.enumerate().all(|(at, closes)| closes == (at == 1)));
 }

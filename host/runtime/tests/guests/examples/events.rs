@@ -59,6 +59,9 @@ fn heard(messaging::Message { topic, payload, node }: &messaging::Message) -> Re
     let text = String::from_utf8_lossy(payload);
     let Some(order) = topic.strip_prefix("do.") else { return count(&format!("{topic} {text} {node}")) };
     count("orders")?;
+    if order == "grow" {
+        std::hint::black_box(vec![1_u8; 40 << 20]);
+    }
     let payload = if order == "large" { vec![0; 65_537] } else { b"hello".to_vec() };
     let times = if order == "flood" { 1_001 } else { 1 };
     if let Err(error) = (0..times).try_for_each(|_| messaging::publish(&text, &payload)) {
