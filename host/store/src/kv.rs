@@ -109,7 +109,9 @@ fn size((_, key, value): &(Table, Bytes, Option<Bytes>)) -> usize {
 #[must_use]
 pub fn footprint(key: usize, value: usize) -> usize {
     const LONG_KEY: usize = 512;
-    value + if key > LONG_KEY { 4 * key } else { key }
+    /// Lengths, and its place in a page.
+    const ROW: usize = 16;
+    ROW + value + if key > LONG_KEY { 4 * key } else { key }
 }
 
 /// Bytes of values after which a scan may stop: a thousand rows can be a gibibyte.

@@ -18,7 +18,7 @@ pub(super) struct Cost {
     replaces: usize,
     /// The part of those that is there only if a text is folded, which few commits do.
     folds: usize,
-    /// What long names may take in the engine beyond their bytes.
+    /// What its rows may take in the engine beyond their bytes, with long names above all.
     names: usize,
 }
 
@@ -41,7 +41,7 @@ fn escaped(key: &[u8]) -> usize {
 
 /// What a key takes in the engine with each of its rows.
 pub(super) fn stored_name(key: &[u8]) -> usize {
-    footprint(escaped(key), 0)
+    footprint(escaped(key), 0) - footprint(0, 0)
 }
 
 impl Cost {

@@ -492,7 +492,7 @@ fn bytes_of_copy(view: &dyn KvRead) -> Result<u64, KvError> {
     let mut bytes = 0;
     for table in Table::ALL {
         for_each_row(view, table, |key, value| {
-            bytes += 2 * (footprint(key.len(), value.len()) + 16) as u64;
+            bytes += 2 * footprint(key.len(), value.len()) as u64;
             Ok::<_, KvError>(())
         })?;
     }
