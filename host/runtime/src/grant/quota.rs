@@ -3,7 +3,7 @@
 use crate::fair::ClientId;
 use crate::in_use::InUse;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// A limit of a module: one of its policy, its share of the node, or a fixed one.
@@ -111,6 +111,13 @@ pub(crate) struct Held {
     pub(crate) open: AtomicU64,
     /// A token for each client, held by each of its sockets and files: their number is that of its holders.
     pub(crate) open_of: InUse<ClientId, ()>,
+}
+
+impl Held {
+    /// Bytes of memory for each of its instances.
+    pub(crate) fn average_instance(&self) -> u64 {
+        self.memory.load(Ordering::Relaxed) / self.places.load(Ordering::Relaxed).max(1)
+    }
 }
 
 /// Requests that have each ended another, and wait for its room.

@@ -5,7 +5,6 @@ use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
 use crate::instance::Caller;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long a request waits for each of the two: longer than a slow client may keep an instance.
@@ -35,9 +34,7 @@ impl Patience {
 
     /// Returns when it is worth asking for an instance again; false if it is not.
     pub(super) async fn wait_for_instance(&mut self, grant: &Arc<ModuleGrant>) -> bool {
-        let [memory, places] =
-            [&grant.held().memory, &grant.held().places].map(|it| it.load(Ordering::Relaxed));
-        self.pause(grant, memory / places.max(1), true, |_| false).await
+        self.pause(grant, grant.held().average_instance(), true, |_| false).await
     }
 
     /// Waits for the end of a request that it displaces for the bytes that it `wants`, or `closes`; or for any, if it `may_linger`. A
@@ -93,6 +90,6 @@ impl Caller for Served {
     async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool {
         // All who want its locks and documents would wait with it.
         let may_linger = may_linger && !self.meter.is_holder();
-        self.patience.pause(grant, wants, may_linger, |asker| asker.close_guest(grant, true)).await
+        self.patience.pause(grant, wants, may_linger, |asker| asker.close_guest_for(grant, Some(wants))).await
     }
 }

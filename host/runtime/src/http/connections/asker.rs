@@ -89,7 +89,14 @@ impl Asker {
     /// Closes a request that has one of a module's instances and, where `memory` lacks, one whose answer has waited long in that.
     /// Others would free nothing, and a client can bring those faster than they end. False if there is none.
     pub(in crate::http) fn close_guest(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
-        self.search(Need::Instance { memory, starving: self.is_starving() }, grant, || {
+        self.close_guest_for(grant, memory.then(|| grant.held().average_instance()))
+    }
+
+    /// The same where it `wants` so many bytes. Requests that move do not end for that if their client has less than half of it.
+    pub(in crate::http) fn close_guest_for(&self, grant: &Arc<ModuleGrant>, wants: Option<u64>) -> bool {
+        let (memory, wants) = (wants.is_some(), wants.unwrap_or(0));
+        let need = Need::Instance { memory, wants: wants.checked_ilog2(), starving: self.is_starving() };
+        self.search(need, grant, || {
             let leftovers = memory && self.close_slow(|state| state.is_of(grant), State::leftovers_since);
             // A page whose many parts wait for instances does not lose its few to those who have the rest.
             let (now, places) = (self.all.now(), places(grant));
@@ -97,7 +104,10 @@ impl Asker {
                 self.waits_for(state)
                     || !state.is_lasting(now) && !state.client.fills_places(&self.client, places)
             };
-            self.close_request(grant, State::has_guest, is_spared) || leftovers
+            let may = |state: &State| {
+                state.has_guest() && (state.client.memory() >= wants / 2 || state.stands(now))
+            };
+            self.close_request(grant, may, is_spared) || leftovers
         })
     }
 
@@ -173,7 +183,7 @@ impl Asker {
     pub(super) fn close_request(
         &self,
         grant: &Arc<ModuleGrant>,
-        may: fn(&State) -> bool,
+        may: impl Fn(&State) -> bool,
         is_spared: impl Fn(&State) -> bool,
     ) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));

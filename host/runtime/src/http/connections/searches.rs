@@ -30,6 +30,7 @@ pub(super) enum Need {
     },
     Instance {
         memory: bool,
+        wants: Option<u32>,
         starving: bool,
     },
     Relief {

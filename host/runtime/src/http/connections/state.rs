@@ -117,8 +117,12 @@ impl State {
 
     /// Whether its request will not end by itself in a moment.
     pub(super) fn is_lasting(&self, now: u64) -> bool {
-        self.uploads()
-            || self.idle_since(now).min(self.stalled_since(now)).min(self.endless_since(now)) != BUSY
+        self.uploads() || self.stands(now)
+    }
+
+    /// Whether it has long waited for its client, or is endless.
+    pub(super) fn stands(&self, now: u64) -> bool {
+        self.idle_since(now).min(self.stalled_since(now)).min(self.endless_since(now)) != BUSY
     }
 
     pub(super) fn has_request(&self) -> bool {

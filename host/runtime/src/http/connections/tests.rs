@@ -377,6 +377,22 @@ async fn uploads_of_a_client_with_far_more_instances_give_way_to_one_whose_reque
 }
 
 #[tokio::test]
+async fn small_requests_that_move_do_not_end_for_one_that_wants_far_more() {
+    let (all, grant, mut requests, mut guests) = (Connections::new(100), grant(), Vec::new(), Vec::new());
+    for host in [1].into_iter().chain([2; 20]) {
+        let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+        assert!(request.claim(&grant, Duration::MAX).await);
+        guests.push(request.connection().asker().has_guest());
+        guests.last_mut().unwrap().holds(1 << 20);
+        requests.push(request);
+    }
+    tokio::time::sleep(Duration::from_millis(asker::BRIEF + 1)).await;
+    let asker = requests[0].connection().asker();
+    assert!(!asker.close_guest_for(&grant, Some(200 << 20)));
+    assert!(asker.close_guest_for(&grant, Some(10 << 20)));
+}
+
+#[tokio::test]
 async fn the_last_resort_is_the_client_with_most_memory_and_not_the_one_with_most_requests() {
     let (all, grant, mut requests, mut guests) = (Connections::new(100), grant(), Vec::new(), Vec::new());
     for (host, mib) in [(1, 1), (2, 100), (2, 1)].into_iter().chain([(3, 2); 20]) {
