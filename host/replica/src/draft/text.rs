@@ -83,10 +83,9 @@ impl Draft {
         if chunk.is_empty() {
             return self.text_remove(key, index, len);
         }
-        let adds = EDIT + chunk.len();
-        let frees = len.saturating_sub(u32::try_from(adds).unwrap_or(u32::MAX));
-        let grows = if shrinks(key, &[frees], u32::MAX) { 0 } else { adds };
-        self.text_edit(key, adds + removal_bytes(len), grows, |document| document.replace(index, len, chunk))
+        // Also if it removes more: nodes that replace the same at once remove it once, and each inserts.
+        let grows = EDIT + chunk.len();
+        self.text_edit(key, grows + removal_bytes(len), grows, |document| document.replace(index, len, chunk))
     }
 
     /// Removes all that is seen.
