@@ -16,7 +16,7 @@ const LAST_RESORT: Duration = Duration::from_secs(2);
 /// The longest pause between two tries. Room that becomes free meanwhile goes to newcomers.
 const PAUSE: Duration = Duration::from_millis(160);
 
-/// How long a guest that was displaced may take to end.
+/// How long a guest may take to end that was displaced, or is brief.
 const ENDING: Duration = Duration::from_millis(200);
 
 /// A request that can wait, and how long it has.
@@ -29,7 +29,7 @@ pub(super) struct Patience {
 
 impl Patience {
     pub(super) fn of(asker: &Asker) -> Patience {
-        Patience { asker: asker.clone(), waited: Duration::ZERO, expects: Duration::ZERO }
+        Patience { asker: asker.clone(), waited: Duration::ZERO, expects: ENDING }
     }
 
     /// Returns when it is worth asking for an instance again; false if it is not.

@@ -1,7 +1,7 @@
 //! Who loses an instance or a connection when a module, or the node, has no room for a request.
 
 use crate::client::{Client, get};
-use crate::families::{FAMILIES, tell};
+use crate::families::tell;
 use crate::guests::Guest;
 use crate::node::{Node, OPEN, engine_with, load_with, new_engine, soon};
 use crate::server::serve_on;
@@ -254,34 +254,17 @@ async fn guests_that_wait_for_something_else_than_their_client_give_way_in_the_e
 }
 
 #[tokio::test]
-async fn a_client_that_has_most_of_other_modules_gives_way_in_the_end() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 256 << 20));
-    let module = |name: &str, route: &str| {
-        let policy = format!("{OPEN}\n[http]\nroutes = [\"{route}\"]\n");
-        load_with(&engine, Guest::Web, name, &policy, ModuleOptions::default())
-    };
-    let modules = vec![module("limits-jobs", "/keep-stalled"), module("limits-pages", "/*")];
-    let server = serve_on(engine, &node, modules, |_| {}).await;
-    let mut job = Client::connect(server.addr()).await;
-    job.request("GET", "/keep-stalled?140").await;
-    assert_eq!(job.head().await.unwrap().status, 200);
-    let mut other = Client::connect_as_another(server.addr()).await;
-    other.request("GET", "/grow?55").await;
-    assert_eq!(other.head().await.unwrap().status, 200);
-}
-
-#[tokio::test]
 async fn a_password_gets_the_memory_of_one_who_has_far_more() {
     let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
-    let web = format!("{OPEN}\n[http]\nroutes = [\"/keep-stalled\"]\n");
-    let modules = vec![
-        load_with(&engine, Guest::Web, "limits-holding", &web, ModuleOptions::default()),
-        load_with(&engine, Guest::Families, "limits-login", FAMILIES, ModuleOptions::default()),
-    ];
-    let server = serve_on(engine, &node, modules, |_| {}).await;
+    let web = load_with(&engine, Guest::Web, "limits-login", OPEN, ModuleOptions::default());
+    let options = ModuleOptions { before: Some(web.clone()), ..ModuleOptions::default() };
+    let login = load_with(&engine, Guest::Families, "limits-login", OPEN, options);
+    let server = serve_on(engine, &node, vec![web], |_| {}).await;
     let mut job = Client::connect_as_another(server.addr()).await;
-    job.request("GET", "/keep-stalled?71").await;
+    job.request("GET", "/keep-stalled?62").await;
     assert_eq!(job.head().await.unwrap().status, 200);
+    // As its next version it has the same share.
+    server.replace(&login);
     let hashed = tell(&server, serde_json::json!([["passwords.hash", ""]])).await.to_string();
     assert!(hashed.contains("$argon2id$"), "{hashed}");
 }

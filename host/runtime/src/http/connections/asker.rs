@@ -113,22 +113,20 @@ impl Asker {
 
     /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Client::has_far_more_than) than this
     /// one would with what it `wants`: a few such clients fill a small machine, and none of them has more requests than a page. Only a
-    /// request whose guest waits for its client, unless this one would be turned away otherwise; then also of a far larger module.
+    /// request whose guest waits for its client, unless this one would be turned away otherwise. Never one of another
+    /// module: strangers could then end the requests of one that has room.
     pub(in crate::http) fn displace_guest(
         &self,
         grant: &Arc<ModuleGrant>,
         wants: u64,
         last_resort: bool,
     ) -> bool {
-        let memory_of = |module: &ModuleGrant| module.held().memory.load(Ordering::Relaxed);
-        let far_more = memory_of(grant).saturating_add(wants).saturating_mul(2);
+        let all = grant.held().memory.load(Ordering::Relaxed);
         let may = |state: &State| {
             state.has_guest()
                 && (last_resort || state.waits_for_client() && !self.waits_for(state))
-                && state.grant().as_deref().is_some_and(|of| {
-                    (of.is_of(grant) || last_resort && memory_of(of) > far_more)
-                        && state.client.has_far_more_than(&self.client, wants, memory_of(of))
-                })
+                && state.client.has_far_more_than(&self.client, wants, all)
+                && state.is_of(grant)
         };
         let memory = self.client.memory().saturating_add(wants).checked_ilog2();
         let need = Need::Displacement { memory, starving: self.is_starving(), last_resort };
