@@ -23,7 +23,7 @@ const ENDING: Duration = Duration::from_millis(200);
 pub(super) struct Patience {
     asker: Asker,
     waited: Duration,
-    /// Until when it waits for that, even if it may not linger.
+    /// Until when it waits for a guest to end, even if it may not linger.
     expects: Duration,
 }
 

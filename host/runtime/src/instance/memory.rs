@@ -21,7 +21,8 @@ pub(crate) trait Caller: Send + Sync {
     /// The instance has so many bytes now.
     fn holds(&mut self, bytes: u64);
 
-    /// Returns when it is worth asking again for the bytes that it `wants`; false if it is not. Unless it `may_linger`, it waits only for a guest that it has ended.
+    /// Returns when it is worth asking again for the bytes that it `wants`; false if it is not. Unless it `may_linger`, it waits only
+    /// for a moment, and for guests that it has ended.
     async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool;
 }
 
