@@ -10,7 +10,7 @@ use ipnet::IpNet;
 
 use crate::network::{Host, destination, specials_around};
 use crate::parse::MAX_LIST;
-use crate::pattern::{KeyPattern, TopicPattern};
+use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
 
 /// Those of `own` that none of `others` covers, each taken as the keys that `as_keys` says.
 pub(crate) fn keys<'a, T: 'a>(
@@ -18,15 +18,8 @@ pub(crate) fn keys<'a, T: 'a>(
     others: impl IntoIterator<Item = &'a T>,
     as_keys: impl Fn(&T) -> KeyPattern,
 ) -> Vec<&'a T> {
-    let mut widest: Vec<_> = others.into_iter().map(&as_keys).collect();
-    widest.sort_by(|a, b| (a.start(), b.is_prefix()).cmp(&(b.start(), a.is_prefix())));
-    widest.dedup_by(|later, earlier| earlier.covers(later));
-    // Nothing is left between a pattern and what it covers.
-    let covered = |one: KeyPattern| {
-        let before = &widest[..widest.partition_point(|other| other.start() <= one.start())];
-        before.last().is_some_and(|other| other.covers(&one))
-    };
-    own.into_iter().filter(|one| !covered(as_keys(one))).collect()
+    let others = KeyPatterns::new(others.into_iter().map(&as_keys).collect());
+    own.into_iter().filter(|one| !others.cover(&as_keys(one))).collect()
 }
 
 /// A host as [`keys`], so that a wider one is a prefix: names backwards, addresses as their bits. The special ranges come

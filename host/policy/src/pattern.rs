@@ -111,46 +111,64 @@ impl fmt::Debug for KeyPattern {
 
 /// Any number of key patterns; a key is covered if one of them covers it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct KeyPatterns(Vec<KeyPattern>);
+pub struct KeyPatterns {
+    written: Vec<KeyPattern>,
+    /// Those that no other covers, in order. They are apart, since patterns are that or within each other.
+    widest: Vec<KeyPattern>,
+}
 
 impl KeyPatterns {
     /// From patterns.
     #[must_use]
-    pub fn new(patterns: Vec<KeyPattern>) -> Self {
-        Self(patterns)
+    pub fn new(written: Vec<KeyPattern>) -> Self {
+        let mut widest = written.clone();
+        widest.sort_by(|a, b| (&a.text, b.prefix).cmp(&(&b.text, a.prefix)));
+        widest.dedup_by(|later, earlier| earlier.covers(later));
+        Self { written, widest }
     }
 
     pub(crate) const fn none() -> Self {
-        Self(Vec::new())
+        Self { written: Vec::new(), widest: Vec::new() }
+    }
+
+    /// Patterns that cover the same keys and do not overlap, in the order of those keys.
+    #[must_use]
+    pub fn widest(&self) -> &[KeyPattern] {
+        &self.widest
+    }
+
+    /// The only one of the widest that may cover the key.
+    fn at(&self, key: &[u8]) -> Option<&KeyPattern> {
+        self.widest[..self.widest.partition_point(|pattern| pattern.text.as_bytes() <= key)].last()
     }
 
     /// True if one of them covers the key.
     #[must_use]
     pub fn matches(&self, key: &[u8]) -> bool {
-        self.0.iter().any(|pattern| pattern.matches(key))
+        self.at(key).is_some_and(|pattern| pattern.matches(key))
     }
 
     /// True if some key of the pattern is covered.
     #[must_use]
     pub fn overlap(&self, pattern: &KeyPattern) -> bool {
-        self.0.iter().any(|own| own.overlaps(pattern))
+        self.widest.iter().any(|own| own.overlaps(pattern))
     }
 
     /// True if one of them covers every key of the pattern.
     #[must_use]
     pub fn cover(&self, pattern: &KeyPattern) -> bool {
-        self.0.iter().any(|own| own.covers(pattern))
+        self.at(pattern.text.as_bytes()).is_some_and(|own| own.covers(pattern))
     }
 
     /// True if nothing is covered.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.written.is_empty()
     }
 
     /// The patterns, as written.
     pub fn iter(&self) -> impl Iterator<Item = &KeyPattern> + Clone {
-        self.0.iter()
+        self.written.iter()
     }
 }
 

@@ -6,32 +6,24 @@ use numax_crdt::Range;
 use numax_crdt::rows::{next, past};
 use numax_policy::{KeyPattern, KeyPatterns};
 
-/// The first part of a range, in its direction, that one pattern covers, as far as any does from there; none if nothing is granted.
+/// The first part of a range, in its direction, that one pattern covers; none if nothing is granted.
 pub(crate) fn stretch(granted: &KeyPatterns, range: &Range) -> Option<Range> {
-    let parts = granted.iter().filter_map(|pattern| {
-        let start = pattern.start().as_bytes();
-        let from = match start >= &range.from[..] {
-            true => start,
-            false => pattern.matches(&range.from).then_some(&range.from[..])?,
-        };
-        range.contains(from).then_some((from, pattern))
-    });
-    let to = |pattern| [end(pattern), range.to.clone()].into_iter().flatten().min();
-    // No end is the greatest.
-    let order = |to: Option<Bytes>| (to.is_none(), to);
-    let (from, pattern) = match range.back {
-        false => {
-            let first = parts.clone().map(|(from, _)| from).min()?;
-            parts.filter(|(from, _)| *from == first).max_by_key(|(_, pattern)| order(to(pattern)))?
-        }
-        true => {
-            // Patterns are apart or within each other, so the last one to end is around the last one to begin.
-            let last = parts.clone().map(|(from, _)| from).max()?;
-            let around = parts.filter(|(_, pattern)| pattern.matches(last));
-            around.max_by_key(|(from, pattern)| (order(to(pattern)), std::cmp::Reverse(*from)))?
-        }
-    };
-    Some(Range { from: Bytes::copy_from_slice(from), to: to(pattern), back: range.back })
+    let all = granted.widest();
+    let pattern = match range.back {
+        false => all.get(
+            all.partition_point(|it| it.start().as_bytes() < &range.from[..] && !it.matches(&range.from)),
+        ),
+        true => all
+            [..all.partition_point(|it| range.to.as_ref().is_none_or(|to| it.start().as_bytes() < &to[..]))]
+            .last(),
+    }?;
+    let from = pattern.start().as_bytes().max(&range.from);
+    let to = [end(pattern), range.to.clone()].into_iter().flatten().min();
+    (pattern.matches(from) && range.contains(from)).then(|| Range {
+        from: Bytes::copy_from_slice(from),
+        to,
+        back: range.back,
+    })
 }
 
 /// What is left of a range after a page of its stretch, which goes on behind `last` or has ended.
@@ -47,7 +39,7 @@ pub(crate) fn after(range: &Range, stretch: &Range, last: Option<&[u8]>) -> Opti
 /// The first key behind all that a pattern covers, if there is one.
 fn end(pattern: &KeyPattern) -> Option<Bytes> {
     let start = pattern.start();
-    match *pattern == KeyPattern::below(start) {
+    match pattern.is_prefix() {
         true => past(start.as_bytes()),
         false => Some(next(start.as_bytes())),
     }
@@ -77,7 +69,9 @@ mod tests {
                         found.extend(keys.into_iter().filter(|key| stretch.contains(key)));
                         rest = after(&left, &stretch, None);
                     }
-                    let wanted = keys.into_iter().filter(|key| range.contains(key) && granted.matches(key));
+                    let is_granted = |key: &[u8]| granted.iter().any(|pattern| pattern.matches(key));
+                    assert!(keys.iter().all(|key| granted.matches(key) == is_granted(key)), "{granted:?}");
+                    let wanted = keys.into_iter().filter(|key| range.contains(key) && is_granted(key));
                     assert_eq!(found, wanted.collect::<Vec<_>>(), "{granted:?} {range:?}");
                 }
             }
