@@ -25,6 +25,8 @@ pub(super) struct Http {
     awaited: Mutex<BTreeMap<String, Awaited>>,
     /// Shared by those who are about to name theirs; nothing answers before they have.
     announcing: Arc<RwLock<()>>,
+    /// Held while routes are read. Else each module starts a thread, the loads go round all of them, and each leaves pages of its heap.
+    reading: Mutex<()>,
 }
 
 /// The routes that a module last ran with, and those of its policy.
@@ -62,7 +64,10 @@ impl Http {
             is_valid: policy.is_some_and(|path| Policy::load_regular(&path).is_ok()),
         };
         async move {
-            if let Ok(routes) = tokio::task::spawn_blocking(routes).await {
+            let turn = http.reading.lock().await;
+            let routes = tokio::task::spawn_blocking(routes).await;
+            drop(turn);
+            if let Ok(routes) = routes {
                 http.change_awaited(|all| all.insert(name, routes)).await;
             }
             drop(announcing);

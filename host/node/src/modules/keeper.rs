@@ -23,7 +23,8 @@ pub(super) type First = oneshot::Sender<Result<Module, ModuleError>>;
 
 /// A version that is to take the place of what runs.
 struct Next {
-    config: ModuleConfig,
+    /// Boxed, since each module's channel has room for dozens.
+    config: Box<ModuleConfig>,
     module: Module,
     /// Cancelled when nobody waits for it any more.
     stop: CancellationToken,
@@ -142,7 +143,7 @@ impl Kept {
         let module = self.loader.load(&config, now.module).await?;
         let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
         let waits = stop.clone().drop_guard();
-        place.send(Next { config, module, stop, tell });
+        place.send(Next { config: Box::new(config), module, stop, tell });
         Ok(async move {
             let _waits = waits;
             // What is sent to a task that has ended is neither taken nor dropped.
@@ -353,7 +354,7 @@ impl Keeper {
             other => other,
         };
         if entered.is_ok() {
-            self.config = config;
+            self.config = *config;
             self.status.send_modify(|status| {
                 let reloads = status.reloads + 1;
                 let (module, config) = (Some(module.clone()), Some(self.config.clone()));
