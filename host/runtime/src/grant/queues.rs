@@ -2,8 +2,7 @@
 
 use crate::fair::FairQueue;
 
-/// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes, and rows are
-/// read on the same threads.
+/// Names that are looked up for one module at a time. Each holds a thread for as long as its name server likes.
 const LOOKUPS: usize = 4;
 
 /// Loads of rows for one module at a time. Each takes a thread, and memory that is counted only afterwards.

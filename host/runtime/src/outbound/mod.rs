@@ -79,11 +79,19 @@ impl Network {
     async fn resolve(&self, name: String) -> io::Result<Vec<IpAddr>> {
         let turn = self.grant.queues().lookups.acquire(self.cpu.client()).await;
         let backend = self.uplink.backend.clone();
-        let found = tokio::task::spawn_blocking(move || {
+        let (tell, found) = tokio::sync::oneshot::channel();
+        // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all.
+        std::thread::Builder::new().name("numax-lookup".to_owned()).spawn(move || {
             // The thread stays taken when the guest gives up, and so does the turn.
             let _turn = turn;
-            backend.resolve(&name)
-        });
-        Ok(found.await??.iter().take(MAX_ADDRESSES).map(IpAddr::to_canonical).collect())
+            let _ = tell.send(backend.resolve(&name));
+        })?;
+        Ok(found
+            .await
+            .map_err(io::Error::other)??
+            .iter()
+            .take(MAX_ADDRESSES)
+            .map(IpAddr::to_canonical)
+            .collect())
     }
 }
