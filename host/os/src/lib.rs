@@ -6,9 +6,10 @@
 //! - [`owner`]: files that are their owner's alone;
 //! - [`ports`]: where this process listens;
 //! - [`process`]: what this process may use, and has used;
+//! - `tcp`: what a connection has yet to deliver;
 //! - [`terminal`]: keys, and the width of lines.
 
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 pub mod files;
 pub mod memory;
@@ -17,6 +18,8 @@ pub mod ports;
 pub mod process;
 #[cfg(feature = "async")]
 pub mod signals;
+#[cfg(feature = "async")]
+pub mod tcp;
 pub mod terminal;
 pub mod usage;
 

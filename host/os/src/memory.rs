@@ -1,6 +1,7 @@
 //! The machine's memory.
 
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 /// A folder in memory, which ends with the machine. Where the system has none, nothing can be written there.
 pub const FOLDER: &str = "/dev/shm";
@@ -23,6 +24,19 @@ pub fn available() -> u64 {
     let limits = around.chain([older]).filter_map(|path| read(path)?.trim().parse().ok());
     // Systems that say nothing have at least this.
     limits.chain(installed()).min().unwrap_or(4 << 30)
+}
+
+/// What a cache or buffer of storage may take here. They are made for a quarter of 2 GiB, and shrink with a smaller machine: the rest is
+/// for guests and connections.
+#[must_use]
+pub fn for_storage(bytes: u64) -> u64 {
+    static AVAILABLE: LazyLock<u64> = LazyLock::new(available);
+    shrunk(bytes, *AVAILABLE)
+}
+
+fn shrunk(bytes: u64, available: u64) -> u64 {
+    const MADE_FOR_MIB: u64 = 2048;
+    bytes / MADE_FOR_MIB * (available >> 20).clamp(MADE_FOR_MIB / 8, MADE_FOR_MIB)
 }
 
 /// Bytes of memory that this process has now. Only Linux tells; elsewhere it is zero.
@@ -59,5 +73,11 @@ mod tests {
         assert!(!kernel_at_least("6.6.99", 6, 7));
         assert!(!kernel_at_least("5.15.0-generic", 6, 7));
         assert!(!kernel_at_least("", 6, 7));
+    }
+
+    #[test]
+    fn storage_shrinks_with_the_machine_down_to_an_eighth() {
+        let sizes = [64 << 30, 2 << 30, 512 << 20, 0].map(|available| shrunk(64 << 20, available) >> 20);
+        assert_eq!(sizes, [64, 64, 16, 8]);
     }
 }

@@ -10,6 +10,7 @@ use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use numax_os::tcp::undelivered;
 use std::convert::Infallible;
 use std::error::Error;
 use std::future::poll_fn;
@@ -17,9 +18,9 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{Join, copy, sink};
+use tokio::io::{AsyncWriteExt, Join, copy, sink};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -43,17 +44,49 @@ struct LastRequest {
     has_body: AtomicBool,
 }
 
-/// A socket that is reset if it is dropped in the middle of an answer of HTTP/1.0, which ends where its connection does: nginx speaks
-/// that unless told otherwise, and would cache the beginning as the whole.
+/// A socket that is reset where closing it would do harm.
 struct Abortive<'a> {
     stream: TcpStream,
     silence: Silence,
     last: &'a LastRequest,
+    stop: &'a CancellationToken,
+}
+
+impl Abortive<'_> {
+    /// Whether it is in the middle of an answer of HTTP/1.0, which ends where its connection does: nginx speaks that unless told
+    /// otherwise, and would cache the beginning as the whole.
+    fn is_cut_short(&self) -> bool {
+        self.last.is_http_10.load(Ordering::Relaxed) && self.silence.is_asked()
+    }
+
+    /// Bytes that the system would keep for minutes if it were closed now, outside of every limit. A node that stops leaves them to it.
+    fn leftovers(&self) -> usize {
+        // The end of the stream alone takes no buffer.
+        if self.stop.is_cancelled() { 0 } else { undelivered(&self.stream).saturating_sub(1) }
+    }
+
+    /// Ends its output, and keeps its room while the client takes the rest, some of it within each `patience`.
+    async fn deliver(&mut self, patience: Duration) {
+        let _ = self.stream.shutdown().await;
+        let (mut before, mut waited) = (self.leftovers(), Duration::ZERO);
+        for pause in (0..).map(|round: u32| Duration::from_millis(2 << round.min(7))) {
+            if before == 0 || waited > patience {
+                break;
+            }
+            sleep(pause).await;
+            let left = self.leftovers();
+            waited += pause;
+            if left < before {
+                (before, waited) = (left, Duration::ZERO);
+                self.silence.moved();
+            }
+        }
+    }
 }
 
 impl Drop for Abortive<'_> {
     fn drop(&mut self) {
-        if self.last.is_http_10.load(Ordering::Relaxed) && self.silence.is_asked() {
+        if self.is_cut_short() || self.leftovers() > 0 {
             // It fails if the client has gone already.
             let _ = socket2::SockRef::from(&self.stream).set_linger(Some(Duration::ZERO));
         }
@@ -70,17 +103,17 @@ pub(super) async fn serve(
     let (connection, pace) = (Arc::new(connection), Pace::default());
     let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
     let last = LastRequest::default();
+    // Without it small answers wait for the client's acknowledgement; if it fails, they do.
+    let _ = stream.set_nodelay(true);
+    // Of a large buffer only what is on its way is of use.
+    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
+    let Ok(stream) = TcpStream::from_std(stream) else { return };
+    let mut socket = Abortive { stream, silence: connection.silence(Side::Answer), last: &last, stop: &stop };
     let serving = async {
         match worker.certificate {
             Some(_) => rounds.next_for_newcomer().await,
             None => rounds.next_for_request(false).await,
         }
-        // Without it small answers wait for the client's acknowledgement; if it fails, they do.
-        let _ = stream.set_nodelay(true);
-        // The system would hold megabytes for each client who does not read, and run short of memory for all connections.
-        let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
-        let (stream, silence) = (TcpStream::from_std(stream)?, connection.silence(Side::Answer));
-        let mut socket = Abortive { stream, silence, last: &last };
         let opening = open(&worker, &mut socket.stream, &pace);
         let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
@@ -99,14 +132,25 @@ pub(super) async fn serve(
         }
         Ok::<(), Box<dyn Error + Send + Sync>>(served?)
     };
-    tokio::select! {
+    let (long, short) = (worker.config.slow_timeout, worker.config.slow_timeout.min(LINGER));
+    let patience = tokio::select! {
         biased;
-        ended = serving => if let Err(error) = ended {
+        ended = serving => Some(ended.map_or_else(|error| {
             // What a module had to do with it was said where it happened.
             tracing::debug!(?error, "a connection ended");
-        },
+            short
+        }, |()| long)),
         never = pace.fetch(&rounds) => match never {},
-        () = connection.closed() => {}
+        () = connection.closed() => None,
+    };
+    if socket.is_cut_short() || socket.leftovers() == 0 {
+        return;
+    }
+    if let Some(patience) = patience.or_else(|| connection.stays().then_some(long)) {
+        tokio::select! {
+            () = Box::pin(socket.deliver(patience)) => {}
+            () = connection.closed() => {}
+        }
     }
 }
 

@@ -6,8 +6,8 @@ use crate::node::{Node, OPEN, engine_with, load, load_with, new_engine, soon};
 use crate::server::{Server, serve, serve_on, serve_with};
 use numax_runtime::{Engine, HttpConfig, Module, ModuleOptions};
 use std::time::{Duration, Instant};
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpSocket, TcpStream};
 
 /// A thousand of anything.
 const MANY: usize = 1000;
@@ -118,7 +118,7 @@ async fn a_thousand_silent_connections_keep_nobody_out() {
 #[tokio::test]
 async fn connections_leave_memory_for_all_else() {
     let node = Node::new();
-    // Room for 32: a quarter of it is for what has ended, and half of the rest for connections.
+    // Room for 13: a quarter of it is for what has ended, and half of the rest for connections.
     let engine = engine_with(|config| config.max_memory = 16 << 20);
     let module = load_with(&engine, Guest::Web, "limits-connections", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |c| {
@@ -130,7 +130,7 @@ async fn connections_leave_memory_for_all_else() {
         clients.push(TcpStream::connect(server.addr()).await.unwrap());
     }
     soon("the end of those that are too many", async {
-        while clients.iter().filter(|client| matches!(client.try_read(&mut [0]), Ok(0))).count() < 68 {
+        while clients.iter().filter(|client| matches!(client.try_read(&mut [0]), Ok(0))).count() < 87 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     })
@@ -305,4 +305,39 @@ async fn writes_over_the_quota_are_told_to_wait() {
     // The guest treats an error as a fault of its own: the first writes pass, and one of the next does not.
     let refused = async { while get(server.addr(), "/visit").await.status() == 200 {} };
     soon("a refusal", refused).await;
+}
+
+#[tokio::test]
+async fn an_answer_that_is_left_with_the_system_keeps_its_connection_until_it_is_taken_or_reset() {
+    let (node, module) = (Node::new(), load(Guest::Web, "limits-leftovers", OPEN));
+    let ask = async |server: &Server| {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_recv_buffer_size(4096).unwrap();
+        let mut stream = socket.connect(server.addr()).await.unwrap();
+        stream
+            .write_all(b"GET /bytes?50000 HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n")
+            .await
+            .unwrap();
+        stream.peek(&mut [0]).await.unwrap();
+        server.idle().await;
+        stream
+    };
+    let was_reset = async |stream: TcpStream| {
+        while stream.take_error().unwrap().is_none() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let impatient =
+        serve_with(&node, vec![module.clone()], |c| c.slow_timeout = Duration::from_millis(500)).await;
+    soon("a reset in time", was_reset(ask(&impatient).await)).await;
+
+    let small = serve_with(&node, vec![module], |c| c.max_connections = 4).await;
+    let mut answer = Vec::new();
+    ask(&small).await.read_to_end(&mut answer).await.unwrap();
+    assert!(answer.len() > 50_000, "{}", answer.len());
+    let (first, mut others) = (ask(&small).await, Vec::new());
+    for _ in 0..4 {
+        others.push(ask(&small).await);
+    }
+    assert!(first.take_error().unwrap().is_some(), "the fifth has got its room");
 }

@@ -285,6 +285,21 @@ impl Connection {
         }
     }
 
+    /// Takes back that it [closes](Self::closed), if it only seemed long idle: the system has still to deliver its last answer. Not for a
+    /// client with more than a browser's connections, of which those who need room would have to ask each twice.
+    pub(super) fn stays(&self) -> bool {
+        let (state, now) = (&self.state, self.all.now());
+        let stays = !state.evicted.load(Ordering::Relaxed)
+            && !state.has_request()
+            && state.stale_since(now) != BUSY
+            && state.client.size() == 0;
+        if stays {
+            state.idle.store(now, Ordering::Relaxed);
+            state.closing.store(false, Ordering::Relaxed);
+        }
+        stays
+    }
+
     /// Its client.
     pub(super) fn asker(&self) -> Asker {
         Asker::of(self)

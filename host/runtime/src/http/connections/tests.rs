@@ -410,3 +410,19 @@ async fn the_last_resort_is_the_client_with_most_memory_and_not_the_one_with_mos
     let closing = requests.iter().map(|it| it.connection().state.closing.load(Ordering::Relaxed));
     assert!(closing.enumerate().all(|(at, closes)| closes == (at == 1)));
 }
+
+#[tokio::test]
+async fn only_a_small_clients_long_idle_connection_stays() {
+    let all = Connections::new(100);
+    let (connection, mut others) = (all.admit(HERE).await, Vec::new());
+    let closes = || connection.state.closing.load(Ordering::Relaxed);
+    connection.state.idle.store(0, Ordering::Relaxed);
+    all.close_idle();
+    assert!(closes() && connection.stays() && !closes());
+    assert!(connection.state.idle.load(Ordering::Relaxed) > 0, "it is no longer the one idle longest");
+    connection.state.idle.store(0, Ordering::Relaxed);
+    for _ in 0..8 {
+        others.push(all.admit(HERE).await);
+    }
+    assert!(!connection.stays());
+}
