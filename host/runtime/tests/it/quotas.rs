@@ -3,10 +3,10 @@
 use crate::client::{Client, get};
 use crate::guests::Guest;
 use crate::logs;
-use crate::node::{Node, OPEN, engine_with, key, load, load_with, new_engine, policy, soon};
+use crate::node::{Node, OPEN, engine, engine_with, key, load, load_with, new_engine, policy, soon};
 use crate::server::{Server, serve_on, serve_with};
 use numax_runtime::session::{Quota, QuotaUse};
-use numax_runtime::{Artifact, Module, ModuleOptions, RunError, Runtime};
+use numax_runtime::{Artifact, Engine, Module, ModuleOptions, RunError, Runtime};
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -28,11 +28,31 @@ async fn neighbours(server: &Server, enough: impl Fn() -> bool) -> Duration {
     took[took.len() * 99 / 100 - 1]
 }
 
+fn nine() -> Vec<Module> {
+    let good = |n| load(Guest::Web, &format!("quotas-good-{n}"), &format!("{OPEN}[http]\nroutes = ['/{n}']"));
+    (0..9).map(good).collect()
+}
+
+/// Prints the neighbours' p99 before an attack and while it is repeated.
+async fn beside(server: &Server, what: &str, mut attack: impl AsyncFnMut()) {
+    let (before, stopped) = (neighbours(server, || true).await, Cell::new(false));
+    let attacks = async {
+        loop {
+            attack().await;
+            stopped.set(true);
+        }
+    };
+    tokio::select! {
+        () = attacks => {}
+        during = soon(what, neighbours(server, || stopped.get())) => {
+            eprintln!("p99 of nine neighbours: {before:.1?} before {what}, {during:.1?} during it");
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
-    let node = Node::new();
-    let good = |n| load(Guest::Web, &format!("quotas-good-{n}"), &format!("{OPEN}[http]\nroutes = ['/{n}']"));
-    let good: Vec<_> = (0..9).map(good).collect();
+    let (node, good) = (Node::new(), nine());
     let attacks = [
         // For comparison: what any busy client costs the others on one worker.
         ("/instance", "", None, ""),
@@ -56,25 +76,13 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
         let bad = load(Guest::Web, &format!("quotas-bad-{n}"), &format!("{OPEN}[quotas]\n{quotas}"));
         let server =
             serve_with(&node, good.iter().chain([&bad]).cloned().collect(), |c| c.heavy_threads = true).await;
-        let (before, stopped) = (neighbours(&server, || true).await, Cell::new(false));
-        let attack = async {
-            let mut client = Client::connect(server.addr()).await;
-            loop {
-                client.request("GET", path).await;
-                assert_eq!(
-                    client.answer().await.unwrap().status(),
-                    if logged.is_empty() { 200 } else { 500 },
-                    "{path}"
-                );
-                stopped.set(true);
-            }
-        };
-        tokio::select! {
-            () = attack => {}
-            during = soon(path, neighbours(&server, || stopped.get())) => {
-                eprintln!("p99 of nine neighbours: {before:.1?} before {path}, {during:.1?} during it");
-            }
-        }
+        let mut client = Client::connect(server.addr()).await;
+        beside(&server, path, async || {
+            client.request("GET", path).await;
+            let status = client.answer().await.unwrap().status();
+            assert_eq!(status, if logged.is_empty() { 200 } else { 500 }, "{path}");
+        })
+        .await;
         let lines = logs::of(bad.name());
         assert!(
             logged.is_empty() || lines.iter().any(|line| line.contains(logged)),
@@ -198,8 +206,8 @@ async fn open_batches_count_as_stored() {
     assert!(get(server.addr(), "/write?100000").await.text().contains("storage_max_mb"));
 }
 
-/// Runs a command with so many instances of a core module, on a node with ten places.
-async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module) {
+/// A command with so many instances of a core module.
+fn command(engine: &Engine, core: &str, instances: usize) -> Module {
     let text = format!(
         r#"(component (core module $part {core}) {}
             (core module $main (func (export "run") (result i32) (loop (br 0)) (i32.const 0)))
@@ -208,9 +216,15 @@ async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module)
             (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#,
         "(core instance (instantiate $part))".repeat(instances)
     );
-    let (node, engine, policy) = (Node::new(), new_engine(10), policy("[quotas]\nmemory_max_mb = 1"));
+    let policy = policy("[quotas]\nmemory_max_mb = 1");
     let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default());
-    let module = artifact.unwrap().load(&engine).unwrap();
+    artifact.unwrap().load(engine).unwrap()
+}
+
+/// Runs such a command on a node with ten places.
+async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module) {
+    let (node, engine) = (Node::new(), new_engine(10));
+    let module = command(&engine, core, instances);
     let (runtime, mut runs) = (Runtime::new(engine, node.backend()), tokio::task::JoinSet::new());
     for (runtime, module) in vec![(runtime, module.clone()); at_once] {
         runs.spawn(async move { runtime.run_command(&module).await });
@@ -219,10 +233,36 @@ async fn run(core: &str, instances: usize, at_once: usize) -> (RunError, Module)
 }
 
 #[tokio::test]
-async fn tables_count_as_memory() {
+async fn tables_count_as_memory_and_a_bomb_of_them_is_stopped_beside_nine_that_are_served() {
     let bomb = "(table 1 funcref) (start 0)
         (func (loop (br_if 0 (i32.ne (table.grow (ref.null func) (i32.const 1000)) (i32.const -1)))))";
-    assert!(matches!(run(bomb, 16, 1).await.0, RunError::Memory { limit: 1 }));
+    let (node, bomb) = (Node::new(), command(&engine(), bomb, 16));
+    let server = serve_with(&node, nine(), |_| {}).await;
+    beside(&server, "a table bomb", async || {
+        let (runtime, bomb) = (server.runtime.clone(), bomb.clone());
+        let ended = tokio::spawn(async move { runtime.run_command(&bomb).await }).await.unwrap();
+        assert!(matches!(ended, Err(RunError::Memory { limit: 1 })), "{ended:?}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_trickling_body_is_stopped_beside_nine_that_are_served() {
+    let (node, mut modules) = (Node::new(), nine());
+    modules.push(load(Guest::Web, "quotas-trickled", OPEN));
+    let server = serve_with(&node, modules, |c| c.timeout = Duration::from_millis(300)).await;
+    beside(&server, "a trickling body", async || {
+        let mut client = Client::connect(server.addr()).await;
+        client.begin("POST", "/request").await;
+        let head = loop {
+            client.try_send("1\r\nx\r\n").await;
+            if let Ok(head) = tokio::time::timeout(Duration::from_millis(20), client.head()).await {
+                break head.unwrap();
+            }
+        };
+        assert_eq!(head.status, 504);
+    })
+    .await;
 }
 
 #[tokio::test]
