@@ -59,6 +59,9 @@ pub trait RowsMut: Rows {
 
     /// The same; gives it one when it has none.
     fn intern(&mut self, origin: &Origin) -> u32;
+
+    /// Bytes of texts that have been folded while others wait for these rows.
+    fn folded(&mut self) -> &mut u64;
 }
 
 /// A range of names, and the direction in which it is read.

@@ -138,10 +138,14 @@ impl Datastore {
                 Space::of(&path).map_or(op_log_budget, |disk| op_log_budget.min(disk.total / 8));
             // The log goes in segments, so a budget holds some of them.
             let segment_bytes = (op_log_budget / 8).clamp(64 << 10, 64 << 20);
-            let core = CoreConfig::new(node);
+            let core = CoreConfig::new(node).resized(numax_os::memory::for_storage);
             let random = deterministic.as_ref().map_or(core.random.clone(), Deterministic::random);
             // Else the limit in bytes would undo a larger number of rows.
-            let cache_bytes = core.cache_bytes.max(cache_rows.saturating_mul(1 << 10));
+            let cache_bytes = if cache_rows > core.cache_rows {
+                cache_rows.saturating_mul(1 << 10)
+            } else {
+                core.cache_bytes
+            };
             let config = ReplicaConfig {
                 engine,
                 core: CoreConfig {

@@ -52,6 +52,9 @@ pub struct CoreConfig {
     pub cache_rows: usize,
     /// Bytes of rows kept in memory.
     pub cache_bytes: usize,
+    /// Bytes of documents kept in memory while nobody edits them. The one that was used last stays whatever it takes, or each read
+    /// would load it anew.
+    pub text_cache_bytes: usize,
     /// Bytes after which the log starts a new segment. The log is trimmed by whole segments.
     pub segment_bytes: u64,
     /// How far ahead of the own clock a remote time may be and still be adopted, in milliseconds.
@@ -67,6 +70,8 @@ pub struct CoreConfig {
     pub flush_interval: Duration,
     /// Rows after which they go to the engine at once.
     pub flush_rows: usize,
+    /// The same in bytes of log, or of rows.
+    pub flush_bytes: u64,
     /// Where random numbers come from.
     pub random: Random,
     /// A planted bug.
@@ -93,6 +98,7 @@ impl CoreConfig {
             durability: Durability::default(),
             cache_rows: 65_536,
             cache_bytes: 64 << 20,
+            text_cache_bytes: 128 << 20,
             segment_bytes: 64 << 20,
             max_skew_ms: 60_000,
             pending_bytes: 16 << 20,
@@ -100,9 +106,23 @@ impl CoreConfig {
             op_log_budget: 1 << 30,
             flush_interval: Duration::from_secs(1),
             flush_rows: 65_536,
+            flush_bytes: 16 << 20,
             random: Random::system(),
             #[cfg(feature = "planted-bugs")]
             planted: None,
+        }
+    }
+
+    /// The same with other bytes for what is kept in memory.
+    #[must_use]
+    pub fn resized(self, resize: impl Fn(u64) -> u64) -> Self {
+        let resize_usize = |bytes: usize| usize::try_from(resize(bytes as u64)).unwrap_or(bytes);
+        Self {
+            cache_bytes: resize_usize(self.cache_bytes),
+            text_cache_bytes: resize_usize(self.text_cache_bytes),
+            max_lag_bytes: resize(self.max_lag_bytes),
+            flush_bytes: resize(self.flush_bytes),
+            ..self
         }
     }
 }

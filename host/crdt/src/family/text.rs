@@ -30,6 +30,11 @@ const FOLD_ROWS: u64 = 256;
 const FOLD_BYTES: u64 = 64 << 10;
 /// A small text has only so many in place of [`FOLD_ROWS`], and four for each KiB: one turn can make a thousand texts due.
 const FEW_ROWS: u64 = 8;
+/// Bytes that are folded at once, for each time that a text has as much as makes it due. The others wait for a later edit: a batch of a
+/// few letters can make a thousand texts due, which its writer has seen empty.
+const AT_ONCE: u64 = 1 << 20;
+/// A text that has so many times as much waits no longer.
+const OVERDUE: u64 = 16;
 /// Bytes of a text's name beyond which they count as an update's: each row has the name, and a fold removes them all.
 const SHORT_NAME: u64 = FOLD_BYTES / FOLD_ROWS;
 
@@ -73,7 +78,7 @@ impl Head {
         reader.finish().map_err(damaged(KIND))?;
         // So a damaged head cannot make anybody read for ever.
         match head.next.checked_sub(head.first) {
-            Some(count) if count <= FOLD_ROWS + (head.state_bytes >> 10) + 1 => Ok(head),
+            Some(count) if count <= OVERDUE * head.most_rows() => Ok(head),
             _ => Err(damaged(KIND)(CodecError::Malformed { what: "head" })),
         }
     }
@@ -92,9 +97,15 @@ impl Head {
         self.state_bytes + self.update_bytes
     }
 
-    fn is_due(self) -> bool {
-        self.next - self.first >= FOLD_ROWS.min(FEW_ROWS + (self.state_bytes >> 8)) + (self.state_bytes >> 10)
-            || self.update_bytes >= FOLD_BYTES.max(self.state_bytes / 2)
+    fn most_rows(self) -> u64 {
+        FOLD_ROWS.min(FEW_ROWS + (self.state_bytes >> 8)) + (self.state_bytes >> 10)
+    }
+
+    /// Whether it is folded, after so many bytes of others have been.
+    fn is_due(self, folded: u64) -> bool {
+        let by_rows = (self.next - self.first) / self.most_rows();
+        let times = by_rows.max(self.update_bytes / FOLD_BYTES.max(self.state_bytes / 2));
+        times >= OVERDUE || folded < times * AT_ONCE
     }
 }
 
@@ -126,7 +137,8 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     rows.add(&update_key(head.next), Bytes::copy_from_slice(&put.value))?;
     head.next += 1;
     head.update_bytes += put.value.len() as u64 + (op.key.as_bytes().len() as u64).saturating_sub(SHORT_NAME);
-    if head.is_due() {
+    if head.is_due(*rows.folded()) {
+        *rows.folded() += head.stored();
         let state = union(rows, head, head.first)?;
         head = store(rows, head, &state)?;
     }

@@ -216,6 +216,12 @@ impl Document {
         self.placed.state().clone()
     }
 
+    /// Bytes that it takes in storage when it is folded, with what is hidden.
+    pub fn stored_bytes(&mut self) -> usize {
+        self.flush();
+        self.placed.state().store().len() + self.waiting.store().len()
+    }
+
     /// Whether something was written here that [`take_written`](Self::take_written) did not hand out.
     pub fn has_written(&self) -> bool {
         !self.edits.is_empty() || !self.written.is_empty()
@@ -286,12 +292,12 @@ impl Document {
         merge::reach(self.waiting.items.get(&client).map_or(&[], Vec::as_slice), self.clock(client))
     }
 
-    /// The lengths of the ranges that an update would delete and that are not deleted yet; none if it brings items too.
-    pub fn removals(&mut self, update: &State) -> Option<Vec<u32>> {
+    /// How many new items an update would bring, and the lengths of the ranges that it would delete and that are not deleted yet.
+    pub fn news(&mut self, update: &State) -> (usize, Vec<u32>) {
         self.flush();
         let new = self.placed.without_known_deletions(update.since(&self.clocks));
         let ranges = new.deletes.values().flat_map(Ranges::iter);
-        new.items.is_empty().then(|| ranges.map(|(from, to)| to - from).collect())
+        (new.items.values().map(Vec::len).sum(), ranges.map(|(from, to)| to - from).collect())
     }
 
     /// Merges an update of others, as something written here; says whether it brought anything new.

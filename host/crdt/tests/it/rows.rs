@@ -16,6 +16,8 @@ use numax_crdt::{
 pub struct Store {
     rows: BTreeMap<(Kind, Key), BTreeMap<Bytes, Bytes>>,
     origins: Vec<Origin>,
+    /// By the last batch.
+    pub folded: u64,
 }
 
 /// The rows of one value.
@@ -34,6 +36,7 @@ impl Store {
 
     /// Applies a batch and answers what watchers are told. Heads are a row that every batch writes.
     pub fn apply(&mut self, batch: &Batch) -> Vec<Option<OpKind>> {
+        self.folded = 0;
         let put = Put { hlc: Hlc::ZERO, value: Bytes::new() };
         let heads = Op {
             kind: Kind::Heads,
@@ -157,6 +160,10 @@ impl RowsMut for View<'_> {
             self.store.origins.push(*origin);
             self.store.origins.len() as u32 - 1
         })
+    }
+
+    fn folded(&mut self) -> &mut u64 {
+        &mut self.store.folded
     }
 }
 

@@ -222,6 +222,43 @@ fn clients_are_53_bits_of_the_origin() {
     assert!(clients.windows(2).all(|two| two[0] != two[1]));
 }
 
+/// Each text gets a chunk from one editor and then letters from another, who has seen it empty.
+#[test]
+fn a_batch_that_makes_many_texts_due_folds_few_and_later_ones_the_rest() {
+    let keys: Vec<_> = (0..100).map(|number| Key::new(format!("{number:03}")).unwrap()).collect();
+    let (mut store, mut large, mut small) = (Store::default(), Document::new(1), Document::new(2));
+    let mut folded = Vec::new();
+    for seq in 1..=16 {
+        let (editor, chunk) =
+            if seq == 1 { (&mut large, "x".repeat(60_000)) } else { (&mut small, "y".into()) };
+        editor.insert(0, &chunk).unwrap();
+        let put = Some(Put { hlc: Hlc::ZERO, value: editor.take_written().write_update().into() });
+        let row = RowName::Named(Default::default());
+        let op = |key: &Key| Op {
+            kind: Kind::Doc,
+            key: key.clone(),
+            row: row.clone(),
+            takes: Vec::new(),
+            put: put.clone(),
+        };
+        let ops = keys.iter().map(op).collect();
+        store.apply(&Batch {
+            origin: crate::history::origin(0),
+            seq,
+            hlc: Hlc::ZERO,
+            heads: Vec::new(),
+            ops,
+        });
+        folded.push(store.folded);
+    }
+    assert!(folded.iter().all(|bytes| *bytes < 1_200_000), "{folded:?}");
+    assert_eq!(folded.iter().sum::<u64>() / 1_000_000, 6, "{folded:?}");
+    large.load(small.state());
+    for key in &keys {
+        assert_eq!(family::read(&store.view(Kind::Doc, key)).unwrap().0, large.state());
+    }
+}
+
 #[test]
 fn updates_are_folded_now_and_then_and_readers_read_on() {
     let (origin, key) = (crate::history::origin(0), Key::new("t").unwrap());

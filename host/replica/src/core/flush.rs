@@ -222,7 +222,9 @@ impl Core {
 
     /// Bytes since rows were last sent on their way to the engine: of log or of rows, whichever are more.
     pub fn unflushed_bytes(&self) -> u64 {
-        self.log.end().saturating_sub(self.flushed.frozen_at).max(self.now.shared.state().active.bytes())
+        let next = self.incoming.as_ref().map_or(0, |incoming| incoming.rows.shared.state().active.bytes());
+        let rows = self.now.shared.state().active.bytes().max(next);
+        self.log.end().saturating_sub(self.flushed.frozen_at).max(rows)
     }
 
     /// How far the engine is behind: bytes of log that an open after a power cut would replay, or of rows that are only in memory.

@@ -15,8 +15,6 @@ use crate::{applied::Applied, config::Durability, error::CommitError};
 const ENGINE_SYNC_EVERY: u64 = 1_000;
 /// How long a task rests after a failure.
 const RETRY_AFTER: u64 = 1_000;
-/// Bytes of log, or of rows, after which these go to the engine at once.
-const FLUSH_BYTES: u64 = 16 << 20;
 /// Bytes of log that may wait for a sync; beyond, commits wait too. What waits with them (notices for peers, answers) is in
 /// memory.
 const MAX_UNSYNCED: u64 = 16 << 20;
@@ -171,7 +169,7 @@ impl Machine {
                 (effects.results, effects.applied) = (outcome.results, outcome.applied);
                 self.unflushed = true;
                 let is_much = self.core.unflushed_rows() >= self.core.config.flush_rows
-                    || self.core.unflushed_bytes() >= FLUSH_BYTES;
+                    || self.core.unflushed_bytes() >= self.core.config.flush_bytes;
                 self.urgent |= (is_much && !self.core.is_transferred()) || self.core.waits_for_engine();
             }
             Event::Begin(Task::Sync) if self.sync.begins(now) => {

@@ -37,6 +37,8 @@ use crate::{
 
 /// Rows of the old generation that are read in one step, while the committer waits.
 const STEP: usize = 512;
+/// The same in bytes, about.
+const STEP_BYTES: usize = 4 << 20;
 /// Changed values that are listed; beyond, watchers have to look at everything.
 const MAX_CHANGES: usize = 10_000;
 
@@ -165,8 +167,9 @@ impl Incoming {
         let access = Access::new(&now.shared, &supplied, true);
         let to = page.to.clone().unwrap_or_else(end_of_rows);
         let mut range = Range { from: self.until.clone(), to: Some(to.clone()), back: false };
+        let part = Access::new(&now.shared, &supplied, true).up_to(STEP_BYTES);
         let (own, rest) =
-            if self.rule == Rule::Replace { Default::default() } else { access.rows(&range, STEP, false)? };
+            if self.rule == Rule::Replace { Default::default() } else { part.rows(&range, STEP, false)? };
         let to = rest.map_or(to, |rest| rest.from);
         range.to = Some(to.clone());
 
@@ -220,7 +223,7 @@ impl Incoming {
     /// Copies some of the node-local rows.
     fn copy_local(&mut self, now: &Generation) -> Result<(), CoreError> {
         let supplied = Supplied::default();
-        let access = Access::new(&now.shared, &supplied, true);
+        let access = Access::new(&now.shared, &supplied, true).up_to(STEP_BYTES);
         let range = Range { from: self.until.clone(), to: Some(end()), back: false };
         let (rows, rest) = access.rows(&range, STEP, false)?;
         for (name, value) in rows {
@@ -383,8 +386,8 @@ impl Core {
     /// Does the next step of a state transfer.
     pub(super) fn go_on_with_transfer(&mut self) -> Result<(), CoreError> {
         self.log.write_buffer()?;
-        let log_end = self.log.end();
-        let Some(incoming) = &mut self.incoming else { return Ok(()) };
+        let (log_end, is_ahead) = (self.log.end(), self.is_transfer_ahead());
+        let Some(incoming) = self.incoming.as_mut().filter(|_| !is_ahead) else { return Ok(()) };
         let done = match &incoming.page {
             // The batches that the page covers and this node lacks have been requested.
             Some(_) if incoming.waits() => Ok(()),
@@ -406,9 +409,16 @@ impl Core {
         }
     }
 
-    /// Whether all that a transfer brings is here, and not all of it in its engine.
+    /// Whether so many rows of a transfer are only in memory that it makes no more.
+    fn is_transfer_ahead(&self) -> bool {
+        let in_memory = self.incoming.as_ref().map(|incoming| incoming.rows.shared.state().overlay_bytes());
+        in_memory > Some(self.config.max_lag_bytes / 2)
+    }
+
+    /// Whether a transfer cannot go on before a flush: it is ahead, or all that it brings is here and not all of it in its engine.
     pub(crate) fn waits_for_engine(&self) -> bool {
-        self.incoming.as_ref().is_some_and(|incoming| incoming.until >= end()) && !self.is_transferred()
+        let is_here = self.incoming.as_ref().is_some_and(|incoming| incoming.until >= end());
+        (is_here || self.is_transfer_ahead()) && !self.is_transferred()
     }
 
     /// Whether all that a transfer brings is in its engine, synced. From then on flushes must not be hurried: rows are replaced only

@@ -110,6 +110,10 @@ impl Draft {
         self.row_remove(KIND, key, &place)?;
         if let Some(moved) = self.moved.get_mut(key) {
             moved.remove(id);
+            // Nothing counts it any more.
+            if moved.is_empty() {
+                self.moved.remove(key);
+            }
         }
         Ok(())
     }

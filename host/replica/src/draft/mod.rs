@@ -49,6 +49,9 @@ const LEAST_STEP: usize = 4;
 /// Bytes of supplied rows at which a read goes on in smaller steps.
 const LARGE: usize = 4 << 20;
 
+/// Bytes of memory for each value that is written: the first node of its tree has room for eleven rows.
+const VALUE_MEMORY: usize = 11 * size_of::<(Bytes, RowWrite)>() + 256;
+
 /// The open batch of one turn.
 pub struct Draft {
     reader: Reader,
@@ -140,18 +143,17 @@ impl Draft {
     /// Gives the draft the rows of a [`Miss`]. They are used until the batch is taken or rolled back; if they are large, they are
     /// dropped at once, and the read misses fewer the next time.
     pub fn supply(&mut self, loaded: Loaded) {
-        self.supplied_bytes += loaded.pages.iter().map(|(_, (_, page))| page.bytes()).sum::<usize>();
-        self.supplied.extend(loaded.pages);
+        for (want, page) in loaded.pages {
+            let names = want.bytes();
+            self.supplied_bytes += names + page.1.bytes();
+            let stale = self.supplied.insert(want, page);
+            self.supplied_bytes -= stale.map_or(0, |(_, page)| names + page.bytes());
+        }
         if self.supplied_bytes >= LARGE && self.step > LEAST_STEP {
             let step = self.step / 8;
             self.keep_pages_below(0);
             self.step = step;
         }
-    }
-
-    /// About how much memory the rows take that it was supplied with.
-    pub fn supplied_bytes(&self) -> usize {
-        self.supplied_bytes
     }
 
     /// Ends a read: the next takes whole steps again. Forgets the rows that it was supplied with, unless they take less than so many
@@ -177,6 +179,11 @@ impl Draft {
     /// An upper bound of the bytes that the batch takes in the log, so far.
     pub fn bytes(&self) -> usize {
         self.usage.bytes()
+    }
+
+    /// About how much memory it takes with the rows that it was supplied with, but without its [texts](Self::texts_memory).
+    pub fn memory(&self) -> usize {
+        self.usage.memory() + (self.values.len() + self.moved.len()) * VALUE_MEMORY + self.supplied_bytes
     }
 
     /// About how much it adds to what [is stored](Reader::stored), at most.
@@ -222,7 +229,7 @@ impl Draft {
         result.map_err(|error| match error {
             ApplyError::Row(RowError::Miss) => {
                 let enough = if self.step > LEAST_STEP { LARGE } else { usize::MAX };
-                DraftError::Miss(Miss { reader: self.reader.clone(), wants: access.missed.take(), enough })
+                DraftError::Miss(Miss { reader: self.reader.clone(), wants: access.wants(), enough })
             }
             other => DraftError::Unavailable(other.to_string()),
         })

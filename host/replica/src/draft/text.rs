@@ -30,6 +30,8 @@ const SHRINKS: u32 = 12;
 const MAX_HELD: usize = 1_000;
 /// Bytes of memory that an empty document takes.
 const EMPTY: u64 = 4 << 10;
+/// The same for each of its items.
+const PIECE: usize = 128;
 
 /// A text that the turn holds.
 #[derive(Debug)]
@@ -110,7 +112,12 @@ impl Draft {
         // Its deletions cut its items, and each piece is written with its neighbours.
         let bytes = EDIT + update.len().max(state.write_update().len());
         let document = &mut self.text_held(key)?.0.document;
-        let frees = document.removals(&state).is_some_and(|ranges| shrinks(key, &ranges, document.size()));
+        let (items, ranges) = document.news(&state);
+        let frees = items == 0 && shrinks(key, &ranges, document.size());
+        // Three bytes of an update can cut an item in three. One range passes, as it does in any removal.
+        if items > 0 || ranges.len() > 1 {
+            self.text_fits(key, PIECE * (items + 2 * ranges.len()))?;
+        }
         let grows = if frees { 0 } else { bytes };
         self.text_edit(key, bytes, grows, |document| document.apply_update(state).map(drop))
     }
@@ -212,6 +219,20 @@ impl Draft {
         }
     }
 
+    /// Whether a text may take so many bytes more of memory.
+    fn text_fits(&mut self, key: &Key, more: usize) -> Result<(), DraftError> {
+        let limit = self.reader.shared.texts.max_memory();
+        let memory = self.text_held(key)?.0.document.memory().saturating_add(more);
+        if memory > limit {
+            return Err(DraftError::Invalid(format!(
+                "text too large: {} would take {memory} bytes of memory with its history, the limit on this machine is {limit}; \
+                 go on under a new key",
+                named(key)
+            )));
+        }
+        Ok(())
+    }
+
     /// Edits a text that the turn holds. `bytes` is what that takes of the batch at most, and `grows` what it may add to the
     /// stored text: with 0 it is held neither to the quota nor to the size of a text.
     fn text_edit(
@@ -222,6 +243,9 @@ impl Draft {
         edit: impl FnOnce(&mut Document) -> Result<(), EditError>,
     ) -> Result<(), DraftError> {
         self.may_add(grows > 0)?;
+        if grows > 0 {
+            self.text_fits(key, 0)?;
+        }
         let (open, cost) = self.text_held(key)?;
         let replaces = usize::try_from(open.stored).unwrap_or(usize::MAX);
         let mut new = Cost::text(key.as_bytes(), bytes).plus(cost.without_op()).folding(replaces);
@@ -242,7 +266,7 @@ impl Draft {
             let rows = self.text_held(key)?.0.stored.saturating_add(edits as u64);
             if grows > 0 && rows > MAX_TEXT as u64 {
                 // What was removed since its rows were last folded is still in them, and not in the whole text.
-                let stored = self.text_held(key)?.0.document.state().store().len().saturating_add(grows);
+                let stored = self.text_held(key)?.0.document.stored_bytes().saturating_add(grows);
                 if stored > MAX_TEXT {
                     return Err(DraftError::Invalid(format!(
                         "text too large: {} would take {stored} bytes with its history, the limit is {MAX_TEXT}; remove \

@@ -1,7 +1,7 @@
 //! How much of a batch's limits is used.
 
 use numax_crdt::{
-    Op,
+    Dot, Op,
     limits::{CROWDED_ROW, MAX_BATCH_BYTES, MAX_BATCH_DOTS, MAX_BATCH_OPS, MAX_FIELD, MAX_KEY, MAX_VALUE},
 };
 use numax_store::footprint;
@@ -30,6 +30,9 @@ const REPLACED_PER_TEXT_BYTE: usize = 16;
 
 /// Bytes of rows that a turn may overwrite or remove.
 const MAX_REPLACED: usize = REPLACED_PER_BYTE * MAX_BATCH_BYTES;
+
+/// Bytes of memory for an operation beside its own: its place in a tree that may be half empty, and what allocations are rounded up by.
+const OP_MEMORY: usize = 256;
 
 /// What a counter's totals take.
 const TOTALS: usize = 20;
@@ -178,6 +181,10 @@ impl Usage {
 
     pub(super) fn bytes(&self) -> usize {
         self.0.bytes
+    }
+
+    pub(super) fn memory(&self) -> usize {
+        self.0.bytes + self.0.ops * OP_MEMORY + self.0.dots * size_of::<Dot>()
     }
 
     pub(super) fn replaces(&self) -> usize {

@@ -40,8 +40,13 @@ impl Page {
     pub(crate) fn bytes(&self) -> usize {
         /// What a page takes beside its rows, and a row beside its bytes.
         const OVERHEAD: usize = 128;
-        OVERHEAD + self.rows.iter().map(|(key, value)| OVERHEAD + key.len() + value.len()).sum::<usize>()
+        let rows = self.rows.iter().map(|(key, value)| OVERHEAD + key.len() + value.len());
+        OVERHEAD + rows.sum::<usize>() + self.rest.as_ref().map_or(0, names_bytes)
     }
+}
+
+fn names_bytes(range: &Range) -> usize {
+    range.from.len() + range.to.as_ref().map_or(0, Bytes::len)
 }
 
 /// The value that is read from its beginning, or from its first entry.
@@ -55,6 +60,14 @@ fn value_begun(range: &Range) -> Option<Bytes> {
 }
 
 impl Want {
+    /// Bytes of its names. A set's element is one, and may have a megabyte though nothing is found.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Row(row) => row.len(),
+            Self::Rows { range, .. } => names_bytes(range),
+        }
+    }
+
     /// Reads it, but no further rows when it has `enough` bytes; blocks.
     pub(crate) fn read(&self, engine: &dyn KvRead, enough: usize) -> Result<Page, KvError> {
         match self {

@@ -60,7 +60,7 @@ impl Shared {
     pub(crate) fn new(engine: Arc<dyn KvBackend>, config: &CoreConfig, origins: Origins) -> Self {
         let state = State {
             cache: Cache::new(config.cache_rows, config.cache_bytes),
-            ranges: RangeCache::new(config.cache_rows),
+            ranges: RangeCache::new(config.cache_rows.min(config.cache_bytes >> 10)),
             origins,
             ..State::default()
         };
@@ -77,7 +77,7 @@ impl Shared {
             generation: AtomicU64::new(0),
             damage_is_known: AtomicBool::new(false),
             crowded: AtomicBool::new(false),
-            texts: Arc::default(),
+            texts: Arc::new(crate::texts::Texts::new(config.text_cache_bytes)),
         }
     }
 

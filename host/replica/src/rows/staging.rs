@@ -30,6 +30,8 @@ pub(crate) struct Staging {
     new_origins: Vec<Origin>,
     /// Numbers that were asked for in this group.
     numbers: HashMap<Origin, u32>,
+    /// See [`RowsMut::folded`].
+    folded: u64,
     /// For names that are being built.
     scratch: Vec<u8>,
     /// Rows that have become too large, by name; see [`CROWDED_ROW`].
@@ -215,6 +217,7 @@ impl Staging {
         self.undo.clear();
         self.new_origins.clear();
         self.numbers.clear();
+        self.folded = 0;
     }
 }
 
@@ -279,5 +282,9 @@ impl RowsMut for StagedRows<'_> {
 
     fn intern(&mut self, origin: &Origin) -> u32 {
         self.staging.intern(self.shared, origin)
+    }
+
+    fn folded(&mut self) -> &mut u64 {
+        &mut self.staging.folded
     }
 }

@@ -1,6 +1,6 @@
 //! Reading committed rows of one value without blocking: what is not in memory is noted, to be loaded elsewhere.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, collections::HashSet};
 
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Origin, Range, RowError, Rows, RowsInOrder};
@@ -24,12 +24,32 @@ pub(crate) struct Access<'a> {
     /// Whether reads may block; otherwise they end with [`RowError::Miss`].
     pub(crate) inline: bool,
     /// What was missed.
-    pub(crate) missed: RefCell<Vec<Want>>,
+    missed: RefCell<Vec<Want>>,
+    /// Bytes at which a read of [rows](Self::rows) ends with fewer than it was asked for.
+    enough: usize,
 }
 
 impl<'a> Access<'a> {
     pub(crate) fn new(shared: &'a Shared, supplied: &'a Supplied, inline: bool) -> Self {
-        Self { shared, supplied, inline, missed: RefCell::default() }
+        Self { shared, supplied, inline, missed: RefCell::default(), enough: usize::MAX }
+    }
+
+    /// The same for a reader who goes on where a read has ended, and would rather have fewer rows than more bytes than these.
+    pub(crate) fn up_to(self, enough: usize) -> Self {
+        Self { enough, ..self }
+    }
+
+    /// What has to be loaded. If a flush has made a page stale, that is all stale ones: a long read that found them out one after the
+    /// other would begin anew with each flush.
+    pub(crate) fn wants(self) -> Vec<Want> {
+        let mut wants = self.missed.into_inner();
+        if wants.iter().any(|want| self.supplied.contains_key(want)) {
+            let (epoch, missed) = (self.shared.state().epoch, wants.iter().collect::<HashSet<_>>());
+            let stale = self.supplied.iter().filter(|(want, (of, _))| *of != epoch && !missed.contains(want));
+            let stale: Vec<_> = stale.map(|(want, _)| want.clone()).collect();
+            wants.extend(stale);
+        }
+        wants
     }
 
     /// One row.
@@ -61,12 +81,13 @@ impl<'a> Access<'a> {
     pub(crate) fn rows(&self, range: &Range, limit: usize, heads: bool) -> Result<Part, RowError> {
         let limit = limit.max(1);
         let mut out: Vec<(Bytes, Bytes)> = Vec::new();
-        let mut range = range.clone();
+        let (mut range, mut bytes) = (range.clone(), 0);
         loop {
             let (rows, rest) = self.step(&range, limit - out.len(), heads)?;
+            bytes += rows.iter().map(|(name, row)| name.len() + row.len()).sum::<usize>();
             out.extend(rows);
             match rest {
-                Some(rest) if out.len() < limit => range = rest,
+                Some(rest) if out.len() < limit && bytes < self.enough => range = rest,
                 rest => return Ok((out, rest)),
             }
         }
@@ -89,7 +110,7 @@ impl<'a> Access<'a> {
             return Err(RowError::Miss);
         }
         loop {
-            let (epoch, page) = self.shared.load(&want, usize::MAX).map_err(|error| row_error(&error))?;
+            let (epoch, page) = self.shared.load(&want, self.enough).map_err(|error| row_error(&error))?;
             let state = self.shared.state();
             if state.epoch == epoch {
                 return Ok(scan::merge(&state, range, &page, limit, keep));

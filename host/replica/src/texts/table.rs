@@ -8,10 +8,8 @@ use std::{
 use numax_crdt::{Key, Origin, family::text::Version, text::Document};
 use tokio::sync::oneshot;
 
-/// Documents that are kept in memory while nobody edits them, and the bytes that they take there. The one that was used
-/// last stays whatever it takes, or each read would load it anew.
+/// Documents that are kept in memory while nobody edits them.
 const MAX_KEPT: usize = 64;
-const MAX_KEPT_BYTES: usize = 128 << 20;
 
 /// Who holds or waits: one turn of one draft.
 pub(crate) type TurnId = u64;
@@ -30,9 +28,11 @@ pub(crate) struct Open {
 }
 
 /// All texts that somebody holds, waits for, or read not long ago.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Texts {
     table: Mutex<Table>,
+    /// See [`CoreConfig::text_cache_bytes`](crate::CoreConfig::text_cache_bytes).
+    max_kept_bytes: usize,
 }
 
 #[derive(Debug, Default)]
@@ -84,6 +84,16 @@ pub struct Busy {
 pub struct Permit(pub(crate) Hold);
 
 impl Texts {
+    /// Bytes of memory beyond which a document takes no more from this node. Loading, merging and folding it take several times as much,
+    /// which is in no budget.
+    pub(crate) fn max_memory(&self) -> usize {
+        self.max_kept_bytes / 2
+    }
+
+    pub(crate) fn new(max_kept_bytes: usize) -> Self {
+        Self { table: Mutex::default(), max_kept_bytes }
+    }
+
     // A poisoned lock means that a thread panicked between two whole changes; the table is sound.
     fn table(&self) -> MutexGuard<'_, Table> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
@@ -144,7 +154,7 @@ impl Texts {
         }
         while kept.len() > MAX_KEPT
             || kept.len() > 1
-                && kept.values().map(|(_, open)| open.document.memory()).sum::<usize>() > MAX_KEPT_BYTES
+                && kept.values().map(|(_, open)| open.document.memory()).sum::<usize>() > self.max_kept_bytes
         {
             let oldest = kept.iter().min_by_key(|(_, (used, _))| used).map(|(key, _)| key.clone());
             dropped.extend(oldest.and_then(|key| kept.remove(&key)));
@@ -274,7 +284,7 @@ mod tests {
 
     #[test]
     fn documents_are_kept_by_their_memory_and_the_last_one_always() {
-        let texts = Texts::default();
+        let texts = Texts::new(128 << 20);
         let (small, other) = (keep(&texts, "small", 10), keep(&texts, "other", 10));
         assert!(texts.take(&other).is_some());
         let large = keep(&texts, "large", 80 << 20);

@@ -278,6 +278,35 @@ fn a_page_of_large_entries_loads_few_more_than_it_has() {
             draft.supply(miss.load().unwrap());
         }
         assert_eq!(page(&mut draft).unwrap(), 1);
-        assert!(draft.supplied_bytes() < 25 << 20, "{} bytes", draft.supplied_bytes());
+        assert!(draft.memory() < 25 << 20, "{} bytes", draft.memory());
+    }
+}
+
+#[test]
+fn a_draft_knows_the_memory_that_it_takes() {
+    fn moved(draft: &mut Draft, key: &numax_crdt::Key) -> Result<Position, DraftError> {
+        let id = draft.list_insert(key, &Place::Last, Bytes::new())?;
+        draft.list_move(key, &id, &Place::First).map(|()| id)
+    }
+    type Write = fn(&mut Draft, &numax_crdt::Key) -> Result<(), DraftError>;
+    let writes: [Write; 7] = [
+        |draft, key| draft.register_set(key, Bytes::new()),
+        |draft, key| draft.counter_increment(key, 1),
+        |draft, key| draft.kv_set(key.as_bytes(), Bytes::new()),
+        |draft, name| draft.map_set(&key("m"), name.as_bytes(), Bytes::new()),
+        |draft, _| draft.list_insert(&key("l"), &Place::Last, Bytes::new()).map(drop),
+        |draft, key| moved(draft, key).map(drop),
+        |draft, key| moved(draft, key).and_then(|id| draft.list_remove(key, &id)),
+    ];
+    let world = World::new(0);
+    for (number, write) in writes.into_iter().enumerate() {
+        let mut draft = Draft::new(world.core.reader(), 1);
+        draft.load_inline(true);
+        let taken = measure(|| (0..2000).for_each(|n| write(&mut draft, &key(&n.to_string())).unwrap()));
+        let (taken, known) = (taken.bytes_current as usize, draft.memory());
+        assert!(
+            taken <= known + 10_000 && known <= 4 * taken,
+            "write {number}: takes {taken}, knows {known}"
+        );
     }
 }

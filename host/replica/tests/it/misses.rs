@@ -141,3 +141,37 @@ fn a_miss_changes_nothing_and_stale_loads_do_not_count() {
     assert_eq!(patient(&mut draft, &mut misses, |d| d.register_get(&key("r"))), Some(bytes("new")));
     assert_eq!(misses, 1, "what was loaded before the flush does not count after it");
 }
+
+#[test]
+fn names_that_were_looked_for_in_vain_count_as_memory() {
+    let node = Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) });
+    let (mut draft, element) = (Draft::new(node.core.reader(), 1), vec![b'x'; 500_000]);
+    assert!(!patient(&mut draft, &mut 0, |draft| draft.set_contains(&key("s"), &element)));
+    assert!(draft.memory() > element.len(), "{}", draft.memory());
+    draft.keep_pages_below(element.len());
+    assert_eq!(draft.memory(), 0);
+}
+
+#[test]
+fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
+    let (mut node, list) =
+        (Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) }), key("l"));
+    node.commit(|draft| {
+        for _ in 0..1000 {
+            let id = draft.list_insert(&list, &Place::Last, bytes("card")).unwrap();
+            draft.list_move(&list, &id, &Place::First).unwrap();
+        }
+    });
+    node.core.flush(true).unwrap();
+    let (mut draft, mut calls) = (Draft::new(node.core.reader(), 1), 0);
+    let page = patient(&mut draft, &mut 0, |draft| {
+        calls += 1;
+        assert!(calls < 1000, "it begins anew for ever");
+        if calls % 4 == 0 {
+            node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+            node.core.flush(true).unwrap();
+        }
+        draft.list_entries(&list, None, None, false, 100)
+    });
+    assert!(page.items.len() == 100 && calls > 8, "{calls} calls");
+}

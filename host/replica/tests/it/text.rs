@@ -529,6 +529,37 @@ fn damaged_batches_are_refused_and_strange_ones_do_no_harm() {
     assert_eq!(three.core.state_hash().unwrap(), two.core.state_hash().unwrap());
 }
 
+#[test]
+fn a_small_machine_refuses_an_update_that_cuts_a_text_into_more_than_it_holds() {
+    let mut node = Node::with(CoreConfig { text_cache_bytes: 2 << 20, ..config(1, Durability::Fsync) });
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(100_000)).unwrap());
+    // Each frees more than it takes in storage.
+    let holes = |node: &Node, count| removals(node, (0..count).map(|at| (at, 15)));
+    let (many, few) = (holes(&node, 5000), holes(&node, 500));
+    assert!(invalid(node.draft().text_apply_update(&key("t"), &many)).contains("bytes of memory"));
+    node.commit(|draft| draft.text_apply_update(&key("t"), &few).unwrap());
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &"y".repeat(600_000)).unwrap());
+    assert!(invalid(node.draft().text_insert(&key("t"), 0, "y")).contains("bytes of memory"));
+    node.commit(|draft| draft.text_clear(&key("t")).unwrap());
+}
+
+#[test]
+fn what_is_hidden_counts_for_the_size_of_a_text() {
+    let (mut writer, mut node, chunk) = (Node::new(1), Node::new(2), "x".repeat(1_000_000));
+    let mut batch =
+        Batch::decode(writer.commit(|draft| draft.text_insert(&key("t"), 0, "x").unwrap()).bytes.clone())
+            .unwrap();
+    let mut editor = Document::new(4711);
+    editor.insert(0, "nobody gets this").unwrap();
+    editor.take_written();
+    editor.insert(1, &chunk).unwrap();
+    batch.ops[0].put.as_mut().unwrap().value = editor.take_written().write_update().into();
+    assert_eq!(node.ingest(vec![batch.encode()]).applied, 1);
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &chunk).unwrap());
+    assert_eq!(read(&node, "t").len(), chunk.len());
+    assert!(invalid(node.draft().text_insert(&key("t"), 0, &chunk)).contains("text too large"));
+}
+
 fn hex(parts: &[&str]) -> Vec<u8> {
     let digits: String = parts.concat().chars().filter(|c| !c.is_whitespace()).collect();
     digits

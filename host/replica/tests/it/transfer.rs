@@ -97,6 +97,38 @@ fn what_both_have_is_merged_row_by_row_and_local_values_stay() {
 }
 
 #[test]
+fn a_transfer_copies_no_more_than_its_engine_takes() {
+    let (mut one, large) = (Node::new(1), bytes(&"x".repeat(10_000)));
+    write(&mut one, 0, 20);
+    for local in [true, false] {
+        let mut two = Node::with(CoreConfig { max_lag_bytes: 4 << 20, ..config(2, Durability::Fsync) });
+        for part in 0..40 {
+            let batch = two.batch(|draft| {
+                for name in (100 * part..100 * part + 100).map(|n| format!("large-{n}")) {
+                    match local {
+                        true => draft.kv_set(name.as_bytes(), large.clone()).unwrap(),
+                        false => draft.register_set(&key(&name), large.clone()).unwrap(),
+                    }
+                }
+            });
+            two.one(Request::Commit(batch)).unwrap();
+            two.core.flush(true).unwrap();
+        }
+        let page = two.page(&mut one, 1 << 20);
+        two.transfer(Request::Peer(Ask::TakePage(page))).unwrap();
+        let step = |two: &mut Node| two.transfer(Request::Peer(Ask::FinishTransfer)).unwrap();
+        (0..100).for_each(|_| assert!(step(&mut two).is_some()));
+        assert!((1 << 20..20 << 20).contains(&two.core.unflushed_bytes()), "{}", two.core.unflushed_bytes());
+        while step(&mut two).is_some() {
+            two.core.flush(true).unwrap();
+        }
+        let found =
+            if local { two.draft().kv_get(b"large-9") } else { two.draft().register_get(&key("large-9")) };
+        assert_eq!(found.unwrap().as_ref(), Some(&large));
+    }
+}
+
+#[test]
 fn values_that_the_asker_has_are_not_sent_again() {
     let (mut one, mut two) = (Node::new(1), Node::new(2));
     let large = "x".repeat(50_000);

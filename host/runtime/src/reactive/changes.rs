@@ -6,11 +6,12 @@ use crate::session::{ModuleGrant, Registrations, Watch};
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Kind, Range};
 use numax_os::process::thread_time;
-use numax_replica::{Applied, Change, Draft, Page, Replica, WriterId};
+use numax_replica::{Applied, Change, Draft, Durable, Page, Replica, WriterId};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::watch;
 
 /// Values that are delivered at once after changes were missed.
 const PAGE: usize = 256;
@@ -142,17 +143,28 @@ impl Watches {
 const SLOW: Duration = Duration::from_millis(20);
 const BEHIND: usize = 32;
 
+/// The same however fast it is, if it is so many bytes of the log behind.
+const MAX_BEHIND: u64 = 64 << 20;
+
 /// After a notice that has taken so long, other tasks go first. The runtime would let a hundred pass.
 const LONG: Duration = Duration::from_micros(100);
 
 /// Passes notices on until the replica is closed.
-pub(super) async fn feed(mut applied: Receiver<Arc<Applied>>, watches: Arc<Watches>, mailbox: Arc<Mailbox>) {
+pub(super) async fn feed(
+    mut applied: Receiver<Arc<Applied>>,
+    log: watch::Receiver<Durable>,
+    watches: Arc<Watches>,
+    mailbox: Arc<Mailbox>,
+) {
+    let max_behind = numax_os::memory::for_storage(MAX_BEHIND);
     loop {
         match applied.recv().await {
             Ok(notice) => {
                 let (began, since) = ((applied.len() > BEHIND).then(thread_time), Instant::now());
                 watches.pass(&notice, &mailbox);
-                if began.is_some_and(|began| thread_time() > began + SLOW) {
+                let is_far =
+                    !applied.is_empty() && log.borrow().position.saturating_sub(notice.position) > max_behind;
+                if is_far || began.is_some_and(|began| thread_time() > began + SLOW) {
                     applied = applied.resubscribe();
                     mailbox.miss();
                 }
@@ -162,6 +174,42 @@ pub(super) async fn feed(mut applied: Receiver<Arc<Applied>>, watches: Arc<Watch
             }
             Err(RecvError::Lagged(_)) => mailbox.miss(),
             Err(RecvError::Closed) => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn notices_do_not_wait_for_a_module_that_is_far_behind_the_log() {
+        for (position, is_told_of_all) in [(1000, false), (1000 + MAX_BEHIND, true)] {
+            let ((notices, applied), mailbox) =
+                (tokio::sync::broadcast::channel(8), Arc::<Mailbox>::default());
+            for position in [1, 2] {
+                let (bytes, changes) = (Default::default(), Vec::new());
+                let notice = Applied {
+                    position,
+                    dot: None,
+                    bytes,
+                    remote: true,
+                    writer: None,
+                    changes,
+                    missed: false,
+                };
+                notices.send(Arc::new(notice)).unwrap();
+            }
+            drop(notices);
+            feed(
+                applied,
+                watch::channel(Durable { position, failed: None }).1,
+                Arc::default(),
+                mailbox.clone(),
+            )
+            .await;
+            let mail = tokio::time::timeout(Duration::ZERO, mailbox.take(1)).await.ok();
+            assert_eq!(mail, is_told_of_all.then_some(super::super::mailbox::Mail::Missed));
         }
     }
 }

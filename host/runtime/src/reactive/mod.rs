@@ -135,7 +135,7 @@ impl Reactive {
             let replica = self.runtime.backend().replica().await.map_err(RunError::Unavailable)?;
             // Before `init`, so that no change is lost between what it reads and what is delivered.
             self.mailbox = Arc::default();
-            let feed = feed(replica.applied(), self.watches.clone(), self.mailbox.clone());
+            let feed = feed(replica.applied(), replica.durable(), self.watches.clone(), self.mailbox.clone());
             self.feed = Some(Feed { replica, task: tokio::spawn(feed) });
         }
         let mut instance = Instance::new(&self.runtime, module).await?;

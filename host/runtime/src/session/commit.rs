@@ -39,7 +39,7 @@ impl Session {
             return Err(self.stopped("the log failed before what it had written or seen was safe"));
         }
         if let Some(why) = self.lost {
-            return Err(self.stopped(why));
+            return Err(self.stopped(&why.to_string()));
         }
         // The usual case: most calls that could end a turn end an empty one.
         if open.draft.is_empty() {

@@ -44,10 +44,14 @@ const SMALL_BATCH: usize = 64 << 10;
 /// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.
 const KEPT_PAGES: usize = 256 << 10;
 
-const DRAFT_LOST: &str = "work on a document ended by a fault of numax, and the turn is lost";
-
-const NO_MEMORY_FOR_EDIT: &str =
-    "the module had no memory left for a document that it edited, and the turn is lost";
+/// Why what a turn had written is gone.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+enum Lost {
+    #[error("work on a document ended by a fault of numax, and the turn is lost")]
+    Fault,
+    #[error("the module had no memory left for a document that it edited, and the turn is lost")]
+    NoMemory,
+}
 
 /// A fresh writer id for each session of this process: it is how an instance's own changes are told from others'.
 fn next_writer() -> WriterId {
@@ -90,8 +94,7 @@ pub struct Session {
     registrations: Option<Registrations>,
     /// Storage has failed under a call: what the guest does now is not its fault.
     storage_failed: bool,
-    /// Why what the turn had written is gone, if it is.
-    lost: Option<&'static str>,
+    lost: Option<Lost>,
     /// Bytes that the turn's writes have been charged. What they take in the log is known only at its commit.
     charged: AtomicUsize,
 }
@@ -166,7 +169,7 @@ impl Session {
         self.outbox.clear();
         *self.charged.get_mut() = 0;
         // The guest has given up what was lost.
-        self.lost.take_if(|why| *why == NO_MEMORY_FOR_EDIT);
+        self.lost.take_if(|why| *why == Lost::NoMemory);
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
@@ -239,7 +242,7 @@ impl Session {
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
         if let Err(error) = self.count_memory() {
             // The edit cannot be taken back alone, and the turn must not commit without the rest.
-            self.lost = Some(NO_MEMORY_FOR_EDIT);
+            self.lost = Some(Lost::NoMemory);
             self.apart(Draft::rollback).await?;
             self.count_memory()?;
             return Err(error);
@@ -368,8 +371,8 @@ impl Session {
         let mut draft = std::mem::replace(&mut open.draft, Draft::new(open.reader.clone(), writer));
         let Ok((done, draft)) = cpu.offload(move || (work(&mut draft), draft)).await else {
             // The turn must not commit what it writes from here on without what it had written.
-            self.lost = Some(DRAFT_LOST);
-            return Err(SessionError::Unavailable(DRAFT_LOST.to_owned()));
+            self.lost = Some(Lost::Fault);
+            return Err(SessionError::Unavailable(Lost::Fault.to_string()));
         };
         open.draft = draft;
         Ok(done)
@@ -418,7 +421,7 @@ impl Session {
 
     /// Counts what the turn has loaded, written and published as the module's memory.
     fn count_memory(&mut self) -> Result<(), SessionError> {
-        let rows = self.open.as_ref().map_or(0, |open| open.draft.bytes() + open.draft.supplied_bytes());
+        let rows = self.open.as_ref().map_or(0, |open| open.draft.memory());
         let bytes = rows + self.outbox_bytes();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
         if !self.memory.resize(texts + (bytes - bytes % SMALL_BATCH) as u64) {

@@ -117,12 +117,14 @@ impl Map for Fjall {
 
     fn open(dir: &Path) -> Result<Self, KvError> {
         let db = Database::builder(dir)
-            .cache_size(CACHE_BYTES)
+            .cache_size(numax_os::memory::for_storage(CACHE_BYTES))
             .worker_threads(1)
             .max_journaling_size(JOURNAL_BYTES)
             .open()
             .map_err(|error| failed(dir, error))?;
-        let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
+        let options = || {
+            KeyspaceCreateOptions::default().max_memtable_size(numax_os::memory::for_storage(MEMTABLE_BYTES))
+        };
         let rows = db.keyspace("rows", options).map_err(|error| failed(dir, error))?;
         let mut next = 0;
         if let Some(last) = rows.prefix([long_keys::REST]).next_back() {

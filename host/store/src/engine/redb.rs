@@ -23,7 +23,7 @@ use crate::{kv::KvError, layers::directed};
 const FILE: &str = "rows.redb";
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
 /// Memory for redb's page cache. The replica caches rows itself; this is for pages on the way to and from the disk.
-const CACHE_BYTES: usize = 64 << 20;
+const CACHE_BYTES: u64 = 64 << 20;
 /// Larger files are not read whole at every open.
 const CHECK_BYTES: u64 = 256 << 20;
 /// Bytes of the checksum after a value.
@@ -124,13 +124,13 @@ impl Map for Redb {
     type View = View;
 
     /// redb writes pages out when they take half of its cache, and a footprint stands for twice its bytes.
-    const MAX_UNWRITTEN: u64 = CACHE_BYTES as u64 / 4;
+    const MAX_UNWRITTEN: u64 = CACHE_BYTES / 4;
 
     fn open(dir: &Path) -> Result<Self, KvError> {
         let path: PathBuf = dir.join(FILE);
         let bytes = path.metadata().map_or(0, |data| data.len());
         let db = Builder::new()
-            .set_cache_size(CACHE_BYTES)
+            .set_cache_size(numax_os::memory::for_storage(CACHE_BYTES) as usize)
             .set_check_integrity_on_open(bytes > 0 && bytes <= CHECK_BYTES)
             .create(&path)
             .map_err(|error| failed(&path, error))?;

@@ -172,7 +172,10 @@ impl Map for Sled {
     type View = View;
 
     fn open(dir: &Path) -> Result<Self, KvError> {
-        let config = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES).flush_every_ms(None);
+        let config = sled::Config::new()
+            .path(dir)
+            .cache_capacity(numax_os::memory::for_storage(CACHE_BYTES))
+            .flush_every_ms(None);
         let _turn = lock(&TURN);
         let db = config.open().map_err(|error| failed(dir, error))?;
         Ok(Self { db: Some(db), dir: PathBuf::from(dir).into(), views: Mutex::default() })
