@@ -13,9 +13,17 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use numax_os::local_socket;
-use tokio::io::{AsyncRead, AsyncWrite};
+use numax_os::tcp::undelivered;
+use socket2::SockRef;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::AbortHandle;
+
+/// For the head of a request, and for the end of the last answer to be taken.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Bytes of a socket's buffers.
+const BUFFER: usize = 64 << 10;
 
 pub(crate) type Body = UnsyncBoxBody<Bytes, Infallible>;
 
@@ -24,6 +32,11 @@ pub(crate) trait Listener: Send {
     type Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static;
 
     fn next(&self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
+
+    /// Ends a connection that has been served.
+    fn close(_: Self::Stream) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 }
 
 impl Listener for local_socket::Listener {
@@ -37,20 +50,39 @@ impl Listener for local_socket::Listener {
 impl Listener for TcpListener {
     type Stream = tokio::net::TcpStream;
 
+    /// A stranger makes the system hold little, and nothing once his connection has been pushed out.
     async fn next(&self) -> io::Result<Self::Stream> {
-        Ok(self.accept().await?.0)
+        let stream = self.accept().await?.0;
+        let socket = SockRef::from(&stream);
+        socket.set_linger(Some(Duration::ZERO))?;
+        socket.set_recv_buffer_size(BUFFER)?;
+        socket.set_send_buffer_size(BUFFER)?;
+        Ok(stream)
+    }
+
+    async fn close(mut stream: Self::Stream) {
+        // Either fails if the client has gone already.
+        let _ = stream.shutdown().await;
+        let delivered = async {
+            while undelivered(&stream) > 0 {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        if tokio::time::timeout(PATIENCE, delivered).await.is_ok() {
+            let _ = SockRef::from(&stream).set_linger(None);
+        }
     }
 }
 
 /// Answers everything that comes, for ever. Beyond `most` connections the oldest is closed.
-pub(crate) async fn all<A, F>(listener: impl Listener, most: usize, answer: A)
+pub(crate) async fn all<L: Listener + 'static, A, F>(listener: L, most: usize, answer: A)
 where
     A: Fn(Request<Incoming>) -> F + Clone + Send + 'static,
     F: Future<Output = Response<Body>> + Send + 'static,
 {
     let mut open = VecDeque::<AbortHandle>::new();
     loop {
-        let stream = match listener.next().await {
+        let mut stream = match listener.next().await {
             Ok(stream) => stream,
             Err(error) => {
                 // Out of files, or the client has left again. Trying at once would spin.
@@ -65,11 +97,12 @@ where
             async move { Ok::<_, Infallible>(answer.await) }
         });
         let mut builder = http1::Builder::new();
-        builder.timer(TokioTimer::new()).header_read_timeout(Duration::from_secs(30));
+        builder.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
         let connection = tokio::spawn(async move {
-            if let Err(error) = builder.serve_connection(TokioIo::new(stream), service).await {
+            if let Err(error) = builder.serve_connection(TokioIo::new(&mut stream), service).await {
                 tracing::debug!(%error, "a connection ended");
             }
+            L::close(stream).await;
         });
         open.retain(|connection| !connection.is_finished());
         open.push_back(connection.abort_handle());

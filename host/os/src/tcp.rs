@@ -2,6 +2,15 @@
 
 use tokio::net::TcpStream;
 
+/// Bytes up to which the system lets a connection's buffers grow by themselves: for input, and for output. Only Linux tells.
+#[must_use]
+pub fn largest_buffers() -> [u32; 2] {
+    ["tcp_rmem", "tcp_wmem"].map(|name| {
+        let sizes = std::fs::read_to_string(format!("/proc/sys/net/ipv4/{name}")).unwrap_or_default();
+        sizes.split_whitespace().last().and_then(|largest| largest.parse().ok()).unwrap_or(8 << 20)
+    })
+}
+
 /// Bytes that were written and that the other side has not acknowledged; the end of the stream counts as one. Only Linux tells;
 /// elsewhere, and once the connection has been reset, it is zero.
 #[must_use]
@@ -25,4 +34,24 @@ fn queued(stream: &TcpStream) -> usize {
 #[cfg(not(target_os = "linux"))]
 fn queued(_: &TcpStream) -> usize {
     0
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn what_is_not_read_counts_until_a_reset() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let writer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (reader, _) = listener.accept().await.unwrap();
+        assert_eq!(undelivered(&writer), 0);
+        writer.writable().await.unwrap();
+        while writer.try_write(&[0; 1 << 14]).is_ok() {}
+        reader.readable().await.unwrap();
+        assert!(undelivered(&writer) > 0);
+        drop(reader);
+        writer.readable().await.unwrap();
+        assert_eq!(undelivered(&writer), 0);
+    }
 }

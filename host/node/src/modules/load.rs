@@ -15,6 +15,9 @@ use crate::{Node, NodeError};
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
 
+/// Memory below which the budgets of guests, connections and storage do not fit together. A machine of 512 MiB shows less than that.
+const LEAST_MIB: u64 = 450;
+
 /// Loads the modules of a node, into its one runtime.
 pub(super) struct Loader {
     pub(super) node: Node,
@@ -56,6 +59,12 @@ impl Loader {
             let engine = engine(&self.config, self.cache.clone()).await?;
             if !self.config.one_command {
                 tracing::info!("{}", engine.allocation_report());
+                let mib = numax_os::memory::available() >> 20;
+                if mib < LEAST_MIB {
+                    tracing::warn!(
+                        "this machine has {mib} MiB of memory; with less than 512, clients can make the node run out of it"
+                    );
+                }
             }
             Ok(Runtime::new(engine, Arc::new(self.node.clone())))
         };

@@ -8,6 +8,7 @@
 
 mod batch;
 mod body;
+mod buffers;
 mod config;
 mod connections;
 mod files;

@@ -1,10 +1,11 @@
 //! One connection: TLS if the server has a certificate, then HTTP/1 or HTTP/2.
 
+use super::buffers::Growth;
 use super::connections::{Connection, Side, Silence};
 use super::http2;
 use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
-use super::slow::TimedStream;
+use super::slow::{TimedStream, earned};
 use http::{Request, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
@@ -15,10 +16,11 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::future::poll_fn;
 use std::io;
+use std::net::Shutdown;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncWriteExt, Join, copy, sink};
+use tokio::io::{Join, copy, sink};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::server::TlsStream;
@@ -59,37 +61,44 @@ impl Abortive<'_> {
         self.last.is_http_10.load(Ordering::Relaxed) && self.silence.is_asked()
     }
 
-    /// Bytes that the system would keep for minutes if it were closed now, outside of every limit. A node that stops leaves them to it.
-    fn leftovers(&self) -> usize {
-        // The end of the stream alone takes no buffer.
-        if self.stop.is_cancelled() { 0 } else { undelivered(&self.stream).saturating_sub(1) }
+    /// Ends its output, unless that is cut short. True if the system has nothing left for the client: else it would keep the closed socket
+    /// for minutes, outside of every limit. A node that stops leaves that to it.
+    fn finish(&self) -> bool {
+        !self.is_cut_short() && {
+            // It fails if the client has gone already.
+            let _ = socket2::SockRef::from(&self.stream).shutdown(Shutdown::Write);
+            self.leftovers() == 0
+        }
     }
 
-    /// Ends its output, and keeps its room while the client takes the rest, some of it within each `patience`.
-    async fn deliver(&mut self, patience: Duration) {
-        let _ = self.stream.shutdown().await;
+    fn leftovers(&self) -> usize {
+        if self.stop.is_cancelled() { 0 } else { undelivered(&self.stream) }
+    }
+
+    /// Keeps its room while the client takes the rest, unless he falls behind the least rate by more than `patience`.
+    async fn deliver(&self, patience: Duration) {
+        // Its answer is whole.
+        self.last.is_http_10.store(false, Ordering::Relaxed);
         let (mut before, mut waited) = (self.leftovers(), Duration::ZERO);
         for pause in (0..).map(|round: u32| Duration::from_millis(2 << round.min(7))) {
             if before == 0 || waited > patience {
                 break;
             }
+            // The end of the stream alone is worth nobody's wait.
+            self.silence.owes((before > 1).then_some(waited));
             sleep(pause).await;
             let left = self.leftovers();
-            waited += pause;
-            if left < before {
-                (before, waited) = (left, Duration::ZERO);
-                self.silence.moved();
-            }
+            waited = (waited + pause).saturating_sub(earned(before.saturating_sub(left)));
+            before = left;
         }
     }
 }
 
 impl Drop for Abortive<'_> {
     fn drop(&mut self) {
-        if self.is_cut_short() || self.leftovers() > 0 {
-            // It fails if the client has gone already.
-            let _ = socket2::SockRef::from(&self.stream).set_linger(Some(Duration::ZERO));
-        }
+        let linger = (!self.finish()).then_some(Duration::ZERO);
+        // It fails if the client has gone already.
+        let _ = socket2::SockRef::from(&self.stream).set_linger(linger);
     }
 }
 
@@ -100,7 +109,7 @@ pub(super) async fn serve(
     connection: Connection,
     stop: CancellationToken,
 ) {
-    let (connection, pace) = (Arc::new(connection), Pace::default());
+    let (connection, pace) = (Arc::new(connection), Pace::new(Growth::of(&worker.buffers)));
     let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
     let last = LastRequest::default();
     // Without it small answers wait for the client's acknowledgement; if it fails, they do.
@@ -132,21 +141,25 @@ pub(super) async fn serve(
         }
         Ok::<(), Box<dyn Error + Send + Sync>>(served?)
     };
-    let (long, short) = (worker.config.slow_timeout, worker.config.slow_timeout.min(LINGER));
-    let patience = tokio::select! {
+    let has_ended = tokio::select! {
         biased;
-        ended = serving => Some(ended.map_or_else(|error| {
-            // What a module had to do with it was said where it happened.
-            tracing::debug!(?error, "a connection ended");
-            short
-        }, |()| long)),
+        ended = serving => {
+            if let Err(error) = ended {
+                // What a module had to do with it was said where it happened.
+                tracing::debug!(?error, "a connection ended");
+            }
+            true
+        }
         never = pace.fetch(&rounds) => match never {},
-        () = connection.closed() => None,
+        () = connection.closed() => false,
     };
-    if socket.is_cut_short() || socket.leftovers() == 0 {
-        return;
-    }
-    if let Some(patience) = patience.or_else(|| connection.stays().then_some(long)) {
+    // For the end of the stream alone, nobody who needs the room waits.
+    if !socket.is_cut_short()
+        && (has_ended || socket.leftovers() > 0 && connection.stays())
+        && !socket.finish()
+    {
+        // A slow reader's window opens only when it has read a buffer.
+        let patience = worker.config.slow_timeout.saturating_mul(2);
         tokio::select! {
             () = Box::pin(socket.deliver(patience)) => {}
             () = connection.closed() => {}

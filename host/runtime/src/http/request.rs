@@ -2,6 +2,7 @@
 
 use super::batch;
 use super::body::{Incoming, Running, Watched, begun};
+use super::buffers::Buffers;
 use super::config::HttpConfig;
 use super::connections::{self, Side};
 use super::files;
@@ -54,6 +55,7 @@ pub(super) struct Worker {
     pub(super) host: HeaderValue,
     /// Requests for which there was no place or no memory.
     pub(super) busy: Arc<Seldom>,
+    pub(super) buffers: Arc<Buffers>,
     pub(super) rounds: InUse<ClientId, Rounds>,
     pub(super) heavy: Option<Arc<HeavyThreads>>,
     pub(super) certificate: Option<Arc<Certificate>>,

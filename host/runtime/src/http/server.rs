@@ -1,5 +1,6 @@
 //! The listener and its workers.
 
+use super::buffers::{Buffers, LEAST_BUFFER};
 use super::config::{HttpConfig, READERS};
 use super::connections::{Connection, Connections, Lobby};
 use super::protocol;
@@ -29,10 +30,6 @@ const BACKLOG: i32 = 4096;
 
 /// Connections that wait for room behind that, if there are files and memory enough.
 const LOBBY: usize = 4096;
-
-/// Bytes that the system may hold for a connection in each direction, at least. Left to itself it takes megabytes for each client that was
-/// fast for a moment, and a container is killed for those.
-const LEAST_BUFFER: usize = 128 << 10;
 
 /// Bytes that hyper reads at once, whatever it is told.
 const LEAST_HEAD: usize = 8 << 10;
@@ -90,12 +87,11 @@ impl HttpServer {
         // A head, the beginning of a body, and as much of an answer as is written at once.
         let max_head = config.max_head.max(LEAST_HEAD);
         let held = max_head.saturating_mul(2).saturating_add(config.first_body);
-        let affordable = memory / held.saturating_add(2 * LEAST_BUFFER);
+        let affordable = memory / held;
         let max_connections = config.max_connections.min(files / 2).min(affordable);
-        let send = (memory / max_connections.max(1)).saturating_sub(held).max(2 * LEAST_BUFFER) / 2;
-        // Those in the lobby receive too, and have half as much memory again.
-        let receive = send.min(memory / 2 / LOBBY).max(LEAST_BUFFER);
-        let seats = LOBBY.min(files / 8).min(memory / 2 / receive);
+        // The least buffers come on top: streams have none, and count as connections too.
+        let buffers = Buffers::new(memory / 4, (memory / max_connections.max(1)).saturating_sub(held) / 2);
+        let seats = LOBBY.min(files / 8).min(memory / 2 / LEAST_BUFFER);
         if max_connections < config.max_connections
             && config.max_connections != HttpConfig::default().max_connections
         {
@@ -111,8 +107,7 @@ impl HttpServer {
             None => None,
         };
         let config = HttpConfig { max_connections, max_head, ..config };
-        let (listener, addr) =
-            listen(addr, receive, send).map_err(|source| StartError::Listen { addr, source })?;
+        let (listener, addr) = listen(addr).map_err(|source| StartError::Listen { addr, source })?;
         let port = OwnPort::new(ports::Protocol::Tcp, addr);
         let stop = CancellationToken::new();
         let host = http::HeaderValue::try_from(addr.to_string())
@@ -129,6 +124,7 @@ impl HttpServer {
                 guests: TaskTracker::new(),
                 host: host.clone(),
                 busy: busy.clone(),
+                buffers: buffers.clone(),
                 rounds: Default::default(),
                 heavy: heavy.clone(),
                 certificate: certificate.clone(),
@@ -217,18 +213,13 @@ impl Drop for HttpServer {
     }
 }
 
-/// A listener whose connections have buffers of so many bytes, and where it is.
-fn listen(
-    addr: SocketAddr,
-    receive: usize,
-    send: usize,
-) -> std::io::Result<(std::net::TcpListener, SocketAddr)> {
+/// A listener, and where it is.
+fn listen(addr: SocketAddr) -> std::io::Result<(std::net::TcpListener, SocketAddr)> {
     let socket = Socket::new(Domain::for_address(addr), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_reuse_address(ports::REUSE_ADDRESS)?;
     socket.set_nonblocking(true)?;
-    // Linux takes twice what it is told. Other systems refuse what is beyond their own limit, which then holds.
-    let half = |bytes: usize| (bytes / 2).min(1 << 30);
-    let _ = (socket.set_recv_buffer_size(half(receive)), socket.set_send_buffer_size(half(send)));
+    // Connections inherit it: one that is turned away is reset, and leaves nothing with the system.
+    socket.set_linger(Some(Duration::ZERO))?;
     socket.bind(&addr.into())?;
     socket.listen(BACKLOG)?;
     let listener = std::net::TcpListener::from(socket);
@@ -331,25 +322,5 @@ async fn sweep(worker: Arc<Worker>) {
         let pause = sites.iter().map(|site| site.sweep(now)).min().unwrap_or(Duration::from_secs(1));
         drop(sites);
         tokio::time::sleep(pause).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::io::{Read, copy, repeat, sink};
-
-    #[test]
-    fn a_fast_client_does_not_make_the_system_hold_more_for_it() {
-        let (listener, addr) = listen(([127, 0, 0, 1], 0).into(), LEAST_BUFFER, LEAST_BUFFER).unwrap();
-        listener.set_nonblocking(false).unwrap();
-        let mut client = std::net::TcpStream::connect(addr).unwrap();
-        std::thread::spawn(move || copy(&mut repeat(0).take(64 << 20), &mut client));
-        let (mut accepted, _) = listener.accept().unwrap();
-        assert_eq!(copy(&mut accepted, &mut sink()).unwrap(), 64 << 20);
-        let accepted = socket2::SockRef::from(&accepted);
-        assert!(
-            accepted.recv_buffer_size().unwrap().max(accepted.send_buffer_size().unwrap()) <= LEAST_BUFFER
-        );
     }
 }

@@ -18,6 +18,13 @@ use wasmtime_wasi_http::Error as HttpError;
 /// Bytes that earn a client a second: half of what the slowest mobile networks carry.
 const BYTES_PER_SECOND: u64 = 4096;
 
+/// The time that a client earns with so many bytes.
+pub(super) fn earned(bytes: usize) -> Duration {
+    Duration::from_micros(
+        u64::try_from(bytes).unwrap_or(u64::MAX).saturating_mul(1_000_000) / BYTES_PER_SECOND,
+    )
+}
+
 /// A client's time.
 pub(super) struct Clock {
     limit: Duration,
@@ -46,9 +53,7 @@ impl Clock {
             self.left = self.left.saturating_sub(since.elapsed());
         }
         if self.left < self.limit {
-            let micros =
-                u64::try_from(bytes).unwrap_or(u64::MAX).saturating_mul(1_000_000) / BYTES_PER_SECOND;
-            self.left = self.left.saturating_add(Duration::from_micros(micros)).min(self.limit);
+            self.left = self.left.saturating_add(earned(bytes)).min(self.limit);
         }
         false
     }

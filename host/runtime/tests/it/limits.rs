@@ -118,7 +118,7 @@ async fn a_thousand_silent_connections_keep_nobody_out() {
 #[tokio::test]
 async fn connections_leave_memory_for_all_else() {
     let node = Node::new();
-    // Room for 13: a quarter of it is for what has ended, and half of the rest for connections.
+    // Room for 32: a quarter of it is for what has ended, and half of the rest for connections.
     let engine = engine_with(|config| config.max_memory = 16 << 20);
     let module = load_with(&engine, Guest::Web, "limits-connections", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |c| {
@@ -130,7 +130,7 @@ async fn connections_leave_memory_for_all_else() {
         clients.push(TcpStream::connect(server.addr()).await.unwrap());
     }
     soon("the end of those that are too many", async {
-        while clients.iter().filter(|client| matches!(client.try_read(&mut [0]), Ok(0))).count() < 87 {
+        while clients.iter().filter(|client| matches!(client.try_read(&mut [0]), Ok(0))).count() < 68 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     })

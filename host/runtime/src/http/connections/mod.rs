@@ -285,14 +285,15 @@ impl Connection {
         }
     }
 
-    /// Takes back that it [closes](Self::closed), if it only seemed long idle: the system has still to deliver its last answer. Not for a
-    /// client with more than a browser's connections, of which those who need room would have to ask each twice.
+    /// Takes back that it [closes](Self::closed), if it only seemed idle: the system has still to deliver its last answer. Not for a
+    /// large client, unless another is far larger: those who need room would have to ask each of its connections twice.
     pub(super) fn stays(&self) -> bool {
         let (state, now) = (&self.state, self.all.now());
-        let stays = !state.evicted.load(Ordering::Relaxed)
-            && !state.has_request()
-            && state.stale_since(now) != BUSY
-            && state.client.size() == 0;
+        let is_small = || {
+            state.client.size() == 0
+                || self.all.open().values().any(|other| other.client.outweighs(&state.client))
+        };
+        let stays = !state.evicted.load(Ordering::Relaxed) && !state.has_request() && is_small();
         if stays {
             state.idle.store(now, Ordering::Relaxed);
             state.closing.store(false, Ordering::Relaxed);

@@ -49,6 +49,19 @@ impl Silence {
         }
     }
 
+    /// It has ended, and for so long it has waited for its client to take the rest of its answers; none if he has. Meanwhile it gives way as
+    /// any that writes an answer.
+    pub(in crate::http) fn owes(&self, waited: Option<Duration>) {
+        self.state.asked.store(waited.is_some(), Ordering::Relaxed);
+        match waited {
+            Some(waited) => {
+                self.state.idle.store(BUSY, Ordering::Relaxed);
+                self.begins(waited);
+            }
+            None => _ = self.state.idle.fetch_min(self.all.now(), Ordering::Relaxed),
+        }
+    }
+
     /// Whether the client is owed an answer, or the rest of one.
     pub(in crate::http) fn is_asked(&self) -> bool {
         self.state.asked.load(Ordering::Relaxed)

@@ -412,7 +412,7 @@ async fn the_last_resort_is_the_client_with_most_memory_and_not_the_one_with_mos
 }
 
 #[tokio::test]
-async fn only_a_small_clients_long_idle_connection_stays() {
+async fn only_a_small_clients_idle_connection_stays() {
     let all = Connections::new(100);
     let (connection, mut others) = (all.admit(HERE).await, Vec::new());
     let closes = || connection.state.closing.load(Ordering::Relaxed);
@@ -425,4 +425,8 @@ async fn only_a_small_clients_long_idle_connection_stays() {
         others.push(all.admit(HERE).await);
     }
     assert!(!connection.stays());
+    for _ in 0..30 {
+        others.push(all.admit([127, 0, 0, 2].into()).await);
+    }
+    assert!(connection.stays());
 }
