@@ -30,6 +30,8 @@ const MOVED: u8 = 2;
 const MARK: u8 = 0;
 /// Rows to ask for at once at least.
 const STEP: usize = 16;
+/// The same at most for passing moved elements. A reader who misses rows begins anew, so steps must be few.
+const STRIDE: usize = 512;
 
 /// An element as it stands in a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,9 +153,12 @@ fn unmoved(
     let mut out: Vec<Element> = Vec::new();
     // The element whose place was read last, when going backwards.
     let mut gone: Option<Bytes> = None;
+    let mut read: usize = 0;
     loop {
-        let step = (limit - out.len()).max(STEP);
+        let passed = read.saturating_sub(out.len());
+        let step = (limit - out.len()).max(passed.clamp(STEP, STRIDE));
         let found = rows.scan(&rest.within(&[ENTRY]), step)?;
+        read += found.len();
         let last = found.len() < step;
         for (sub, row) in found {
             let name = sub.slice(1..);
@@ -192,8 +197,9 @@ fn moved(
 ) -> Result<Vec<Element>, ApplyError> {
     let (mut out, mut rest, mut miss) = (Vec::new(), range.clone(), false);
     loop {
-        let found = rows.scan(&rest.within(&[MOVED]), STEP)?;
-        let last = found.len() < STEP;
+        let step = (limit - out.len()).max(STEP);
+        let found = rows.scan(&rest.within(&[MOVED]), step)?;
+        let last = found.len() < step;
         for (sub, _) in found {
             let name = sub.slice(1..);
             rest = rest.behind(&name);

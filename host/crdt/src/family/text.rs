@@ -78,7 +78,7 @@ impl Head {
         reader.finish().map_err(damaged(KIND))?;
         // So a damaged head cannot make anybody read for ever.
         match head.next.checked_sub(head.first) {
-            Some(count) if count <= OVERDUE * head.most_rows() => Ok(head),
+            Some(count) if count <= OVERDUE * (FOLD_ROWS + (head.state_bytes >> 10)) => Ok(head),
             _ => Err(damaged(KIND)(CodecError::Malformed { what: "head" })),
         }
     }

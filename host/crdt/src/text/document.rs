@@ -75,9 +75,13 @@ impl Document {
     /// About how many bytes of memory it keeps, with edits as they will be once placed. Cheap enough to ask after each edit.
     /// Loading and merging take more while they last.
     pub fn memory(&self) -> usize {
+        self.lasting_memory() + 2 * self.units.as_ref().map_or(0, Vec::capacity)
+    }
+
+    /// The same without what it would not have if it were loaded anew.
+    pub fn lasting_memory(&self) -> usize {
         let inserted = (self.end - self.clock(self.client)) as usize;
-        let units = self.units.as_ref().map_or(0, Vec::capacity);
-        self.weight + EDIT * self.edits.len() + UNIT * inserted + 2 * units
+        self.weight + EDIT * self.edits.len() + UNIT * inserted
     }
 
     /// Takes note of what a change has made of its memory.
@@ -292,12 +296,12 @@ impl Document {
         merge::reach(self.waiting.items.get(&client).map_or(&[], Vec::as_slice), self.clock(client))
     }
 
-    /// How many new items an update would bring, and the lengths of the ranges that it would delete and that are not deleted yet.
+    /// How many new items an update would bring, each of their clients counting as eight more, and the lengths of the ranges that it would delete and that are not deleted yet.
     pub fn news(&mut self, update: &State) -> (usize, Vec<u32>) {
         self.flush();
         let new = self.placed.without_known_deletions(update.since(&self.clocks));
         let ranges = new.deletes.values().flat_map(Ranges::iter);
-        (new.items.values().map(Vec::len).sum(), ranges.map(|(from, to)| to - from).collect())
+        (new.items.values().map(|items| 8 + items.len()).sum(), ranges.map(|(from, to)| to - from).collect())
     }
 
     /// Merges an update of others, as something written here; says whether it brought anything new.

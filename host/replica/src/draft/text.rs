@@ -114,8 +114,9 @@ impl Draft {
         let document = &mut self.text_held(key)?.0.document;
         let (items, ranges) = document.news(&state);
         let frees = items == 0 && shrinks(key, &ranges, document.size());
+        let clears = ranges.iter().copied().map(u64::from).sum::<u64>() >= document.size().into();
         // Three bytes of an update can cut an item in three. One range passes, as it does in any removal.
-        if items > 0 || ranges.len() > 1 {
+        if items > 0 || ranges.len() > 1 && !clears {
             self.text_fits(key, PIECE * (items + 2 * ranges.len()))?;
         }
         let grows = if frees { 0 } else { bytes };
@@ -222,7 +223,7 @@ impl Draft {
     /// Whether a text may take so many bytes more of memory.
     fn text_fits(&mut self, key: &Key, more: usize) -> Result<(), DraftError> {
         let limit = self.reader.shared.texts.max_memory();
-        let memory = self.text_held(key)?.0.document.memory().saturating_add(more);
+        let memory = self.text_held(key)?.0.document.lasting_memory().saturating_add(more);
         if memory > limit {
             return Err(DraftError::Invalid(format!(
                 "text too large: {} would take {memory} bytes of memory with its history, the limit on this machine is {limit}; \

@@ -157,7 +157,7 @@ fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
     let (mut node, list) =
         (Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) }), key("l"));
     node.commit(|draft| {
-        for _ in 0..1000 {
+        for _ in 0..3000 {
             let id = draft.list_insert(&list, &Place::Last, bytes("card")).unwrap();
             draft.list_move(&list, &id, &Place::First).unwrap();
         }

@@ -74,15 +74,19 @@ pub(crate) struct Processors {
     stalls_of: PerKey<ClientId>,
 }
 
+static MEMORY: std::sync::LazyLock<u64> = std::sync::LazyLock::new(numax_os::memory::available);
+
 impl Default for Processors {
     fn default() -> Processors {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
+        // Merging a document takes a hundred megabytes and more, which are in no budget.
+        let merges = usize::try_from(*MEMORY >> 30).unwrap_or(usize::MAX).clamp(1, count.div_ceil(2));
         Processors {
             count,
             long: AtomicUsize::new(0),
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
-            offloaded: [(); 2].map(|()| FairQueue::new(count.div_ceil(2))),
+            offloaded: [(); 2].map(|()| FairQueue::new(merges)),
             hogs: Mutex::default(),
             handshakes: FairQueue::new(count.div_ceil(2)),
             beside: FairQueue::new(BESIDE),

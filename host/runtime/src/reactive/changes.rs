@@ -143,8 +143,21 @@ impl Watches {
 const SLOW: Duration = Duration::from_millis(20);
 const BEHIND: usize = 32;
 
-/// The same however fast it is, if it is so many bytes of the log behind.
-const MAX_BEHIND: u64 = 64 << 20;
+/// The same however fast it is, if it has been so many bytes of the log behind for so long. A neighbour's burst puts anybody there for a
+/// moment, and a module that is told of all values does not hear of removals.
+const FAR: u64 = 64 << 20;
+const FAR_FOR: Duration = Duration::from_secs(1);
+
+/// Since when a module has been far behind.
+#[derive(Default)]
+struct Far(Option<Instant>);
+
+impl Far {
+    fn is_for_long(&mut self, bytes: u64, now: Instant) -> bool {
+        self.0 = (bytes > numax_os::memory::for_storage(FAR)).then(|| self.0.unwrap_or(now));
+        self.0.take_if(|since| now >= *since + FAR_FOR).is_some()
+    }
+}
 
 /// After a notice that has taken so long, other tasks go first. The runtime would let a hundred pass.
 const LONG: Duration = Duration::from_micros(100);
@@ -156,14 +169,14 @@ pub(super) async fn feed(
     watches: Arc<Watches>,
     mailbox: Arc<Mailbox>,
 ) {
-    let max_behind = numax_os::memory::for_storage(MAX_BEHIND);
+    let mut far = Far::default();
     loop {
         match applied.recv().await {
             Ok(notice) => {
                 let (began, since) = ((applied.len() > BEHIND).then(thread_time), Instant::now());
                 watches.pass(&notice, &mailbox);
-                let is_far =
-                    !applied.is_empty() && log.borrow().position.saturating_sub(notice.position) > max_behind;
+                let end = if applied.is_empty() { 0 } else { log.borrow().position };
+                let is_far = far.is_for_long(end.saturating_sub(notice.position), since);
                 if is_far || began.is_some_and(|began| thread_time() > began + SLOW) {
                     applied = applied.resubscribe();
                     mailbox.miss();
@@ -182,34 +195,11 @@ pub(super) async fn feed(
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn notices_do_not_wait_for_a_module_that_is_far_behind_the_log() {
-        for (position, is_told_of_all) in [(1000, false), (1000 + MAX_BEHIND, true)] {
-            let ((notices, applied), mailbox) =
-                (tokio::sync::broadcast::channel(8), Arc::<Mailbox>::default());
-            for position in [1, 2] {
-                let (bytes, changes) = (Default::default(), Vec::new());
-                let notice = Applied {
-                    position,
-                    dot: None,
-                    bytes,
-                    remote: true,
-                    writer: None,
-                    changes,
-                    missed: false,
-                };
-                notices.send(Arc::new(notice)).unwrap();
-            }
-            drop(notices);
-            feed(
-                applied,
-                watch::channel(Durable { position, failed: None }).1,
-                Arc::default(),
-                mailbox.clone(),
-            )
-            .await;
-            let mail = tokio::time::timeout(Duration::ZERO, mailbox.take(1)).await.ok();
-            assert_eq!(mail, is_told_of_all.then_some(super::super::mailbox::Mail::Missed));
-        }
+    #[test]
+    fn notices_wait_for_a_module_that_is_far_behind_for_a_moment_only() {
+        let (mut far, start) = (Far::default(), Instant::now());
+        let seen = [2 * FAR, 1000, 1000, 2 * FAR, 2 * FAR, 2 * FAR];
+        let cut = (0..).zip(seen).map(|(n, bytes)| far.is_for_long(bytes, start + n * FAR_FOR));
+        assert_eq!(cut.collect::<Vec<_>>(), [false, false, false, false, true, false]);
     }
 }
