@@ -2,13 +2,11 @@
 
 use tokio::net::TcpStream;
 
-/// Bytes up to which the system lets a connection's buffers grow by themselves: for input, and for output. Only Linux tells.
+/// Bytes up to which the system lets a connection's buffer for output grow by itself. Only Linux tells; elsewhere it is about 4 MiB.
 #[must_use]
-pub fn largest_buffers() -> [u32; 2] {
-    ["tcp_rmem", "tcp_wmem"].map(|name| {
-        let sizes = std::fs::read_to_string(format!("/proc/sys/net/ipv4/{name}")).unwrap_or_default();
-        sizes.split_whitespace().last().and_then(|largest| largest.parse().ok()).unwrap_or(8 << 20)
-    })
+pub fn largest_send_buffer() -> u32 {
+    let sizes = std::fs::read_to_string("/proc/sys/net/ipv4/tcp_wmem").unwrap_or_default();
+    sizes.split_whitespace().last().and_then(|largest| largest.parse().ok()).unwrap_or(4 << 20)
 }
 
 /// Bytes that were written and that the other side has not acknowledged; the end of the stream counts as one. Only Linux tells;

@@ -242,7 +242,7 @@ fn health_and_metrics_are_for_everybody() {
     // Silent connections give way, long before their time is over.
     let mut silent: Vec<_> = (0..100).map(|_| TcpStream::connect(address).unwrap()).collect();
     silent[0].set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    assert_eq!(silent[0].read(&mut [0]).unwrap(), 0);
+    assert_eq!(silent[0].read(&mut [0]).unwrap_err().kind(), std::io::ErrorKind::ConnectionReset);
     // What the socket has stays there.
     assert!(get("/api/v1/keys").starts_with("HTTP/1.1 404 "));
     node.signal("TERM");

@@ -8,7 +8,7 @@
 //! The same holds for what it writes, and for the requests of a client with many: an answer of a megabyte takes hundreds of rounds, so no
 //! client may make them long.
 
-use super::buffers::{Direction, Growth};
+use super::buffers::Growth;
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use std::convert::Infallible;
@@ -225,9 +225,7 @@ impl AsyncRead for Paced<'_> {
             pace.left.store(if pace.greeted.load(Relaxed) { left.min(LITTLE) } else { 0 }, Relaxed);
         }
         ready!(polled)?;
-        let rest = usize::try_from(limited.limit()).unwrap_or(0);
-        pace.growth.count(input.as_ref(), Direction::In, left - rest);
-        pace.left.store(rest, Relaxed);
+        pace.left.store(usize::try_from(limited.limit()).unwrap_or(0), Relaxed);
         pace.wants.store(left == 0, Relaxed);
         if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
     }
@@ -253,7 +251,7 @@ impl AsyncWrite for PacedOutput<'_> {
             return Poll::Pending;
         }
         let written = ready!(Pin::new(&mut self.output).poll_write_vectored(cx, parts))?;
-        self.pace.growth.count(self.output.as_ref(), Direction::Out, written);
+        self.pace.growth.count(self.output.as_ref(), written);
         self.pace.may_write.store(self.pace.may_write.load(Relaxed).saturating_sub(written), Relaxed);
         Poll::Ready(Ok(written))
     }

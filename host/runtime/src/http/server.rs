@@ -91,7 +91,9 @@ impl HttpServer {
         let max_connections = config.max_connections.min(files / 2).min(affordable);
         // The least buffers come on top: streams have none, and count as connections too.
         let buffers = Buffers::new(memory / 4, (memory / max_connections.max(1)).saturating_sub(held) / 2);
-        let seats = LOBBY.min(files / 8).min(memory / 2 / LEAST_BUFFER);
+        // Those in the lobby receive too, and have half as much memory again.
+        let receive = buffers.bound.min(memory / 2 / LOBBY).max(LEAST_BUFFER);
+        let seats = LOBBY.min(files / 8).min(memory / 2 / receive);
         if max_connections < config.max_connections
             && config.max_connections != HttpConfig::default().max_connections
         {
@@ -107,7 +109,7 @@ impl HttpServer {
             None => None,
         };
         let config = HttpConfig { max_connections, max_head, ..config };
-        let (listener, addr) = listen(addr).map_err(|source| StartError::Listen { addr, source })?;
+        let (listener, addr) = listen(addr, receive).map_err(|source| StartError::Listen { addr, source })?;
         let port = OwnPort::new(ports::Protocol::Tcp, addr);
         let stop = CancellationToken::new();
         let host = http::HeaderValue::try_from(addr.to_string())
@@ -213,13 +215,15 @@ impl Drop for HttpServer {
     }
 }
 
-/// A listener, and where it is.
-fn listen(addr: SocketAddr) -> std::io::Result<(std::net::TcpListener, SocketAddr)> {
+/// A listener whose connections hold so many bytes of input, and where it is.
+fn listen(addr: SocketAddr, receive: usize) -> std::io::Result<(std::net::TcpListener, SocketAddr)> {
     let socket = Socket::new(Domain::for_address(addr), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_reuse_address(ports::REUSE_ADDRESS)?;
     socket.set_nonblocking(true)?;
     // Connections inherit it: one that is turned away is reset, and leaves nothing with the system.
     socket.set_linger(Some(Duration::ZERO))?;
+    // Linux takes twice what it is told. Other systems refuse what is beyond their own limit, which then holds.
+    let _ = socket.set_recv_buffer_size(receive / 2);
     socket.bind(&addr.into())?;
     socket.listen(BACKLOG)?;
     let listener = std::net::TcpListener::from(socket);
@@ -322,5 +326,22 @@ async fn sweep(worker: Arc<Worker>) {
         let pause = sites.iter().map(|site| site.sweep(now)).min().unwrap_or(Duration::from_secs(1));
         drop(sites);
         tokio::time::sleep(pause).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{Read, copy, repeat, sink};
+
+    #[test]
+    fn a_fast_client_does_not_make_the_system_hold_more_of_its_input() {
+        let (listener, addr) = listen(([127, 0, 0, 1], 0).into(), LEAST_BUFFER).unwrap();
+        listener.set_nonblocking(false).unwrap();
+        let mut client = std::net::TcpStream::connect(addr).unwrap();
+        std::thread::spawn(move || copy(&mut repeat(0).take(64 << 20), &mut client));
+        let (mut accepted, _) = listener.accept().unwrap();
+        assert_eq!(copy(&mut accepted, &mut sink()).unwrap(), 64 << 20);
+        assert!(socket2::SockRef::from(&accepted).recv_buffer_size().unwrap() <= LEAST_BUFFER);
     }
 }

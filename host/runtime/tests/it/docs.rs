@@ -333,11 +333,11 @@ async fn an_instance_that_lives_on_lets_go_of_a_document_that_it_did_not_change(
     told!(&families(&node, "texts-next").await, ["docs.insert", "t", "text", 0, "a"] => null);
 }
 
-/// An update of 70,000 clients with a letter each, in hex: nearly as much as one may hold, and of the dearest kind.
+/// An update of 55,000 clients with a letter each, in hex: nearly as much as one may hold, and of the dearest kind.
 fn letters() -> String {
     let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
     let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
-    let update: Vec<u8> = number(70_000).into_iter().chain((0..70_000).flat_map(letter)).chain([0]).collect();
+    let update: Vec<u8> = number(55_000).into_iter().chain((0..55_000).flat_map(letter)).chain([0]).collect();
     update.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

@@ -127,10 +127,11 @@ async fn connections_leave_memory_for_all_else() {
     .await;
     let mut clients = Vec::new();
     for _ in 0..100 {
-        clients.push(TcpStream::connect(server.addr()).await.unwrap());
+        // One that is turned away may be reset before it knows that it is connected.
+        clients.extend(TcpStream::connect(server.addr()).await);
     }
     soon("the end of those that are too many", async {
-        while clients.iter().filter(|client| matches!(client.try_read(&mut [0]), Ok(0))).count() < 68 {
+        while clients.iter().filter(|client| !matches!(client.try_read(&mut [0]), Ok(0))).count() > 32 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     })

@@ -163,6 +163,7 @@ impl Connections {
             claimed: AtomicU64::new(BUSY),
             asked: AtomicBool::new(false),
             over: AtomicBool::new(false),
+            delivers: false.into(),
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
             guests: AtomicUsize::new(0),
@@ -219,13 +220,16 @@ impl Connections {
     /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
     fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
         let may = |state: &State| state.gives_way_to(client) && may(state);
-        match self.quiet.is_mostly_taken() {
-            true => self.evict(may, |_| 0).is_some(),
-            false => self.close(may, |state, now| match state.idle_since(now) {
-                BUSY => BUSY,
-                _ => now.saturating_sub(state.opened),
-            }),
+        if self.quiet.is_mostly_taken() {
+            return self.evict(may, |_| 0).is_some();
         }
+        let youngest_idle = |state: &State, now| match state.idle_since(now) {
+            BUSY => BUSY,
+            _ => now.saturating_sub(state.opened),
+        };
+        // Those count in no module's share, so they can have all of the room.
+        let delivers = |state: &State| may(state) && state.delivers.load(Ordering::Relaxed);
+        self.close(may, youngest_idle) || self.evict(delivers, |_| 0).is_some()
     }
 
     /// Closes the youngest of these with the least `rank`, whatever it is doing.

@@ -53,6 +53,7 @@ impl Silence {
     /// any that writes an answer.
     pub(in crate::http) fn owes(&self, waited: Option<Duration>) {
         self.state.asked.store(waited.is_some(), Ordering::Relaxed);
+        self.state.delivers.store(true, Ordering::Relaxed);
         match waited {
             Some(waited) => {
                 self.state.idle.store(BUSY, Ordering::Relaxed);

@@ -32,6 +32,8 @@ pub(super) struct State {
     pub(super) asked: AtomicBool,
     /// Its answer is over, but for what has not been sent yet.
     pub(super) over: AtomicBool,
+    /// It has ended, and the system still delivers its answers.
+    pub(super) delivers: AtomicBool,
     /// It has been given an answer in this poll of its task.
     pub(super) answered: AtomicBool,
     /// Whose request it has.

@@ -430,3 +430,16 @@ async fn only_a_small_clients_idle_connection_stays() {
     }
     assert!(connection.stays());
 }
+
+#[tokio::test]
+async fn a_large_client_whose_answers_are_delivered_gives_way_before_a_newcomer() {
+    let (all, mut large) = (Connections::new(100), Vec::new());
+    for _ in 0..30 {
+        let connection = all.admit(HERE).await;
+        let silence = connection.silence(Side::Answer);
+        silence.owes(Some(Duration::ZERO));
+        large.push((connection, silence));
+    }
+    assert!(!all.evict_for(&all.clients.at(HERE), |_| true));
+    assert!(all.evict_for(&all.clients.at([127, 0, 0, 2].into()), |_| true));
+}

@@ -93,11 +93,11 @@ impl wasip2::exports::http::incoming_handler::Guest for Turns {
                 incr("kept");
                 answer(out, 409, "no\n");
             }
-            // An update of 70,000 clients with a letter each takes much memory.
+            // An update of 55,000 clients with a letter each takes much memory.
             "/outgrow" => {
                 let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
                 let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
-                let update = number(70_000).into_iter().chain((0..70_000).flat_map(letter)).chain([0]);
+                let update = number(55_000).into_iter().chain((0..55_000).flat_map(letter)).chain([0]);
                 let edited = numax::Doc("t").apply_update(&update.collect::<Vec<_>>());
                 turn::rollback();
                 incr("kept");
