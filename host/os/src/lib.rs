@@ -6,7 +6,7 @@
 //! - [`owner`]: files that are their owner's alone;
 //! - [`ports`]: where this process listens;
 //! - [`process`]: what this process may use, and has used;
-//! - `tcp`: what a connection has yet to deliver;
+//! - `tcp`: what the system holds for a connection;
 //! - [`terminal`]: keys, and the width of lines.
 
 #![deny(unsafe_code)]

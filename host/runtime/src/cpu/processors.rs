@@ -74,6 +74,7 @@ pub(crate) struct Processors {
     stalls_of: PerKey<ClientId>,
 }
 
+/// Bytes of the machine's memory, read once for all modules.
 static MEMORY: std::sync::LazyLock<u64> = std::sync::LazyLock::new(numax_os::memory::available);
 
 impl Default for Processors {

@@ -153,7 +153,7 @@ pub(super) async fn serve(
         never = pace.fetch(&rounds) => match never {},
         () = connection.closed() => false,
     };
-    // For the end of the stream alone, nobody who needs the room waits.
+    // One that has ended by itself waits until that is acknowledged. One that gives way stays only for the rest of an answer.
     if !socket.is_cut_short()
         && (has_ended || socket.leftovers() > 0 && connection.stays())
         && !socket.finish()
