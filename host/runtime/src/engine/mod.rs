@@ -23,6 +23,7 @@ pub use preinit::{Preinit, Preinitialised};
 use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::error::StartError;
+use crate::in_use::InUse;
 use crate::instance::Data;
 use crate::wasi::FolderDisks;
 use cache::{Code, CodeCache};
@@ -54,6 +55,8 @@ struct Inner {
     cache: Option<CodeCache>,
     compiler: Option<compiler::Compiler>,
     linker: OnceLock<Linker<Data>>,
+    /// The components that modules run, by the hash of their bytes.
+    loaded: InUse<blake3::Hash, OnceLock<Compiled>>,
     deterministic: Option<Arc<Deterministic>>,
     // Ends its thread when the engine goes.
     ticker: Option<ticker::Ticker>,
@@ -122,6 +125,7 @@ impl Engine {
                 cache,
                 compiler,
                 linker: OnceLock::new(),
+                loaded: InUse::default(),
                 deterministic: config.deterministic,
                 ticker,
             }),
@@ -214,9 +218,23 @@ impl Engine {
         }
     }
 
-    /// The component in these bytes, from the cache when it has been compiled before. Blocking, and seconds long for a
-    /// large module that is new, unless what is large of it is an engine that other modules have, too.
-    pub(crate) fn compile(&self, wasm: &[u8]) -> Result<Compiled, wasmtime::Error> {
+    /// The component in these bytes, which have this hash. Modules with the same bytes have one, for as long as any of them keeps
+    /// the [`Loaded`]: wasmtime's description of it takes more memory than an idle instance. Blocking.
+    pub(crate) fn component(&self, hash: blake3::Hash, wasm: &[u8]) -> wasmtime::Result<(Compiled, Loaded)> {
+        let loaded = self.inner.loaded.get(hash, OnceLock::new);
+        let compiled = match loaded.get() {
+            Some(compiled) => Compiled { cached: true, ..compiled.clone() },
+            None => {
+                let compiled = self.compile(wasm)?;
+                loaded.get_or_init(|| compiled).clone()
+            }
+        };
+        Ok((compiled, loaded))
+    }
+
+    /// The same from the cache, when it has been compiled before. Seconds long for a large module that is new, unless what is
+    /// large of it is an engine that other modules have, too.
+    fn compile(&self, wasm: &[u8]) -> Result<Compiled, wasmtime::Error> {
         let engine = &self.inner.engine;
         let hash = blake3::hash(wasm);
         if let Some((compiled, cached)) =
@@ -296,7 +314,11 @@ impl Engine {
     }
 }
 
+/// Keeps a component for other modules with the same bytes.
+pub(crate) type Loaded = Arc<OnceLock<Compiled>>;
+
 /// A component as machine code.
+#[derive(Clone)]
 pub(crate) struct Compiled {
     component: Component,
     /// The core modules that it shares with other components, by the names under which it imports them.

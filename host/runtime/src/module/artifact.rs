@@ -189,17 +189,18 @@ impl Artifact {
     }
 
     /// The same for a component.
-    fn link(&self, engine: &Engine) -> Result<(Exports, bool), LoadError> {
+    fn link(&self, engine: &Engine, code: blake3::Hash) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let compiled =
-            engine.compile(&self.component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        let (compiled, loaded) = engine
+            .component(code, &self.component)
+            .map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
         if let Some(profiles) = engine.profiles() {
             profiles.begin(&self.options.name, &compiled);
         }
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
         let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
         let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;
-        let exports = Exports::find(&self.surface.exports, &pre).map_err(mismatch)?;
+        let exports = Exports::find(&self.surface.exports, &pre, loaded).map_err(mismatch)?;
         #[cfg(feature = "experimental-crdts")]
         if exports.crdt.is_some() {
             let checked = compiled.isolate().and_then(|alone| crate::crdts::check(&alone, engine.call_cpu()));
@@ -217,7 +218,9 @@ impl Artifact {
         self.check()?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.policy);
-        let (exports, cached) = if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine) }?;
+        let code = blake3::hash(&self.component);
+        let (exports, cached) =
+            if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine, code) }?;
         let Artifact { surface, policy, files, options, .. } = self;
         let ModuleOptions { name, env, mut args, before, .. } = options;
         if surface.core && args.is_empty() {
@@ -234,7 +237,7 @@ impl Artifact {
             None => grant,
         };
         let inner = Inner {
-            code: blake3::hash(&self.component),
+            code,
             grant: Arc::new(grant),
             env,
             args,

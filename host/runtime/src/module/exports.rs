@@ -3,6 +3,7 @@
 use super::ModuleKind;
 use crate::bindings::{CommandPre, ProxyPre, change, lifecycle, message, peer, tick};
 use crate::compat::keyvalue::WatcherIndices;
+use crate::engine::Loaded;
 use crate::instance::Data;
 use crate::legacy::Program;
 use numax_policy::Handler;
@@ -14,6 +15,7 @@ use wasmtime::component::InstancePre;
 pub(crate) struct Exports {
     /// None for a core module.
     pre: Option<InstancePre<Data>>,
+    _loaded: Loaded,
     pub(crate) command: Option<Command>,
     pub(crate) watcher: Option<WatcherIndices>,
     pub(crate) http: Option<ProxyPre<Data>>,
@@ -57,7 +59,7 @@ impl Exports {
 
     /// Looks for each of them. An export that is there under the right name with the wrong type is an error and not an
     /// absence.
-    pub(crate) fn find(names: &[String], pre: &InstancePre<Data>) -> Result<Exports, String> {
+    pub(crate) fn find(names: &[String], pre: &InstancePre<Data>, loaded: Loaded) -> Result<Exports, String> {
         let has = |handler: Handler| handler.among(names);
         fn optional<P>(
             name: Option<&String>,
@@ -86,6 +88,7 @@ impl Exports {
             #[cfg(feature = "experimental-crdts")]
             crdt: names.iter().any(|name| name == crate::crdts::EXPORT).then(|| pre.clone()),
             pre: Some(pre.clone()),
+            _loaded: loaded,
         })
     }
 

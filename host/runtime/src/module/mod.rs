@@ -116,7 +116,7 @@ impl Module {
         self.inner.code == other.inner.code
     }
 
-    /// Whether its compiled code came from the cache.
+    /// Whether its compiled code came from the cache, or from another module with the same bytes.
     pub fn was_cached(&self) -> bool {
         self.inner.cached
     }

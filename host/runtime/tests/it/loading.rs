@@ -267,6 +267,16 @@ fn compiled_code_is_kept_for_the_next_engine() {
 }
 
 #[test]
+fn modules_with_the_same_bytes_share_their_code_while_one_is_loaded() {
+    let engine =
+        Engine::new(EngineConfig { cache_dir: None, max_instances: 10, ..EngineConfig::default() }).unwrap();
+    let first = Module::load(&engine, Guest::Web.path(), Policy::default_denied(), named("first")).unwrap();
+    assert!(!first.was_cached() && cached(&engine));
+    drop(first);
+    assert!(!cached(&engine));
+}
+
+#[test]
 fn a_damaged_entry_of_the_cache_is_compiled_again() {
     let dir = tempfile::tempdir().unwrap();
     let code = dir.path().join("code");
