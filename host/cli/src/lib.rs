@@ -3,6 +3,7 @@
 //! Data goes to stdout, everything else to stderr. A command ends with one of the codes of
 //! [`exit::Failure`], and an error says what to do next.
 
+mod allocator;
 mod args;
 mod commands;
 mod exit;
@@ -16,10 +17,6 @@ use clap::Parser;
 
 use crate::args::{Cli, Command};
 
-/// The commit path allocates and frees small buffers on different threads, which this allocator is made for.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// Parses the arguments and runs the command.
 #[must_use]
 pub fn main() -> ExitCode {
@@ -31,6 +28,7 @@ pub fn main() -> ExitCode {
             return if error.use_stderr() { ExitCode::from(exit::USAGE) } else { ExitCode::SUCCESS };
         }
     };
+    allocator::fit(numax_os::memory::available());
     let result = match cli.command {
         Command::Run(args) => commands::run::run(*args),
         Command::New(args) => commands::new::run(&args),

@@ -246,7 +246,7 @@ settings! {
 
     /// Instances of all modules at the same time, of which one module gets at most four fifths
     max_instances: NonZeroU32 = "1000", ["guests", "max_instances", "NX_MAX_INSTANCES", "--max-instances", "N"];
-    /// Memory of all instances together; without it half of the machine's
+    /// Memory of all instances together; without it a third of the machine's
     max_memory: Option<ByteSize>, ["guests", "max_memory", "NX_MAX_MEMORY", "--max-memory", "SIZE"];
     /// Processor time that a request or an event may burn at once where the policy sets no quota
     call_cpu: Timeout = "5s", ["guests", "call_cpu", "NX_CALL_CPU", "--call-cpu", "DURATION"];

@@ -31,8 +31,8 @@ pub struct EngineConfig {
     /// address space (not memory), so a thousand needs 42 bits of it.
     pub max_instances: u32,
     /// Bytes of memory that all instances may have together, with what the places of those that have ended keep for the
-    /// next ones: up to a quarter. Half of the machine's, so that a guest that wants more is told so before the system
-    /// ends the node.
+    /// next ones: up to a quarter. A third of the machine's: connections and their buffers can take as much again, and
+    /// storage most of the rest.
     pub max_memory: u64,
     /// Processor time that one call may burn at once when its module's policy sets no quota; commands have no limit then.
     /// It gets as much again for each second that it waits.
@@ -60,7 +60,7 @@ impl Default for EngineConfig {
             audit: None,
             allocation: Allocation::Auto,
             max_instances: 1000,
-            max_memory: numax_os::memory::available() / 2,
+            max_memory: numax_os::memory::available() / 3,
             call_cpu: Duration::from_secs(5),
             max_open: 4096,
             disk_reserve: None,

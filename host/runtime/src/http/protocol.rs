@@ -87,6 +87,8 @@ impl Abortive<'_> {
             // The end of the stream alone is worth nobody's wait.
             self.silence.owes((before > 1).then_some(waited));
             sleep(pause).await;
+            // A ping or a line's end that stays unread would turn the close into a reset.
+            let _ = self.stream.try_read(&mut [0; 1024]);
             let left = self.leftovers();
             waited = (waited + pause).saturating_sub(earned(before.saturating_sub(left)));
             before = left;

@@ -139,6 +139,7 @@ impl Connections {
                 || self.evict_for(client, &has)
                 || self.close_stream(peer)
                 || self.close(peer, State::idle_since)
+                || self.evict_delivering(may)
                 || !self.open().values().any(is_new)
                     && self.evict(|state| state.gives_way_to(client) && has(state), |_| 0).is_some())
         {
@@ -230,6 +231,18 @@ impl Connections {
         // Those count in no module's share, so they can have all of the room.
         let delivers = |state: &State| may(state) && state.delivers.load(Ordering::Relaxed);
         self.close(may, youngest_idle) || self.evict(delivers, |_| 0).is_some()
+    }
+
+    /// Closes the youngest of those that have ended and still deliver, however small its client, if they have more than an eighth of the
+    /// room: with it they could take what shares keep for other modules.
+    fn evict_delivering(&self, may: impl Fn(&State) -> bool) -> bool {
+        let delivers =
+            |state: &State| state.delivers.load(Ordering::Relaxed) && !state.closing.load(Ordering::Relaxed);
+        let are_many = {
+            let open = self.open();
+            open.values().filter(|state| delivers(state)).count() > open.len() / 8
+        };
+        are_many && self.evict(|state| delivers(state) && may(state), |_| 0).is_some()
     }
 
     /// Closes the youngest of these with the least `rank`, whatever it is doing.

@@ -443,3 +443,17 @@ async fn a_large_client_whose_answers_are_delivered_gives_way_before_a_newcomer(
     assert!(!all.evict_for(&all.clients.at(HERE), |_| true));
     assert!(all.evict_for(&all.clients.at([127, 0, 0, 2].into()), |_| true));
 }
+
+#[tokio::test]
+async fn many_small_clients_whose_answers_are_delivered_give_way_but_a_few_do_not() {
+    let (all, mut open) = (Connections::new(100), Vec::new());
+    for number in 0..80 {
+        let connection = all.admit([127, 0, 1, number].into()).await;
+        open.push((connection.silence(Side::Answer), connection));
+    }
+    open.iter().take(10).for_each(|(silence, _)| silence.owes(Some(Duration::ZERO)));
+    assert!(!all.evict_delivering(|_| true));
+    open.iter().for_each(|(silence, _)| silence.owes(Some(Duration::ZERO)));
+    tokio::time::sleep(Duration::from_millis(NEW)).await;
+    assert!(all.close_ahead(&all.clients.at(HERE), |_| true));
+}

@@ -1,0 +1,41 @@
+//! The program's allocator.
+
+use std::ffi::{c_int, c_long};
+
+/// The commit path allocates and frees small buffers on different threads, which this allocator is made for.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Its option for the milliseconds for which it keeps free pages, for which the bindings have no name.
+const PURGE_DELAY: c_int = 15;
+
+/// Bytes of a machine that can afford the second which that is by default: one thread that merges documents frees 200 MiB in it.
+const LARGE_MACHINE: u64 = 4 << 30;
+
+#[expect(unsafe_code, reason = "the allocator's crate has no call for its options")]
+// SAFETY: these are the signatures of mimalloc.h, and both functions ignore an option that there is not.
+unsafe extern "C" {
+    safe fn mi_option_set(option: c_int, value: c_long);
+    #[cfg(test)]
+    safe fn mi_option_get(option: c_int) -> c_long;
+}
+
+/// Makes it give free pages back soon on a machine with so little memory. To be called before there are other threads.
+pub(crate) fn fit(memory: u64) {
+    if memory < LARGE_MACHINE {
+        mi_option_set(PURGE_DELAY, 10);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_machine_gets_its_pages_back_sooner() {
+        fit(LARGE_MACHINE);
+        assert_eq!(mi_option_get(PURGE_DELAY), 1000, "the option has another number now");
+        fit(512 << 20);
+        assert_eq!(mi_option_get(PURGE_DELAY), 10);
+    }
+}
