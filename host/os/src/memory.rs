@@ -6,9 +6,14 @@ use std::sync::LazyLock;
 /// A folder in memory, which ends with the machine. Where the system has none, nothing can be written there.
 pub const FOLDER: &str = "/dev/shm";
 
-/// Bytes of memory that this process can have: the machine's, or less if a control group around it says so.
+/// Bytes of memory that this process can have: the machine's, or less if a control group around it says so. Read once.
 #[must_use]
 pub fn available() -> u64 {
+    static AVAILABLE: LazyLock<u64> = LazyLock::new(read_available);
+    *AVAILABLE
+}
+
+fn read_available() -> u64 {
     let read = |path: PathBuf| std::fs::read_to_string(path).ok();
     let installed = || {
         let text = read("/proc/meminfo".into())?;
@@ -30,8 +35,7 @@ pub fn available() -> u64 {
 /// for guests and connections.
 #[must_use]
 pub fn for_storage(bytes: u64) -> u64 {
-    static AVAILABLE: LazyLock<u64> = LazyLock::new(available);
-    shrunk(bytes, *AVAILABLE)
+    shrunk(bytes, available())
 }
 
 fn shrunk(bytes: u64, available: u64) -> u64 {

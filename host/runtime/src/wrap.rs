@@ -10,9 +10,6 @@ use wasmtime::{Result, bail};
 /// first, which nobody calls.
 pub(crate) const WASI: &str = "0.2.12";
 
-/// Bytes of a call's arguments that are not counted: as many as a stream takes at once.
-const SMALL_ARGUMENTS: usize = 64 << 10;
-
 /// Refuses to shadow a name that is not there: a linker that allows shadowing takes a misspelt or renamed one for a new
 /// function, and the real one stays unwrapped.
 pub(crate) fn must_exist(linker: &mut Linker<Data>, interface: &str, function: &str) -> Result<()> {
@@ -51,12 +48,7 @@ pub(crate) fn bytes_of(argument: &dyn Any) -> usize {
 
 /// Counts large arguments as the module's memory: their call may wait for a commit, the disk or a client, in each of its instances.
 pub(crate) fn hold(data: &Data, bytes: usize) -> Result<Option<CallMemory>> {
-    if bytes <= SMALL_ARGUMENTS {
-        return Ok(None);
-    }
-    let mut held = data.session.hold();
-    held.resize(bytes).map_err(|_| data.memory.shares.used_up())?;
-    Ok(Some(held))
+    Ok(data.session.hold_bytes(bytes).map_err(|_| data.memory.shares.used_up())?)
 }
 
 /// Puts an asynchronous function in the place of one of WASI.

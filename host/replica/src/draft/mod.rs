@@ -228,7 +228,8 @@ impl Draft {
         };
         result.map_err(|error| match error {
             ApplyError::Row(RowError::Miss) => {
-                let enough = if self.step > LEAST_STEP { LARGE } else { usize::MAX };
+                // At the least step it keeps all, and may have to load all anew.
+                let enough = LARGE + if self.step > LEAST_STEP { 0 } else { self.supplied_bytes };
                 DraftError::Miss(Miss { reader: self.reader.clone(), wants: access.wants(), enough })
             }
             other => DraftError::Unavailable(other.to_string()),
@@ -292,11 +293,16 @@ pub enum DraftError {
 pub struct Miss {
     reader: Reader,
     wants: Vec<Want>,
-    /// Bytes at which the draft will ask for less instead.
+    /// Bytes at which the load ends, and the draft asks for less or for the rest.
     enough: usize,
 }
 
 impl Miss {
+    /// Bytes that it may load beyond the few megabytes of any load.
+    pub fn further_bytes(&self) -> usize {
+        self.enough.saturating_sub(LARGE)
+    }
+
     /// Reads the rows; blocks. An error is told by the draft at the next call.
     ///
     /// # Errors

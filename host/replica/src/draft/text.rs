@@ -32,6 +32,8 @@ const MAX_HELD: usize = 1_000;
 const EMPTY: u64 = 4 << 10;
 /// The same for each of its items.
 const PIECE: usize = 128;
+/// The same for each byte of an update or a stored text that has as many items as it can.
+const UNFOLDED: u64 = 32;
 
 /// A text that the turn holds.
 #[derive(Debug)]
@@ -173,6 +175,26 @@ impl Draft {
             .flat_map(|held| &held.open)
             .map(|open| EMPTY + open.document.memory() as u64)
             .sum()
+    }
+
+    /// About how many bytes of memory a text may have once it is loaded and has got so many bytes of `input`. That takes a time and, for
+    /// a moment, a memory in proportion; to ask is cheap.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_weight(&self, key: &Key, input: usize) -> Result<u64, DraftError> {
+        allowed(key.as_bytes())?;
+        let (memory, unread) = match self.texts.get(key).and_then(|held| held.open.as_ref()) {
+            Some(open) => (open.document.memory(), 0),
+            None => {
+                let (memory, read) = self.reader.shared.texts.kept_size(key).unwrap_or_default();
+                (
+                    memory,
+                    self.committed(Kind::Doc, key, |rows| text::stored_bytes(rows))?.saturating_sub(read),
+                )
+            }
+        };
+        Ok(unread.saturating_add(input as u64).saturating_mul(UNFOLDED).saturating_add(memory as u64))
     }
 
     /// Takes a text that was waited for.

@@ -145,9 +145,12 @@ pub(crate) fn engine_step(engine: &dyn KvRead, range: &Range, limit: usize) -> R
     Ok(Page { rows, rest, whole: None })
 }
 
-/// Heads only: goes on behind a value as soon as it was seen, so that large values cost one step.
+/// Heads only: goes on behind a value as soon as it was seen, so that large values cost one step. They are read for whether their
+/// values [exist](numax_crdt::family::exists), so the long ones, which are registers with their contents, are left empty.
 fn scan_heads(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, KvError> {
     const STEP: usize = 32;
+    const LONG: usize = 256;
+    let short = |head: Bytes| if head.len() > LONG { Bytes::new() } else { head };
     let mut page = Page { rest: Some(range.clone()), ..Page::default() };
     while page.rows.len() < limit
         && let Some(rest) = page.rest.take()
@@ -159,13 +162,13 @@ fn scan_heads(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, 
             let prefix = row.slice(..len);
             if range.back {
                 // The last of its rows was met; the head is the first.
-                page.rows.extend(engine_get(engine, &prefix)?.map(|head| (prefix.clone(), head)));
+                page.rows.extend(engine_get(engine, &prefix)?.map(|head| (prefix.clone(), short(head))));
                 page.rest = page.rest.map(|rest| Range { to: Some(prefix), ..rest });
                 continue;
             }
             let past = name::past_value(&prefix);
             if len == row.len() {
-                page.rows.push((row, value));
+                page.rows.push((row, short(value)));
             }
             page.rest = page.rest.map(|rest| Range { from: rest.from.max(past), ..rest });
         }

@@ -84,8 +84,7 @@ pub struct Busy {
 pub struct Permit(pub(crate) Hold);
 
 impl Texts {
-    /// Bytes of memory beyond which a document takes no more from this node. Loading, merging and folding it take several times as much,
-    /// which is in no budget.
+    /// Bytes of memory beyond which a document takes no more from this node. Loading, merging and folding it take several times as much.
     pub(crate) fn max_memory(&self) -> usize {
         self.max_kept_bytes / 2
     }
@@ -133,6 +132,11 @@ impl Texts {
     /// Takes a document out of memory, if it is there.
     pub(crate) fn take(&self, key: &Key) -> Option<Open> {
         self.table().kept.remove(key).map(|(_, open)| open)
+    }
+
+    /// The bytes in memory and in storage of one that is there.
+    pub(crate) fn kept_size(&self, key: &Key) -> Option<(usize, u64)> {
+        self.table().kept.get(key).map(|(_, open)| (open.document.memory(), open.stored))
     }
 
     /// Puts a document back to memory, without anything that is not committed. The newer one is kept.

@@ -264,10 +264,12 @@ fn a_page_of_large_entries_loads_few_more_than_it_has() {
             draft.map_set(&key("m"), &entry(n), large.clone()).unwrap();
             draft.kv_set(&entry(n), large.clone()).unwrap();
             draft.list_insert(&key("l"), &Place::Last, large.clone()).unwrap();
+            draft.register_set(&key(&format!("r{n}")), large.clone()).unwrap();
         });
     }
     type Listing = fn(&mut Draft) -> Result<usize, DraftError>;
-    let pages: [Listing; 3] = [
+    let pages: [Listing; 4] = [
+        |draft| Ok(draft.keys(numax_crdt::Kind::Register, &Range::default(), 1000)?.items.len() / 100),
         |draft| Ok(draft.map_entries(&key("m"), &Range::default(), 1000)?.items.len()),
         |draft| Ok(draft.kv_scan(&Range::default(), 1000)?.items.len()),
         |draft| Ok(draft.list_entries(&key("l"), None, None, false, 1000)?.items.len()),

@@ -175,3 +175,26 @@ fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
     });
     assert!(page.items.len() == 100 && calls > 8, "{calls} calls");
 }
+
+#[test]
+fn a_load_brings_no_more_than_it_has_announced_however_much_is_missed() {
+    let (mut node, list) =
+        (Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) }), key("l"));
+    node.commit(|draft| {
+        for _ in 0..100 {
+            let id = draft.list_insert(&list, &Place::Last, bytes("card")).unwrap();
+            draft.list_move(&list, &id, &Place::First).unwrap();
+        }
+    });
+    for _ in 0..80 {
+        node.commit(|draft| drop(draft.list_insert(&list, &Place::Last, vec![0; 900_000].into()).unwrap()));
+    }
+    node.core.flush(true).unwrap();
+    let mut draft = Draft::new(node.core.reader(), 1);
+    while let Err(DraftError::Miss(miss)) = draft.list_entries(&list, None, None, false, 1) {
+        let most = draft.memory() + miss.further_bytes() + (10 << 20);
+        draft.supply(miss.load().unwrap());
+        assert!(draft.memory() <= most, "{} bytes, announced were {most}", draft.memory());
+    }
+    assert!(draft.memory() > 40 << 20, "it has not met the large elements");
+}

@@ -6,7 +6,7 @@ use crate::bindings::host::docs::Host;
 use crate::session::{Cost, Session, SessionError, fits};
 use numax_crdt::Key;
 use numax_crdt::Kind::Doc;
-use numax_crdt::limits::{MAX_KEY, MAX_TEXT_UPDATE};
+use numax_crdt::limits::{MAX_KEY, MAX_TEXT, MAX_TEXT_UPDATE};
 use numax_policy::Capability;
 use numax_replica::{Draft, DraftError};
 use serde_json::json;
@@ -55,10 +55,10 @@ impl Session {
     async fn read_doc<R: Send + 'static>(
         &mut self,
         name: &str,
-        mut step: impl FnMut(&mut Draft, &Key) -> Result<R, DraftError> + Send + 'static,
+        step: impl FnMut(&mut Draft, &Key) -> Result<R, DraftError> + Send + 'static,
     ) -> Answer<R> {
         let key = self.readable(Doc, name)?;
-        self.step_apart(move |draft| step(draft, &key)).await
+        self.step_apart(key, 0, step).await
     }
 
     async fn write_doc(
@@ -68,7 +68,7 @@ impl Session {
         step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Answer<()> {
         let key = self.writable(Doc, name, bytes)?;
-        self.edit(key, step).await
+        self.edit(key, bytes, step).await
     }
 }
 
@@ -92,7 +92,7 @@ impl Host for Session {
         let key = self.writable(Doc, &key, value.len())?;
         // What it does not change shows what was there.
         self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
-        self.edit(key, move |d, key| set(d, key, &value)).await
+        self.edit(key, value.len(), move |d, key| set(d, key, &value)).await
     }
 
     async fn insert(&mut self, key: String, part: String, index: u32, chunk: String) -> Answer<()> {
@@ -115,7 +115,11 @@ impl Host for Session {
     }
 
     async fn diff(&mut self, key: String, since: Option<Vec<u8>>) -> Answer<Vec<u8>> {
-        self.read_doc(&key, move |d, key| d.text_diff(key, since.as_deref())).await.map(Vec::from)
+        let (key, bytes) = (self.readable(Doc, &key)?, since.as_ref().map_or(0, Vec::len));
+        // A client takes less of it than of its document.
+        fits("state vector", bytes, MAX_TEXT)?;
+        let _held = self.hold_bytes(bytes)?;
+        self.step_apart(key, bytes, move |d, key| d.text_diff(key, since.as_deref())).await.map(Vec::from)
     }
 
     async fn apply_update(&mut self, key: String, update: Vec<u8>) -> Answer<()> {

@@ -3,10 +3,11 @@
 use super::{Answer, page};
 use crate::bindings::host::common::{KeyPage, Range};
 use crate::bindings::host::maps::{Host, Page};
-use crate::session::Session;
+use crate::session::{Session, fits};
 use bytes::Bytes;
 use numax_crdt::Key;
 use numax_crdt::Kind::Map;
+use numax_crdt::limits::MAX_FIELD;
 use numax_replica::{Draft, DraftError};
 
 fn get(draft: &mut Draft, key: &Key, field: &str) -> Result<Option<Vec<u8>>, DraftError> {
@@ -15,6 +16,7 @@ fn get(draft: &mut Draft, key: &Key, field: &str) -> Result<Option<Vec<u8>>, Dra
 
 impl Host for Session {
     async fn get(&mut self, key: String, field: String) -> Answer<Option<Vec<u8>>> {
+        fits("field", field.len(), MAX_FIELD)?;
         self.read(Map, &key, |d, key| get(d, key, &field)).await
     }
 
@@ -25,6 +27,7 @@ impl Host for Session {
     }
 
     async fn contains(&mut self, key: String, field: String) -> Answer<bool> {
+        fits("field", field.len(), MAX_FIELD)?;
         self.read(Map, &key, |d, key| d.map_contains(key, field.as_bytes())).await
     }
 

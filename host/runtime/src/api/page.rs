@@ -19,6 +19,9 @@ const MAX_BYTES: usize = 1 << 20;
 /// Entries that are read at a time.
 const STEP: usize = 1000;
 
+/// How many times the host has the names of a range while it is read. An element of a set, and so a name, can have a megabyte.
+const COPIES: usize = 12;
+
 /// A page for a guest: entries, and where to go on.
 pub(super) type Part<T> = (Vec<T>, Option<String>);
 
@@ -81,6 +84,8 @@ pub(super) async fn within<T: Size>(
     values: Option<Values>,
     mut read: impl FnMut(&mut Draft, &Names, usize) -> Result<Page<(Bytes, T)>, DraftError>,
 ) -> Answer<Part<(String, T)>> {
+    let bounds = [Some(&range.prefix), range.after.as_ref(), range.before.as_ref()].into_iter().flatten();
+    let _held = session.hold_bytes(COPIES * bounds.map(String::len).sum::<usize>())?;
     let grant = session.grant().clone();
     let access = values.map(|values| grant.policy().access(values));
     if let Some(values) = values {

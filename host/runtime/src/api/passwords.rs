@@ -3,6 +3,7 @@
 
 use super::Answer;
 use crate::bindings::host::common::{Error, Host as _};
+use crate::cpu::Size;
 use crate::grant::{SessionError, fits};
 use crate::instance::Data;
 use argon2::password_hash::Error::PasswordInvalid;
@@ -83,7 +84,10 @@ async fn compute<T: Send + 'static>(
     let bytes = u64::from(kib) << 10;
     loop {
         let mut memory = data.memory.lend(0).map_err(|error| SessionError::Quota(error.to_string()))?;
-        let done = data.cpu.offload(move || if memory.resize(bytes) { Ok(work()) } else { Err(work) }).await;
+        let done = data
+            .cpu
+            .offload(Size::Small, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
+            .await;
         work = match done.map_err(|error| SessionError::Unavailable(error.to_string()))? {
             Ok(done) => return Ok(done),
             Err(work) => work,

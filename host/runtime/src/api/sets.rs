@@ -21,6 +21,7 @@ impl Host for Session {
     }
 
     async fn contains(&mut self, key: String, element: String) -> Answer<bool> {
+        let _held = self.hold_bytes(element.len())?;
         self.read(Set, &key, |d, key| d.set_contains(key, element.as_bytes())).await
     }
 

@@ -1,6 +1,7 @@
 //! The processor time of one instance's calls, and their quota.
 
 use super::nanos;
+use super::offload::{Place, Size};
 use super::processors::{Processors, Slice};
 use super::stopwatch::Stopwatch;
 use crate::fair::ClientId;
@@ -11,7 +12,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinError;
 
 /// Processor time of one poll that has missed a tick, from which on its module stalls.
@@ -89,8 +89,8 @@ impl CpuMeter {
     }
 
     /// Waits until the module may have more work on another thread.
-    pub(crate) async fn elsewhere(&self) -> Option<OwnedSemaphorePermit> {
-        self.processors.elsewhere(self.client()).await
+    pub(crate) async fn elsewhere(&self, size: Size) -> Place {
+        self.processors.elsewhere(self.client(), size).await
     }
 
     fn call(&self) -> MutexGuard<'_, Call> {
@@ -147,12 +147,13 @@ impl CpuMeter {
     /// Does work for the running call that cannot be interrupted. It gets another thread, and the call pays for it.
     pub(crate) async fn offload<T: Send + 'static>(
         &self,
+        size: Size,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
         self.long.store(true, Ordering::Relaxed);
         self.call().queues = true;
         let (done, mut call) =
-            (self.processors.offload(self.client(), self.elsewhere().await, work).await, self.call());
+            (self.processors.offload(self.client(), self.elsewhere(size).await, work).await, self.call());
         call.queues = false;
         let (done, time) = done?;
         call.used += time;

@@ -15,10 +15,12 @@
 //! many.
 
 mod meter;
+mod offload;
 mod processors;
 mod stopwatch;
 
 pub(crate) use meter::{CpuMeter, metered};
+pub(crate) use offload::Size;
 pub(crate) use processors::Processors;
 
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! The processors, as the calls of one module and its clients share them.
 
 use super::nanos;
+use super::offload::{Offload, Place, Size};
 use super::stopwatch::Stopwatch;
 use crate::fair::{ClientId, FairQueue, PerKey};
 use numax_os::process::thread_time;
@@ -24,11 +25,6 @@ pub(super) const DISTRUST: u32 = 200;
 /// Clients that are remembered for a stall, so that a few of them do not hold up each short step of all others.
 const STALLERS: usize = 256;
 
-/// Processor time of one piece of work on another thread, such as loading a large document, from which on its client's next ones queue
-/// apart; and how many times as long. More than a password takes.
-const LONG_WORK: Duration = Duration::from_millis(200);
-const APART: u32 = 50;
-
 /// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
@@ -48,11 +44,8 @@ pub(crate) struct Processors {
     slices: FairQueue,
     /// Time slices of new ones.
     first: FairQueue,
-    /// Work on other threads. It does not yield, so it gets half of the processors: for all other clients, and for those whose last
-    /// has taken long.
-    offloaded: [FairQueue; 2],
-    /// Those clients, and until when.
-    hogs: Mutex<VecDeque<(ClientId, Instant)>>,
+    /// Work on other threads.
+    offload: Offload,
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
     handshakes: FairQueue,
     /// See [`BESIDE`].
@@ -74,21 +67,15 @@ pub(crate) struct Processors {
     stalls_of: PerKey<ClientId>,
 }
 
-/// Bytes of the machine's memory, read once for all modules.
-static MEMORY: std::sync::LazyLock<u64> = std::sync::LazyLock::new(numax_os::memory::available);
-
 impl Default for Processors {
     fn default() -> Processors {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
-        // Merging a document takes a hundred megabytes and more, which are in no budget.
-        let merges = usize::try_from(*MEMORY >> 30).unwrap_or(usize::MAX).clamp(1, count.div_ceil(2));
         Processors {
             count,
             long: AtomicUsize::new(0),
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
-            offloaded: [(); 2].map(|()| FairQueue::new(merges)),
-            hogs: Mutex::default(),
+            offload: Offload::new(count),
             handshakes: FairQueue::new(count.div_ceil(2)),
             beside: FairQueue::new(BESIDE),
             spent: 0.into(),
@@ -215,33 +202,15 @@ impl Processors {
     }
 
     /// Waits until a client may have work on another thread.
-    pub(super) async fn elsewhere(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
-        // A client's holders have its number inverted, and who has written a dear document will read it.
-        let is_it = |hog: &ClientId| [client.0, !client.0].contains(&hog.0);
-        let is_hog = self.hogs().iter().any(|(hog, until)| is_it(hog) && Instant::now() < *until);
-        let [for_others, for_hogs] = &self.offloaded;
-        if is_hog { for_hogs } else { for_others }.acquire(client).await
-    }
-
-    fn hogs(&self) -> MutexGuard<'_, VecDeque<(ClientId, Instant)>> {
-        self.hogs.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn worked(&self, client: ClientId, time: Duration) {
-        self.count(time, time);
-        if time >= LONG_WORK {
-            let mut hogs = self.hogs();
-            hogs.retain(|(hog, _)| *hog != client);
-            hogs.push_front((client, Instant::now() + time * APART));
-            hogs.truncate(STALLERS);
-        }
+    pub(super) async fn elsewhere(&self, client: ClientId, size: Size) -> Place {
+        self.offload.place(client, size).await
     }
 
     /// Does work on another thread, and says how much processor time it took.
     pub(super) async fn offload<T: Send + 'static>(
         self: &Arc<Self>,
         client: ClientId,
-        permit: Option<OwnedSemaphorePermit>,
+        permit: impl Send + 'static,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<(T, Duration), JoinError> {
         let processors = self.clone();
@@ -249,7 +218,8 @@ impl Processors {
             // It goes on when its caller is dropped, so it keeps its permit and counts itself.
             let (_permit, began, done) = (permit, thread_time(), work());
             let time = thread_time().saturating_sub(began);
-            processors.worked(client, time);
+            processors.count(time, time);
+            processors.offload.worked(client, time);
             (done, time)
         });
         done.await
@@ -334,21 +304,5 @@ mod tests {
             tokio::join!(Arc::<Processors>::default().handshake(ClientId(1), work), neighbour).0,
             Some(Ok(7))
         );
-    }
-
-    #[tokio::test]
-    async fn clients_whose_work_takes_long_queue_apart() {
-        let (processors, mut held) = (Processors::default(), Vec::new());
-        for hog in (0..processors.count.div_ceil(2)).map(ClientId) {
-            processors.worked(hog, 10 * LONG_WORK);
-            held.push(processors.elsewhere(hog).await);
-        }
-        tokio::select! {
-            biased;
-            _ = processors.elsewhere(ClientId(0)) => panic!("they have all of their places"),
-            _ = processors.elsewhere(ClientId(!0)) => panic!("their holders count as they do"),
-            _ = processors.elsewhere(ClientId(1 << 20)) => {}
-            () = async {} => panic!("another client waits behind them"),
-        }
     }
 }

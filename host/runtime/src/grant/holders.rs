@@ -50,7 +50,7 @@ impl Drop for Holder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cpu::Processors;
+    use crate::cpu::{Processors, Size};
     use std::task::{Context, Poll, Waker};
 
     fn poll<F: Future + Unpin>(future: &mut F) -> Poll<F::Output> {
@@ -77,7 +77,7 @@ mod tests {
     async fn a_holder_does_not_wait_behind_its_clients_other_calls() {
         let meters = meters(1000);
         let _holder = Holders::new(1).admit(&meters[999], "lock").await;
-        let mut waiting: Vec<_> = meters.iter().map(|cpu| Box::pin(cpu.elsewhere())).collect();
+        let mut waiting: Vec<_> = meters.iter().map(|cpu| Box::pin(cpu.elsewhere(Size::Small))).collect();
         let mut running = Vec::new();
         // In each round those that run end, and all others look whether it is their turn.
         for _ in 0..3 {

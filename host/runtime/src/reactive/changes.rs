@@ -123,7 +123,8 @@ impl Watches {
         let mut draft = Draft::new(replica.reader(), 0);
         draft.load_inline(true);
         let page = match is_of_store(watch) {
-            true => keyvalue::page(&mut draft, watch, rest, PAGE)?,
+            // Its values are read too, and each may have a megabyte.
+            true => keyvalue::page(&mut draft, watch, rest, PAGE / 16)?,
             false => draft.keys(watch.kind, rest, PAGE)?,
         };
         let (kind, op, listeners) = (watch.kind, watch.kind.usual_op(), self.listeners());

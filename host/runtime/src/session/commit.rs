@@ -1,6 +1,7 @@
 //! How a turn's batch gets to the committer.
 
 use super::{Session, SessionError};
+use crate::cpu::Size;
 use crate::error::RunError;
 use crate::grant::Holder;
 use bytes::Bytes;
@@ -64,8 +65,10 @@ impl Session {
         let batch = match open.draft.holds_texts() {
             // Edits are placed now.
             true => {
-                let batch =
-                    self.apart(Draft::take).await.map_err(|error| self.stopped(&error.to_string()))?;
+                let batch = self
+                    .apart(Size::Small, Draft::take)
+                    .await
+                    .map_err(|error| self.stopped(&error.to_string()))?;
                 // What took longer than a call may would do so wherever the document is loaded.
                 self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
                 batch

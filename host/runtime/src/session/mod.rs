@@ -16,7 +16,7 @@ pub use registrations::{Registrations, Timer, Watch, When};
 
 use crate::backend::Backend;
 use crate::bus::Message;
-use crate::cpu::CpuMeter;
+use crate::cpu::{CpuMeter, Size};
 use crate::error::RunError;
 use crate::grant::{Holder, Lock};
 use crate::shares::{Lent, Shares};
@@ -232,18 +232,20 @@ impl Session {
     pub(crate) async fn edit(
         &mut self,
         key: Key,
-        mut step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
+        input: usize,
+        step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Result<(), SessionError> {
-        let name = key.as_str().unwrap_or_default();
+        let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
         patiently("document", name, self.admit(name)).await?;
         // What earlier steps have taken refuses this one, and loses nothing.
         self.count_memory()?;
-        let edited = self.step_apart(move |draft| step(draft, &key)).await;
+        let edited = self.step_apart(key, input, step).await;
+        drop(held);
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
         if let Err(error) = self.count_memory() {
             // The edit cannot be taken back alone, and the turn must not commit without the rest.
             self.lost = Some(Lost::NoMemory);
-            self.apart(Draft::rollback).await?;
+            self.apart(Size::Small, Draft::rollback).await?;
             self.count_memory()?;
             return Err(error);
         }
@@ -317,7 +319,7 @@ impl Session {
         bytes: usize,
         mut step: impl FnMut(&mut Draft, &Key) -> Result<R, DraftError>,
     ) -> Result<R, SessionError> {
-        let key = self.writable(values, name, bytes)?;
+        let (key, _held) = (self.writable(values, name, bytes)?, self.hold_bytes(bytes)?);
         self.step(|draft| step(draft, &key)).await
     }
 
@@ -340,17 +342,27 @@ impl Session {
         self.end_step(mark, result)
     }
 
-    /// The same on another thread, for a step on a document. That cannot be interrupted, and one that loads a document or
+    /// The same on another thread, for a step on a document that brings so many bytes of `input`. That cannot be interrupted, and one that loads a document or
     /// merges into it may have to order all of its items.
     pub(crate) async fn step_apart<R: Send + 'static>(
         &mut self,
-        mut step: impl FnMut(&mut Draft) -> Result<R, DraftError> + Send + 'static,
+        key: Key,
+        input: usize,
+        mut step: impl FnMut(&mut Draft, &Key) -> Result<R, DraftError> + Send + 'static,
     ) -> Result<R, SessionError> {
         let mark = self.begin_step().await?;
         let result = async {
             loop {
+                let size = match self.open().await?.draft.text_weight(&key, input) {
+                    Ok(weight) => Size::of_document(weight),
+                    Err(error) => {
+                        self.prepare_retry(error).await?;
+                        continue;
+                    }
+                };
+                let key = key.clone();
                 let done;
-                (done, step) = self.apart(move |draft| (step(draft), step)).await?;
+                (done, step) = self.apart(size, move |draft| (step(draft, &key), step)).await?;
                 match done {
                     Ok(done) => return Ok(done),
                     Err(error) => self.prepare_retry(error).await?,
@@ -364,12 +376,13 @@ impl Session {
     /// Lends the draft to another thread. The running call pays for what is done there.
     async fn apart<R: Send + 'static>(
         &mut self,
+        size: Size,
         work: impl FnOnce(&mut Draft) -> R + Send + 'static,
     ) -> Result<R, SessionError> {
         let (cpu, writer) = (self.cpu.clone(), self.writer);
         let open = self.open().await?;
         let mut draft = std::mem::replace(&mut open.draft, Draft::new(open.reader.clone(), writer));
-        let Ok((done, draft)) = cpu.offload(move || (work(&mut draft), draft)).await else {
+        let Ok((done, draft)) = cpu.offload(size, move || (work(&mut draft), draft)).await else {
             // The turn must not commit what it writes from here on without what it had written.
             self.lost = Some(Lost::Fault);
             return Err(SessionError::Unavailable(Lost::Fault.to_string()));
@@ -441,6 +454,18 @@ impl Session {
         held.resize(bytes).map(|()| held)
     }
 
+    /// The same for arguments of so many bytes, if those are more than a few: their call may wait, in each instance of the module.
+    ///
+    /// # Errors
+    /// If the module has no room for them.
+    pub(crate) fn hold_bytes(&self, bytes: usize) -> Result<Option<CallMemory>, SessionError> {
+        if bytes <= SMALL_BATCH {
+            return Ok(None);
+        }
+        let mut held = self.hold();
+        held.resize(bytes).map(|()| Some(held))
+    }
+
     /// The same for an answer that grows while its call waits.
     pub(crate) fn hold(&self) -> CallMemory {
         CallMemory(self.memory.another())
@@ -466,6 +491,8 @@ impl Session {
             // A step can miss thousands of times, and begins again after each.
             self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         }
+        let held =
+            self.hold_bytes(if let DraftError::Miss(miss) = &error { miss.further_bytes() } else { 0 })?;
         let (grant, client) = (self.grant.clone(), self.cpu.client());
         let draft = &mut self.open().await?.draft;
         match error {
@@ -479,7 +506,7 @@ impl Session {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
                 let place = grant.queues().loads.acquire(client).await;
-                let loaded = tokio::task::spawn_blocking(move || (miss.load(), place)).await;
+                let loaded = tokio::task::spawn_blocking(move || (miss.load(), (place, held))).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.count_memory()?;
             }

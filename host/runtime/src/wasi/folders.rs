@@ -1,6 +1,7 @@
 //! The folders that a policy shows to a module. They are opened once, when it is loaded; wasmtime keeps every path inside of
 //! them, wherever `..` and links lead. What a guest opens in them counts against its share of the node's open files.
 
+use crate::cpu::Size;
 use crate::error::LoadError;
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
@@ -16,7 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemCtx, WasiFilesystemView};
-use wasmtime_wasi::p2::bindings::filesystem::types::{ErrorCode, Host, HostDescriptor};
+use wasmtime_wasi::p2::bindings::filesystem::types::{Advice, ErrorCode, Host, HostDescriptor, PathFlags};
 use wasmtime_wasi::p2::bindings::io::streams::HostInputStream;
 use wasmtime_wasi::p2::{DynInputStream, FsResult, ReaddirIterator};
 use wasmtime_wasi::{FsPerms, WasiCtxBuilder};
@@ -137,9 +138,20 @@ async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>>
     let size = data.filesystem().stat(Resource::new_borrow(fd.rep())).await?.size;
     let room = room(data, size.saturating_mul(LISTING))?;
     // All of it is read at once, on another thread.
-    let _turn = data.cpu.clone().elsewhere().await;
+    let _turn = data.cpu.clone().elsewhere(Size::Small).await;
     let listing = data.filesystem().read_directory(fd).await?;
     Ok(data.outputs.opened(listing, room))
+}
+
+/// A call that changes nothing, and has a thread meanwhile that its neighbours' rows are read on.
+macro_rules! look {
+    ($l:ident, $name:literal, $method:ident $(, $arg:ident: $ty:ty)*) => {
+        wrap!($l, TYPES, $name, |d, fd: Fd $(, $arg: $ty)*| {
+            let _permit = file_permit(d).await;
+            let found = HostDescriptor::$method(&mut d.filesystem(), fd $(, $arg)*).await;
+            answer(d, found)
+        })
+    };
 }
 
 /// All but the commit points.
@@ -159,6 +171,17 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     wrap!(l, TYPES, "[method]descriptor.read-directory", |d, fd: Fd| {
         let made = listing(d, fd).await;
         answer(d, made)
+    });
+    look!(l, "[method]descriptor.read", read, length: u64, offset: u64);
+    look!(l, "[method]descriptor.stat", stat);
+    look!(l, "[method]descriptor.stat-at", stat_at, flags: PathFlags, path: String);
+    look!(l, "[method]descriptor.metadata-hash", metadata_hash);
+    look!(l, "[method]descriptor.metadata-hash-at", metadata_hash_at, flags: PathFlags, path: String);
+    look!(l, "[method]descriptor.readlink-at", readlink_at, path: String);
+    // Advice may be ignored, and this would have the system read, or forget, as much as a guest likes.
+    wrap!(l, TYPES, "[method]descriptor.advise", |d, fd: Fd, _offset: u64, _length: u64, _advice: Advice| {
+        d.table.get(&fd)?;
+        answer(d, Ok(()))
     });
     closes::<Descriptor>(l, TYPES, "descriptor", |_, _| {})?;
     closes::<ReaddirIterator>(l, TYPES, "directory-entry-stream", |_, _| {})?;

@@ -379,3 +379,11 @@ async fn an_update_that_takes_long_holds_up_nobody_else() {
         () = others => {}
     }
 }
+
+#[tokio::test]
+async fn a_state_vector_is_no_larger_than_a_document() {
+    let node = Node::new();
+    let server = families(&node, "texts-vector").await;
+    let refused = json!({"fails": "invalid", "why": "state vector too large: 2097153, the limit is 2097152"});
+    told!(&server, ["docs.diff", "t", {"hex": ("00".repeat((2 << 20) + 1))}] => refused);
+}

@@ -1,6 +1,7 @@
 //! Malicious modules: each is stopped, logged and counted, and its neighbours are served meanwhile.
 
 use crate::client::{Client, get};
+use crate::families::{FAMILIES, tell};
 use crate::guests::Guest;
 use crate::logs;
 use crate::node::{Node, OPEN, engine, engine_with, key, load, load_with, new_engine, policy, soon};
@@ -358,4 +359,14 @@ async fn a_guest_is_stopped_on_its_way_back_from_a_recursion() {
         Artifact::new(wat::parse_str(text).unwrap(), policy, ModuleOptions::default()).unwrap().load(&engine);
     let ended = Runtime::new(engine, node.backend()).run_command(&module.unwrap()).await;
     assert!(matches!(ended, Err(RunError::CpuQuota { .. })), "{ended:?}");
+}
+
+#[tokio::test]
+async fn the_names_of_a_range_count_as_memory_with_their_copies() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 40 << 20));
+    let module = load_with(&engine, Guest::Families, "quotas-range", FAMILIES, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let list = |bytes: usize| serde_json::json!(["maps.entries", "m", {"prefix": "x".repeat(bytes)}]);
+    let answers = tell(&server, serde_json::json!([list(10), list(2 << 20)])).await;
+    assert!(answers[0]["fails"].is_null() && answers[1]["fails"] == "quota", "{answers}");
 }

@@ -90,7 +90,7 @@ impl Cas {
 
     /// Writes the value if the key has not changed. Otherwise answers a new attempt.
     pub(super) async fn swap(self, data: &mut Data, value: &[u8]) -> Answer<Option<Cas>> {
-        let Cas { bucket, key, seen, .. } = self;
+        let (Cas { bucket, key, seen, .. }, _held) = (self, data.session.hold_bytes(value.len())?);
         let (_holder, lock) = exclusive(&mut data.session, &bucket, &key).await?;
         let entry = bucket.entry(&mut data.session, &key).await?;
         let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
