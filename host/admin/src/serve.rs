@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -33,6 +34,11 @@ pub(crate) trait Listener: Send {
 
     fn next(&self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
 
+    /// Where a connection comes from, if that tells clients apart.
+    fn client(_: &Self::Stream) -> Option<IpAddr> {
+        None
+    }
+
     /// Ends a connection that has been served.
     fn close(_: Self::Stream) -> impl Future<Output = ()> + Send {
         async {}
@@ -60,6 +66,10 @@ impl Listener for TcpListener {
         Ok(stream)
     }
 
+    fn client(stream: &Self::Stream) -> Option<IpAddr> {
+        Some(stream.peer_addr().ok()?.ip())
+    }
+
     async fn close(mut stream: Self::Stream) {
         // Either fails if the client has gone already.
         let _ = stream.shutdown().await;
@@ -74,13 +84,13 @@ impl Listener for TcpListener {
     }
 }
 
-/// Answers everything that comes, for ever. Beyond `most` connections the oldest is closed.
+/// Answers everything that comes, for ever. Beyond `most` connections the oldest of the client that has most is closed.
 pub(crate) async fn all<L: Listener + 'static, A, F>(listener: L, most: usize, answer: A)
 where
     A: Fn(Request<Incoming>) -> F + Clone + Send + 'static,
     F: Future<Output = Response<Body>> + Send + 'static,
 {
-    let mut open = VecDeque::<AbortHandle>::new();
+    let mut open = VecDeque::<(Option<IpAddr>, AbortHandle)>::new();
     loop {
         let mut stream = match listener.next().await {
             Ok(stream) => stream,
@@ -91,7 +101,7 @@ where
                 continue;
             }
         };
-        let answer = answer.clone();
+        let (client, answer) = (L::client(&stream), answer.clone());
         let service = service_fn(move |request| {
             let answer = answer(request);
             async move { Ok::<_, Infallible>(answer.await) }
@@ -104,14 +114,31 @@ where
             }
             L::close(stream).await;
         });
-        open.retain(|connection| !connection.is_finished());
-        open.push_back(connection.abort_handle());
+        open.retain(|(_, connection)| !connection.is_finished());
+        open.push_back((client, connection.abort_handle()));
         if open.len() > most
-            && let Some(oldest) = open.pop_front()
+            && let Some((_, oldest)) = of_largest(&open).and_then(|at| open.remove(at))
         {
             oldest.abort();
             // Its file is closed before the next one is opened.
             tokio::task::yield_now().await;
         }
+    }
+}
+
+/// The place of the first connection of the client that has most.
+fn of_largest<T>(open: &VecDeque<(Option<IpAddr>, T)>) -> Option<usize> {
+    let sizes = open.iter().map(|(client, _)| open.iter().filter(|(other, _)| other == client).count());
+    sizes.enumerate().min_by_key(|(_, size)| std::cmp::Reverse(*size)).map(|(at, _)| at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_from_one_address_pushes_out_no_probe() {
+        let from = |hosts: [u8; 4]| VecDeque::from(hosts.map(|host| (Some([10, 0, 0, host].into()), ())));
+        assert_eq!([[1, 2, 2, 2], [1, 2, 3, 4]].map(|hosts| of_largest(&from(hosts))), [Some(1), Some(0)]);
     }
 }

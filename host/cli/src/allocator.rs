@@ -22,7 +22,7 @@ unsafe extern "C" {
 
 /// Makes it give free pages back soon on a machine with so little memory. To be called before there are other threads.
 pub(crate) fn fit(memory: u64) {
-    if memory < LARGE_MACHINE {
+    if memory < LARGE_MACHINE && std::env::var_os("MIMALLOC_PURGE_DELAY").is_none() {
         mi_option_set(PURGE_DELAY, 10);
     }
 }

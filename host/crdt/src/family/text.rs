@@ -139,7 +139,7 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     head.update_bytes += put.value.len() as u64 + (op.key.as_bytes().len() as u64).saturating_sub(SHORT_NAME);
     if head.is_due(*rows.folded()) {
         *rows.folded() += head.stored();
-        let state = union(rows, head, head.first)?;
+        let state = gather(rows, head, head.first)?.union()?;
         head = store(rows, head, &state)?;
     }
     rows.put(HEAD, head.encode())?;
@@ -174,8 +174,14 @@ fn store(rows: &mut dyn RowsMut, head: Head, state: &State) -> Result<Head, Appl
     Ok(Head { first: head.next, parts, state_bytes: bytes.len() as u64, update_bytes: 0, ..head })
 }
 
-/// The union of the updates from `from` on, and of the state if they begin after it.
-fn union(rows: &dyn Rows, head: Head, from: u64) -> Result<State, ApplyError> {
+/// Rows of a text, as they are stored.
+struct Gathered {
+    state: Vec<u8>,
+    updates: Vec<Bytes>,
+}
+
+/// The updates from `from` on, and the state if they begin after it.
+fn gather(rows: &dyn Rows, head: Head, from: u64) -> Result<Gathered, ApplyError> {
     // After a miss the reads go on, so that one load brings all of them.
     let mut miss = false;
     let mut get = |sub: &[u8]| match rows.get(sub) {
@@ -198,14 +204,20 @@ fn union(rows: &dyn Rows, head: Head, from: u64) -> Result<State, ApplyError> {
     if miss {
         return Err(RowError::Miss.into());
     }
-    let updates: Result<Vec<State>, ApplyError> = updates.iter().map(|update| load_state(update)).collect();
-    let mut all = State::union(updates?);
-    if !state.is_empty() {
-        let mut state = load_state(&state)?;
+    Ok(Gathered { state, updates })
+}
+
+impl Gathered {
+    fn union(self) -> Result<State, ApplyError> {
+        let updates: Result<Vec<State>, _> = self.updates.iter().map(|update| load_state(update)).collect();
+        let all = State::union(updates?);
+        if self.state.is_empty() {
+            return Ok(all);
+        }
+        let mut state = load_state(&self.state)?;
         state.merge(all);
-        all = state;
+        Ok(state)
     }
-    Ok(all)
 }
 
 /// The whole text, and how far that is.
@@ -213,8 +225,7 @@ fn union(rows: &dyn Rows, head: Head, from: u64) -> Result<State, ApplyError> {
 /// # Errors
 /// When rows cannot be read or are damaged, as for every read here.
 pub fn read(rows: &dyn Rows) -> Result<(State, Version), ApplyError> {
-    let Some(head) = Head::read(rows)? else { return Ok(Default::default()) };
-    Ok((union(rows, head, head.first)?, Version(head.next)))
+    read_since(rows, Version(0))
 }
 
 /// What came since a reader was there: with the whole text in it if the updates in between are folded.
@@ -222,17 +233,17 @@ pub fn read(rows: &dyn Rows) -> Result<(State, Version), ApplyError> {
 /// # Errors
 /// See [`read`].
 pub fn read_since(rows: &dyn Rows, version: Version) -> Result<(State, Version), ApplyError> {
-    let Some(head) = Head::read(rows)? else { return Ok(Default::default()) };
-    // A version from before the last fold needs the state; one right at it does not.
-    let from = if version.0 < head.first || version.0 > head.next { 0 } else { version.0 };
-    let state = if from == head.next && from > 0 {
-        State::default()
-    } else if from == head.first && from > 0 {
-        union(rows, Head { parts: 0, ..head }, from)?
-    } else {
-        union(rows, head, from)?
-    };
-    Ok((state, Version(head.next)))
+    loop {
+        let Some(head) = Head::read(rows)? else { return Ok(Default::default()) };
+        // A version from before the last fold needs the state; one right at it does not.
+        let from = if version.0 < head.first || version.0 > head.next { 0 } else { version.0 };
+        let parts = if from > 0 { 0 } else { head.parts };
+        let gathered = gather(rows, Head { parts, ..head }, from);
+        // The rows may have been folded while they were read: then some are gone, and others are of another state.
+        if Head::read(rows)?.is_some_and(|now| now.first == head.first) {
+            return Ok((gathered?.union()?, Version(head.next)));
+        }
+    }
 }
 
 /// How far a reader is that has read all; none when there is no text.
@@ -250,4 +261,41 @@ pub fn version(rows: &dyn Rows) -> Result<Version, ApplyError> {
 pub fn stored_bytes(rows: &dyn Rows) -> Result<u64, ApplyError> {
     let head = Head::read(rows)?.unwrap_or_default();
     Ok(head.stored())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{id::Origin, text::Document};
+    use std::{cell::Cell, collections::BTreeMap};
+
+    /// Rows that become others after so many reads.
+    struct Changing([BTreeMap<Vec<u8>, Bytes>; 2], Cell<u32>);
+
+    impl Rows for Changing {
+        fn get(&self, sub: &[u8]) -> Result<Option<Bytes>, RowError> {
+            let ([before, after], left) = (&self.0, self.1.replace(self.1.get().saturating_sub(1)));
+            Ok(if left > 0 { before } else { after }.get(sub).cloned())
+        }
+
+        fn origin(&self, _: u32) -> Result<Origin, RowError> {
+            Ok(Origin::default())
+        }
+    }
+
+    #[test]
+    fn a_text_that_is_folded_while_it_is_read_is_not_damaged() {
+        let mut document = Document::new(1);
+        let [one, other] = ["a", "b"].map(|letter| {
+            document.insert(0, letter).unwrap();
+            Bytes::from(document.take_written().store())
+        });
+        let head = |first, parts| (HEAD.to_vec(), Head { first, next: 2, parts, ..Head::default() }.encode());
+        let before = BTreeMap::from([head(0, 0), (update_key(0), one), (update_key(1), other)]);
+        let after = BTreeMap::from([head(2, 1), (part_key(0).to_vec(), document.state().store().into())]);
+        for reads in 0..5 {
+            let rows = Changing([before.clone(), after.clone()], reads.into());
+            assert_eq!(read(&rows).unwrap(), (document.state(), Version(2)), "after {reads} reads");
+        }
+    }
 }

@@ -228,7 +228,7 @@ impl Draft {
         };
         result.map_err(|error| match error {
             ApplyError::Row(RowError::Miss) => {
-                // At the least step it keeps all, and may have to load all anew.
+                // At the least step no page is dropped, and after a flush all of them have to be loaded again at once.
                 let enough = LARGE + if self.step > LEAST_STEP { 0 } else { self.supplied_bytes };
                 DraftError::Miss(Miss { reader: self.reader.clone(), wants: access.wants(), enough })
             }

@@ -316,8 +316,11 @@ impl Draft {
         }
     }
 
-    /// The document of a text that the turn holds or takes hold of, and what its edits count.
-    fn text_held(&mut self, key: &Key) -> Result<(&mut Open, Cost), DraftError> {
+    /// Takes hold of a text, as its first edit does, but loads nothing.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_hold(&mut self, key: &Key) -> Result<(), DraftError> {
         allowed(key.as_bytes())?;
         if !self.texts.contains_key(key) {
             if self.texts.len() >= MAX_HELD {
@@ -337,6 +340,12 @@ impl Draft {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// The document of a text that the turn holds or takes hold of, and what its edits count.
+    fn text_held(&mut self, key: &Key) -> Result<(&mut Open, Cost), DraftError> {
+        self.text_hold(key)?;
         if self.texts.get(key).is_some_and(|held| held.open.is_none()) {
             let open = self.text_fresh(key)?;
             if let Some(held) = self.texts.get_mut(key) {

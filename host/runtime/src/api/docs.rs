@@ -34,14 +34,12 @@ fn common(one: impl Iterator<Item = char>, other: impl Iterator<Item = char>) ->
     one.zip(other).take_while(|(a, b)| a == b).map(|(a, _)| a.len_utf8()).sum()
 }
 
-/// Makes a text read `new` by one insertion and one removal.
+/// Makes a text that the turn holds read `new` by one insertion and one removal.
 fn set(draft: &mut Draft, key: &Key, new: &str) -> Result<(), DraftError> {
-    if draft.text_read(key)? == new {
+    let old = draft.text_read(key)?;
+    if old == new {
         return Ok(());
     }
-    // Takes hold of the text: what is read now is still so when it is edited.
-    draft.text_remove(key, 0, 0)?;
-    let old = draft.text_read(key)?;
     let start = common(old.chars(), new.chars());
     let at = units(old.get(..start).unwrap_or_default());
     let (old, new) = (old.get(start..).unwrap_or_default(), new.get(start..).unwrap_or_default());
@@ -116,7 +114,7 @@ impl Host for Session {
 
     async fn diff(&mut self, key: String, since: Option<Vec<u8>>) -> Answer<Vec<u8>> {
         let (key, bytes) = (self.readable(Doc, &key)?, since.as_ref().map_or(0, Vec::len));
-        // A client takes less of it than of its document.
+        // A document's own vector is smaller than the document.
         fits("state vector", bytes, MAX_TEXT)?;
         let _held = self.hold_bytes(bytes)?;
         self.step_apart(key, bytes, move |d, key| d.text_diff(key, since.as_deref())).await.map(Vec::from)

@@ -5,6 +5,7 @@ use crate::bindings::host::common::Range;
 use crate::session::{Cost, Session, SessionError};
 use crate::stretch::{after, stretch};
 use bytes::Bytes;
+use numax_crdt::limits::MAX_VALUE;
 use numax_crdt::rows::next;
 use numax_crdt::{Key, Kind, Range as Names};
 use numax_policy::{Capability, Subject, Values};
@@ -85,6 +86,7 @@ pub(super) async fn within<T: Size>(
     mut read: impl FnMut(&mut Draft, &Names, usize) -> Result<Page<(Bytes, T)>, DraftError>,
 ) -> Answer<Part<(String, T)>> {
     let bounds = [Some(&range.prefix), range.after.as_ref(), range.before.as_ref()].into_iter().flatten();
+    bounds.clone().try_for_each(|name| crate::session::fits("name in a range", name.len(), MAX_VALUE))?;
     let _held = session.hold_bytes(COPIES * bounds.map(String::len).sum::<usize>())?;
     let grant = session.grant().clone();
     let access = values.map(|values| grant.policy().access(values));

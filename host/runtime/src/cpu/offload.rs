@@ -17,8 +17,8 @@ const HOGS: usize = 256;
 /// Bytes of a document's memory from which on work on it is large: below, the dearest merge is about as long as a password.
 const LARGE_DOCUMENT: u64 = 2 << 20;
 
-/// Bytes of the machine for each large piece of work at a time, beside as many for none. One takes a hundred megabytes and more while it
-/// lasts, and the other budgets leave it no more room than that.
+/// Bytes of the machine for each large piece of work at a time; the first so many give no place. One takes a hundred megabytes
+/// and more while it lasts, which are in no module's share.
 const MACHINE_FOR_LARGE: u64 = 256 << 20;
 
 /// What is known of a piece of work before it begins.
@@ -97,7 +97,7 @@ impl Offload {
     }
 }
 
-/// The places for large work on a machine with so much memory. From 1 GiB on one module cannot have them all.
+/// The places for large work on a machine with so much memory. Above 1 GiB one module cannot have them all.
 fn for_large(memory: u64) -> Arc<Semaphore> {
     let places = usize::try_from(memory / MACHINE_FOR_LARGE).unwrap_or(usize::MAX).saturating_sub(1);
     Arc::new(Semaphore::new(places.clamp(1, Semaphore::MAX_PERMITS)))

@@ -1,6 +1,7 @@
 //! One connection: TLS if the server has a certificate, then HTTP/1 or HTTP/2.
 
 use super::buffers::Growth;
+use super::config::HttpConfig;
 use super::connections::{Connection, Side, Silence};
 use super::http2;
 use super::paced::{Pace, Paced, PacedOutput, Rounds};
@@ -38,10 +39,11 @@ type Socket<'a> = Join<Paced<'a>, PacedOutput<'a>>;
 
 type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
 
-/// What the end of a connection of HTTP/1 depends on.
+/// What the end of a connection depends on.
 #[derive(Default)]
 struct LastRequest {
     is_http_10: AtomicBool,
+    is_http_2: AtomicBool,
     /// Some of it may still be on its way.
     has_body: AtomicBool,
 }
@@ -62,7 +64,7 @@ impl Abortive<'_> {
     }
 
     /// Ends its output, unless that is cut short. True if the system has nothing left for the client: else it would keep the closed socket
-    /// for minutes, outside of every limit. A node that stops leaves that to it.
+    /// for minutes, outside of every limit. A node that stops leaves answers of HTTP/1 to it.
     fn finish(&self) -> bool {
         !self.is_cut_short() && {
             // It fails if the client has gone already.
@@ -72,20 +74,26 @@ impl Abortive<'_> {
     }
 
     fn leftovers(&self) -> usize {
-        if self.stop.is_cancelled() { 0 } else { undelivered(&self.stream) }
+        // A client of HTTP/2 writes while it reads, and a closed socket would answer that with a reset.
+        let waits =
+            |bytes| !self.stop.is_cancelled() || bytes > 1 && self.last.is_http_2.load(Ordering::Relaxed);
+        Some(undelivered(&self.stream)).filter(|bytes| waits(*bytes)).unwrap_or(0)
     }
 
-    /// Keeps its room while the client takes the rest, unless he falls behind the least rate by more than `patience`.
-    async fn deliver(&self, patience: Duration) {
+    /// Keeps its room while the client takes the rest, unless he falls far behind the least rate.
+    async fn deliver(&self, connection: &Arc<Connection>, config: &HttpConfig) {
         // Its answer is whole.
         self.last.is_http_10.store(false, Ordering::Relaxed);
+        // A slow reader's window opens only when it has read a buffer.
+        let patience = config.slow_timeout.saturating_mul(2);
         let (mut before, mut waited) = (self.leftovers(), Duration::ZERO);
+        // The end of the stream alone is worth nobody's wait.
+        let claim = if before > 1 { connection.claim_again(config.timeout).await } else { None };
         for pause in (0..).map(|round: u32| Duration::from_millis(2 << round.min(7))) {
             if before == 0 || waited > patience {
                 break;
             }
-            // The end of the stream alone is worth nobody's wait.
-            self.silence.owes((before > 1).then_some(waited));
+            self.silence.owes((before > 1 && claim.is_some()).then_some(waited));
             sleep(pause).await;
             // A ping or a line's end that stays unread would turn the close into a reset.
             let _ = self.stream.try_read(&mut [0; 1024]);
@@ -131,6 +139,7 @@ pub(super) async fn serve(
         let (transport, is_http2) = opened??;
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
         if is_http2 {
+            last.is_http_2.store(true, Ordering::Relaxed);
             rounds.next_for_newcomer().await;
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
@@ -160,10 +169,8 @@ pub(super) async fn serve(
         && (has_ended || socket.leftovers() > 0 && connection.stays())
         && !socket.finish()
     {
-        // A slow reader's window opens only when it has read a buffer.
-        let patience = worker.config.slow_timeout.saturating_mul(2);
         tokio::select! {
-            () = Box::pin(socket.deliver(patience)) => {}
+            () = Box::pin(socket.deliver(&connection, &worker.config)) => {}
             () = connection.closed() => {}
         }
     }

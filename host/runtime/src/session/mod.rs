@@ -237,8 +237,9 @@ impl Session {
     ) -> Result<(), SessionError> {
         let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
         patiently("document", name, self.admit(name)).await?;
-        // What earlier steps have taken refuses this one, and loses nothing.
-        self.count_memory()?;
+        // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
+        // loses nothing.
+        self.step(|draft| draft.text_hold(&key)).await?;
         let edited = self.step_apart(key, input, step).await;
         drop(held);
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
@@ -342,8 +343,8 @@ impl Session {
         self.end_step(mark, result)
     }
 
-    /// The same on another thread, for a step on a document that brings so many bytes of `input`. That cannot be interrupted, and one that loads a document or
-    /// merges into it may have to order all of its items.
+    /// The same on another thread, for a step on a document that brings so many bytes of `input`. That cannot be interrupted, and
+    /// one that loads a document or merges into it may have to order all of its items.
     pub(crate) async fn step_apart<R: Send + 'static>(
         &mut self,
         key: Key,
@@ -362,7 +363,14 @@ impl Session {
                 };
                 let key = key.clone();
                 let done;
-                (done, step) = self.apart(size, move |draft| (step(draft, &key), step)).await?;
+                let work = move |draft: &mut Draft| {
+                    // Rows that were loaded before the wait for this thread would be stale after it.
+                    draft.load_inline(true);
+                    let done = step(draft, &key);
+                    draft.load_inline(false);
+                    (done, step)
+                };
+                (done, step) = self.apart(size, work).await?;
                 match done {
                     Ok(done) => return Ok(done),
                     Err(error) => self.prepare_retry(error).await?,

@@ -143,7 +143,7 @@ async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>>
     Ok(data.outputs.opened(listing, room))
 }
 
-/// A call that changes nothing, and has a thread meanwhile that its neighbours' rows are read on.
+/// A call that changes nothing. It takes a permit all the same: it blocks one of the threads that read the rows of all modules.
 macro_rules! look {
     ($l:ident, $name:literal, $method:ident $(, $arg:ident: $ty:ty)*) => {
         wrap!($l, TYPES, $name, |d, fd: Fd $(, $arg: $ty)*| {
@@ -173,11 +173,17 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         answer(d, made)
     });
     look!(l, "[method]descriptor.read", read, length: u64, offset: u64);
+    look!(l, "[method]descriptor.get-flags", get_flags);
+    look!(l, "[method]descriptor.get-type", get_type);
     look!(l, "[method]descriptor.stat", stat);
     look!(l, "[method]descriptor.stat-at", stat_at, flags: PathFlags, path: String);
     look!(l, "[method]descriptor.metadata-hash", metadata_hash);
     look!(l, "[method]descriptor.metadata-hash-at", metadata_hash_at, flags: PathFlags, path: String);
     look!(l, "[method]descriptor.readlink-at", readlink_at, path: String);
+    wrap!(l, TYPES, "[method]descriptor.is-same-object", |d, one: Fd, other: Fd| {
+        let _permit = file_permit(d).await;
+        Ok((d.filesystem().is_same_object(one, other).await?,))
+    });
     // Advice may be ignored, and this would have the system read, or forget, as much as a guest likes.
     wrap!(l, TYPES, "[method]descriptor.advise", |d, fd: Fd, _offset: u64, _length: u64, _advice: Advice| {
         d.table.get(&fd)?;

@@ -363,10 +363,10 @@ async fn a_guest_is_stopped_on_its_way_back_from_a_recursion() {
 
 #[tokio::test]
 async fn the_names_of_a_range_count_as_memory_with_their_copies() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 40 << 20));
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 18 << 20));
     let module = load_with(&engine, Guest::Families, "quotas-range", FAMILIES, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let list = |bytes: usize| serde_json::json!(["maps.entries", "m", {"prefix": "x".repeat(bytes)}]);
-    let answers = tell(&server, serde_json::json!([list(10), list(2 << 20)])).await;
-    assert!(answers[0]["fails"].is_null() && answers[1]["fails"] == "quota", "{answers}");
+    let answers = tell(&server, serde_json::json!([list(10), list(1 << 20), list((1 << 20) + 1)])).await;
+    assert_eq!([0, 1, 2].map(|call| answers[call]["fails"].as_str()), [None, Some("quota"), Some("invalid")]);
 }

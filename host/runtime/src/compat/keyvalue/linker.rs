@@ -87,8 +87,11 @@ macro_rules! on_bucket {
             Box::new(async move {
                 let $data: &mut Data = cx.data_mut();
                 let $bucket = $data.table.get(&handle)?.clone();
-                let _held = crate::wrap::hold($data, 0 $(+ crate::wrap::bytes_of(&$arg))*)?;
-                Ok((told::<_, $error>(async { $body }.await)?,))
+                let answer = async {
+                    let _held = $data.session.hold_bytes(0 $(+ crate::wrap::bytes_of(&$arg))*)?;
+                    $body
+                };
+                Ok((told::<_, $error>(answer.await)?,))
             })
         })?
     };

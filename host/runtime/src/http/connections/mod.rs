@@ -139,7 +139,6 @@ impl Connections {
                 || self.evict_for(client, &has)
                 || self.close_stream(peer)
                 || self.close(peer, State::idle_since)
-                || self.evict_delivering(may)
                 || !self.open().values().any(is_new)
                     && self.evict(|state| state.gives_way_to(client) && has(state), |_| 0).is_some())
         {
@@ -164,7 +163,7 @@ impl Connections {
             claimed: AtomicU64::new(BUSY),
             asked: AtomicBool::new(false),
             over: AtomicBool::new(false),
-            delivers: false.into(),
+            last: Mutex::default(),
             answered: AtomicBool::new(false),
             grant: Mutex::default(),
             guests: AtomicUsize::new(0),
@@ -228,21 +227,7 @@ impl Connections {
             BUSY => BUSY,
             _ => now.saturating_sub(state.opened),
         };
-        // Those count in no module's share, so they can have all of the room.
-        let delivers = |state: &State| may(state) && state.delivers.load(Ordering::Relaxed);
-        self.close(may, youngest_idle) || self.evict(delivers, |_| 0).is_some()
-    }
-
-    /// Closes the youngest of those that have ended and still deliver, however small its client, if they have more than an eighth of the
-    /// room: with it they could take what shares keep for other modules.
-    fn evict_delivering(&self, may: impl Fn(&State) -> bool) -> bool {
-        let delivers =
-            |state: &State| state.delivers.load(Ordering::Relaxed) && !state.closing.load(Ordering::Relaxed);
-        let are_many = {
-            let open = self.open();
-            open.values().filter(|state| delivers(state)).count() > open.len() / 8
-        };
-        are_many && self.evict(|state| delivers(state) && may(state), |_| 0).is_some()
+        self.close(may, youngest_idle)
     }
 
     /// Closes the youngest of these with the least `rank`, whatever it is doing.
@@ -316,6 +301,14 @@ impl Connection {
             state.closing.store(false, Ordering::Relaxed);
         }
         stays
+    }
+
+    /// Takes a place again in the share of the module that has answered last, for a connection that has ended while the system still
+    /// delivers that answer. None if it has no room; then nothing keeps the connection from being closed.
+    pub(super) async fn claim_again(self: &Arc<Self>, time: Duration) -> Option<Request> {
+        let grant = self.state.last().take()?;
+        let request = Request { connection: self.clone() };
+        request.claim(&grant, time).await.then_some(request)
     }
 
     /// Its client.

@@ -86,6 +86,7 @@ impl Drop for Request {
                 carrier.idle.store(all.now(), Ordering::Relaxed);
                 carrier.carried.fetch_sub(1, Ordering::Relaxed);
             }
+            *state.carrier.as_ref().unwrap_or(state).last() = Some(grant);
         }
         state.claimed.store(BUSY, Ordering::Relaxed);
         state.endless.store(BUSY, Ordering::Relaxed);

@@ -49,11 +49,10 @@ impl Silence {
         }
     }
 
-    /// It has ended, and for so long it has waited for its client to take the rest of its answers; none if he has. Meanwhile it gives way as
-    /// any that writes an answer.
+    /// It has ended, and for so long it has waited for its client to take the rest of its answers; none if it is idle, because he
+    /// has or because no module has room for it. Else it gives way as any that writes an answer.
     pub(in crate::http) fn owes(&self, waited: Option<Duration>) {
         self.state.asked.store(waited.is_some(), Ordering::Relaxed);
-        self.state.delivers.store(true, Ordering::Relaxed);
         match waited {
             Some(waited) => {
                 self.state.idle.store(BUSY, Ordering::Relaxed);

@@ -32,12 +32,12 @@ pub(super) struct State {
     pub(super) asked: AtomicBool,
     /// Its answer is over, but for what has not been sent yet.
     pub(super) over: AtomicBool,
-    /// It has ended, and the system still delivers its answers.
-    pub(super) delivers: AtomicBool,
     /// It has been given an answer in this poll of its task.
     pub(super) answered: AtomicBool,
     /// Whose request it has.
     pub(super) grant: Mutex<Option<Arc<ModuleGrant>>>,
+    /// Whose request it, or one of its streams, has had last.
+    pub(super) last: Mutex<Option<Arc<ModuleGrant>>>,
     /// Guests that run for it.
     pub(super) guests: AtomicUsize,
     /// Bytes of memory that they have.
@@ -151,6 +151,10 @@ impl State {
 
     pub(super) fn grant(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {
         self.grant.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn last(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

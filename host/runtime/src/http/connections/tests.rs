@@ -432,28 +432,20 @@ async fn only_a_small_clients_idle_connection_stays() {
 }
 
 #[tokio::test]
-async fn a_large_client_whose_answers_are_delivered_gives_way_before_a_newcomer() {
-    let (all, mut large) = (Connections::new(100), Vec::new());
-    for _ in 0..30 {
-        let connection = all.admit(HERE).await;
-        let silence = connection.silence(Side::Answer);
-        silence.owes(Some(Duration::ZERO));
-        large.push((connection, silence));
+async fn connections_that_only_deliver_count_in_the_share_of_their_module() {
+    let (all, crowded, mut ended) = (Connections::new(100), grant(), Vec::new());
+    for number in 0..90 {
+        let connection = Arc::new(all.admit([127, 0, 1, number].into()).await);
+        assert!(connection.begin().claim(&crowded, Duration::MAX).await);
+        ended.push(connection);
     }
-    assert!(!all.evict_for(&all.clients.at(HERE), |_| true));
-    assert!(all.evict_for(&all.clients.at([127, 0, 0, 2].into()), |_| true));
-}
-
-#[tokio::test]
-async fn many_small_clients_whose_answers_are_delivered_give_way_but_a_few_do_not() {
-    let (all, mut open) = (Connections::new(100), Vec::new());
-    for number in 0..80 {
-        let connection = all.admit([127, 0, 1, number].into()).await;
-        open.push((connection.silence(Side::Answer), connection));
+    let mut claims = Vec::new();
+    for connection in &ended {
+        claims.push(connection.claim_again(Duration::MAX).await);
     }
-    open.iter().take(10).for_each(|(silence, _)| silence.owes(Some(Duration::ZERO)));
-    assert!(!all.evict_delivering(|_| true));
-    open.iter().for_each(|(silence, _)| silence.owes(Some(Duration::ZERO)));
-    tokio::time::sleep(Duration::from_millis(NEW)).await;
-    assert!(all.close_ahead(&all.clients.at(HERE), |_| true));
+    assert!(claims[70].is_some() && claims[89].is_none());
+    let visitor = Arc::new(all.admit(HERE).await);
+    assert!(visitor.claim_again(Duration::MAX).await.is_none(), "no module has answered it");
+    assert!(visitor.begin().claim(&grant(), Duration::MAX).await);
+    assert!(visitor.claim_again(Duration::MAX).await.is_some());
 }
