@@ -4,6 +4,7 @@
 use super::connections::{Connection, Side};
 use super::paced::Rounds;
 use super::pinned::Pinned;
+use super::portioned::Portioned;
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
@@ -15,9 +16,9 @@ use http::{HeaderMap, HeaderValue, Method, Request, Response};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -55,7 +56,26 @@ pub(super) async fn serve(
     rounds: &Arc<Rounds>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
-    let (stream, full) = Pinned::new(stream, connection.spare());
+    let ((stream, full), frames) = (Pinned::new(stream, connection.spare()), AtomicUsize::new(0));
+    let (input, output) = tokio::io::split(stream);
+    let stream = tokio::io::join(Portioned::new(input, &frames), output);
+    let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &full, stop));
+    poll_fn(|cx| {
+        frames.store(0, Ordering::Relaxed);
+        serving.as_mut().poll(cx)
+    })
+    .await
+}
+
+/// Takes streams until the connection ends. It is asked to when it is `full`.
+async fn serve_streams(
+    worker: &Arc<Worker>,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    connection: &Arc<Connection>,
+    rounds: &Arc<Rounds>,
+    full: &AtomicBool,
+    stop: &CancellationToken,
+) -> Result<(), Error> {
     let handshake = Builder::new()
         .max_concurrent_streams(STREAMS)
         // See `Pinned`.

@@ -18,6 +18,7 @@ mod http2;
 mod paced;
 mod patience;
 mod pinned;
+mod portioned;
 mod protocol;
 mod received;
 mod reply;

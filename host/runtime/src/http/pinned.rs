@@ -25,7 +25,7 @@ const BUFFER: usize = 32 << 10;
 /// The entries that a table can have, each in the largest buffer of a head.
 const MOST: usize = 128 * ROOM;
 
-const PREFACE: usize = 24;
+pub(super) const PREFACE: usize = 24;
 const HEADERS: u8 = 1;
 const SETTINGS: u8 = 4;
 /// No client may send it, and h2 decodes it before it says so.

@@ -83,7 +83,10 @@ impl Drop for Request {
             state.client.requests.fetch_sub(1, Ordering::Relaxed);
             all.quiet.give_back(&grant.held().connections, state.weight());
             if let Some(carrier) = &state.carrier {
-                carrier.idle.store(all.now(), Ordering::Relaxed);
+                // As in HTTP/1, until all is flushed: TLS may still have the answer's end.
+                carrier.idle.store(BUSY, Ordering::Relaxed);
+                carrier.asked.store(true, Ordering::Relaxed);
+                carrier.over.store(true, Ordering::Relaxed);
                 carrier.carried.fetch_sub(1, Ordering::Relaxed);
             }
             *state.carrier.as_ref().unwrap_or(state).last() = Some(grant);

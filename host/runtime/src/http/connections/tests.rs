@@ -449,3 +449,13 @@ async fn connections_that_only_deliver_count_in_the_share_of_their_module() {
     assert!(visitor.begin().claim(&grant(), Duration::MAX).await);
     assert!(visitor.claim_again(Duration::MAX).await.is_some());
 }
+
+#[tokio::test]
+async fn a_connection_is_not_idle_before_its_streams_answers_are_flushed() {
+    let all = Connections::new(10);
+    let carrier = all.admit(HERE).await;
+    assert!(Arc::new(carrier.room_for_stream().unwrap()).begin().claim(&grant(), Duration::MAX).await);
+    assert!(!all.close(|_| true, State::idle_since) && carrier.state.has_request());
+    carrier.silence(Side::Answer).sent();
+    assert!(all.close(|_| true, State::idle_since));
+}

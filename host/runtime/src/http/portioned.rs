@@ -1,0 +1,91 @@
+//! The input of an HTTP/2 connection, a few frames of bodies at a time.
+//!
+//! h2 reads all that the socket has, and notes each frame of a body in a table that never shrinks: ten bytes on the wire take 240 there,
+//! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
+
+use super::pinned::PREFACE;
+use std::io::Result;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
+
+/// Frames of bodies that h2 gets in one poll of its task.
+const FRAMES: usize = 128;
+
+/// Bytes that are read at once: the largest frame.
+const BUFFER: usize = 16 << 10;
+
+const DATA: u8 = 0;
+
+pub(super) struct Portioned<'a, R> {
+    input: BufReader<R>,
+    /// Frames of bodies so far. Whoever polls the connection's task sets it to zero each time.
+    frames: &'a AtomicUsize,
+    /// Bytes until the next frame.
+    skip: usize,
+    /// As much as has come of that frame's header.
+    header: Vec<u8>,
+}
+
+impl<'a, R: AsyncRead> Portioned<'a, R> {
+    pub(super) fn new(input: R, frames: &'a AtomicUsize) -> Self {
+        Portioned {
+            input: BufReader::with_capacity(BUFFER, input),
+            frames,
+            skip: PREFACE,
+            header: Vec::new(),
+        }
+    }
+}
+
+impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
+        let Portioned { input, frames, skip, header } = self.get_mut();
+        if frames.load(Relaxed) >= FRAMES {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        let there = ready!(Pin::new(&mut *input).poll_fill_buf(cx))?;
+        let (there, mut taken) = (&there[..there.len().min(buf.remaining())], 0);
+        while frames.load(Relaxed) < FRAMES {
+            let skipped = (*skip).min(there.len() - taken);
+            (*skip, taken) = (*skip - skipped, taken + skipped);
+            let Some(byte) = there.get(taken) else { break };
+            header.push(*byte);
+            taken += 1;
+            if let [high, middle, low, kind, _, _, _, _, _] = header[..] {
+                *skip = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
+                frames.fetch_add(usize::from(kind == DATA), Relaxed);
+                header.clear();
+            }
+        }
+        buf.put_slice(&there[..taken]);
+        Pin::new(input).consume(taken);
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::http::received::tests::frame;
+    use std::task::Waker;
+    use tokio::io::AsyncReadExt;
+
+    #[test]
+    fn tiny_frames_of_a_body_come_in_portions_and_all_arrive() {
+        let sent =
+            [vec![0; PREFACE], frame(1, 4, 1, &[0; 20_000]), frame(DATA, 0, 1, b"x").repeat(1000)].concat();
+        let (frames, mut got, mut polls) = (AtomicUsize::new(0), Vec::new(), 1);
+        {
+            let mut input = Portioned::new(&sent[..], &frames);
+            let mut reading = std::pin::pin!(input.read_to_end(&mut got));
+            while reading.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+                frames.store(0, Relaxed);
+                polls += 1;
+            }
+        }
+        assert!(got == sent && polls == 1000_usize.div_ceil(FRAMES), "{polls} polls");
+    }
+}
