@@ -21,7 +21,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     resident(product, home, &wasm, 1)?; // compiles, and caches
     let each =
         (resident(product, home, &wasm, 2 * IDLE)? - resident(product, home, &wasm, IDLE)?) / IDLE as f64;
-    let what = "an idle reactive module in Rust, with its instance";
+    let what = "an idle reactive instance in Rust, of code that is loaded";
     let mut figures = vec![Figure::new("runtime", what, "KiB", &[each], "its budget", &[IDLE_BUDGET])];
     let Ok(version) = Command::new("wasmtime").arg("--version").output() else {
         eprintln!("skipped: the comparison with wasmtime, which is not on the PATH");

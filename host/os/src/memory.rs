@@ -20,15 +20,23 @@ fn read_available() -> u64 {
         let kib = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?.split_whitespace().next()?;
         Some(kib.parse::<u64>().ok()?.saturating_mul(1024))
     };
-    let group = read("/proc/self/cgroup".into()).unwrap_or_default();
-    let group = group.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
+    let groups = read("/proc/self/cgroup".into()).unwrap_or_default();
     // Without a limit there is a word, and in the older groups a huge number.
-    let around =
-        Path::new(group).ancestors().map(|group| Path::new("/sys/fs/cgroup").join(group).join("memory.max"));
-    let older = PathBuf::from("/sys/fs/cgroup/memory/memory.limit_in_bytes");
-    let limits = around.chain([older]).filter_map(|path| read(path)?.trim().parse().ok());
+    let limits = limit_files(&groups).into_iter().filter_map(|path| read(path)?.trim().parse().ok());
     // Systems that say nothing have at least this.
     limits.chain(installed()).min().unwrap_or(4 << 30)
+}
+
+/// The files with the limits of these control groups of either version, and of those around them. In a container the outermost is its own.
+fn limit_files(groups: &str) -> Vec<PathBuf> {
+    let versions = [("0::/", "", "memory.max"), (":memory:/", "memory", "memory.limit_in_bytes")];
+    let files = versions.into_iter().flat_map(|(mark, folder, file)| {
+        let group = groups.lines().find_map(|line| Some(line.split_once(mark)?.1)).unwrap_or_default();
+        Path::new(group)
+            .ancestors()
+            .map(move |group| Path::new("/sys/fs/cgroup").join(folder).join(group).join(file))
+    });
+    files.collect()
 }
 
 /// What a cache or buffer of storage may take here. They are made for a quarter of 2 GiB, and shrink with a smaller machine: the rest is
@@ -83,5 +91,17 @@ mod tests {
     fn storage_shrinks_with_the_machine_down_to_an_eighth() {
         let sizes = [64 << 30, 2 << 30, 512 << 20, 0].map(|available| shrunk(64 << 20, available) >> 20);
         assert_eq!(sizes, [64, 64, 16, 8]);
+    }
+
+    #[test]
+    fn limits_are_looked_for_in_groups_of_both_versions_and_around_them() {
+        let files = limit_files("4:memory:/old\n0::/new\n");
+        let wanted = [
+            "new/memory.max",
+            "memory.max",
+            "memory/old/memory.limit_in_bytes",
+            "memory/memory.limit_in_bytes",
+        ];
+        assert_eq!(files, wanted.map(|file| Path::new("/sys/fs/cgroup").join(file)));
     }
 }

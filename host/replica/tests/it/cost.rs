@@ -269,7 +269,7 @@ fn a_page_of_large_entries_loads_few_more_than_it_has() {
     }
     type Listing = fn(&mut Draft) -> Result<usize, DraftError>;
     let pages: [Listing; 4] = [
-        |draft| Ok(draft.keys(numax_crdt::Kind::Register, &Range::default(), 1000)?.items.len() / 100),
+        |draft| Ok(draft.keys(Kind::Register, &Range::default(), 1000)?.items.len() / 100),
         |draft| Ok(draft.map_entries(&key("m"), &Range::default(), 1000)?.items.len()),
         |draft| Ok(draft.kv_scan(&Range::default(), 1000)?.items.len()),
         |draft| Ok(draft.list_entries(&key("l"), None, None, false, 1000)?.items.len()),
