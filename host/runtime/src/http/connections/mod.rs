@@ -306,6 +306,7 @@ impl Connection {
     /// Takes a place again in the share of the module that has answered last, for a connection that has ended while the system still
     /// delivers that answer. None if it has no room; then nothing keeps the connection from being closed.
     pub(super) async fn claim_again(self: &Arc<Self>, time: Duration) -> Option<Request> {
+        self.all.release(&self.state);
         let grant = self.state.last().take()?;
         let request = Request { connection: self.clone() };
         request.claim(&grant, time).await.then_some(request)
@@ -391,7 +392,8 @@ impl Drop for Connection {
         self.all.open().remove(&self.id);
         self.state.client.open.fetch_sub(1, Ordering::Relaxed);
         self.state.client.sockets.fetch_sub(self.socket.is_some().into(), Ordering::Relaxed);
-        // Only a guest that goes on after its answer still has one: a request has given it back.
+        self.all.release(&self.state);
+        // Only a guest that goes on after its answer still has one, without a place.
         if self.state.grant().is_some() {
             self.state.client.requests.fetch_sub(1, Ordering::Relaxed);
         }

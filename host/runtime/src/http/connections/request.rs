@@ -1,7 +1,7 @@
 //! A request's place in its module's share of the connections.
 
-use super::state::{BUSY, SILENCE};
-use super::{Connection, RETRY};
+use super::state::{BUSY, SILENCE, State};
+use super::{Connection, Connections, RETRY};
 use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
@@ -18,11 +18,25 @@ pub(in crate::http) struct Request {
     pub(super) connection: Arc<Connection>,
 }
 
+impl Connections {
+    /// Gives back the place that a connection has in a module's share; it is idle then. False if it has none.
+    pub(super) fn release(&self, state: &State) -> bool {
+        let Some(grant) = state.grant().take_if(|_| state.is_claimed()) else { return false };
+        state.claimed.store(BUSY, Ordering::Relaxed);
+        state.idle.store(self.now(), Ordering::Relaxed);
+        state.client.requests.fetch_sub(1, Ordering::Relaxed);
+        self.quiet.give_back(&grant.held().connections, state.weight());
+        *state.last() = Some(grant);
+        true
+    }
+}
+
 impl Request {
     /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, a request
     /// of a far larger module makes room, or one of its own. False if none can.
     pub(in crate::http) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
+        all.release(state);
         if state.client.is_held_back(grant) {
             return false;
         }
@@ -79,21 +93,26 @@ impl Request {
 impl Drop for Request {
     fn drop(&mut self) {
         let Connection { all, state, .. } = &*self.connection;
-        if let Some(grant) = state.grant().take() {
-            state.client.requests.fetch_sub(1, Ordering::Relaxed);
-            all.quiet.give_back(&grant.held().connections, state.weight());
-            if let Some(carrier) = &state.carrier {
-                // As in HTTP/1, until all is flushed: TLS may still have the answer's end.
-                carrier.idle.store(BUSY, Ordering::Relaxed);
-                carrier.asked.store(true, Ordering::Relaxed);
-                carrier.over.store(true, Ordering::Relaxed);
-                carrier.carried.fetch_sub(1, Ordering::Relaxed);
-            }
-            *state.carrier.as_ref().unwrap_or(state).last() = Some(grant);
-        }
-        state.claimed.store(BUSY, Ordering::Relaxed);
         state.endless.store(BUSY, Ordering::Relaxed);
         state.over.store(true, Ordering::Relaxed);
+        // The answer's end may still wait in hyper or TLS, so the socket keeps its place until it is flushed: a crowd that asks in advance
+        // would keep all connections busy outside of any share.
+        let Some(carrier) = &state.carrier else { return };
+        let Some(grant) = state.grant().take() else { return };
+        state.claimed.store(BUSY, Ordering::Relaxed);
+        let mut kept = carrier.grant();
+        if kept.is_some() {
+            state.client.requests.fetch_sub(1, Ordering::Relaxed);
+            all.quiet.give_back(&grant.held().connections, state.weight());
+        } else {
+            all.quiet.give_back(&grant.held().connections, state.weight() - carrier.weight());
+            carrier.claimed.store(all.now(), Ordering::Relaxed);
+            *kept = Some(grant);
+        }
+        carrier.idle.store(BUSY, Ordering::Relaxed);
+        carrier.asked.store(true, Ordering::Relaxed);
+        carrier.over.store(true, Ordering::Relaxed);
+        carrier.carried.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -45,7 +45,9 @@ impl Silence {
     pub(in crate::http) fn sent(&self) {
         if self.state.over.swap(false, Ordering::Relaxed) {
             self.state.asked.store(false, Ordering::Relaxed);
-            self.state.idle.store(self.all.now(), Ordering::Relaxed);
+            if !self.all.release(&self.state) {
+                self.state.idle.store(self.all.now(), Ordering::Relaxed);
+            }
         }
     }
 

@@ -34,7 +34,7 @@ pub(super) struct State {
     pub(super) over: AtomicBool,
     /// It has been given an answer in this poll of its task.
     pub(super) answered: AtomicBool,
-    /// Whose request it has.
+    /// Whose request it has, or whose answer it has yet to flush.
     pub(super) grant: Mutex<Option<Arc<ModuleGrant>>>,
     /// Whose request it, or one of its streams, has had last.
     pub(super) last: Mutex<Option<Arc<ModuleGrant>>>,

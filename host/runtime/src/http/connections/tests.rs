@@ -437,6 +437,7 @@ async fn connections_that_only_deliver_count_in_the_share_of_their_module() {
     for number in 0..90 {
         let connection = Arc::new(all.admit([127, 0, 1, number].into()).await);
         assert!(connection.begin().claim(&crowded, Duration::MAX).await);
+        connection.silence(Side::Answer).sent();
         ended.push(connection);
     }
     let mut claims = Vec::new();
@@ -458,4 +459,21 @@ async fn a_connection_is_not_idle_before_its_streams_answers_are_flushed() {
     assert!(!all.close(|_| true, State::idle_since) && carrier.state.has_request());
     carrier.silence(Side::Answer).sent();
     assert!(all.close(|_| true, State::idle_since));
+}
+
+#[tokio::test]
+async fn answers_count_in_the_share_of_their_module_until_they_are_flushed() {
+    let (all, grant) = (Connections::new(100), grant());
+    let held = || grant.held().connections.load(Ordering::Relaxed);
+    let (plain, carrier) = (Arc::new(all.admit(HERE).await), all.admit(HERE).await);
+    for _ in 0..2 {
+        assert!(plain.begin().claim(&grant, Duration::MAX).await);
+        assert!(Arc::new(carrier.room_for_stream().unwrap()).begin().claim(&grant, Duration::MAX).await);
+        assert_eq!((held(), plain.state.client.requests()), (2, 2));
+    }
+    carrier.silence(Side::Answer).sent();
+    assert_eq!(held(), 1);
+    let client = plain.state.client.clone();
+    drop(plain);
+    assert_eq!((held(), client.requests()), (0, 0));
 }
