@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::{
     Faults, Survives,
     fault::Fault,
-    kv::{Between, KvBackend, KvError, KvRead, Table, WriteBatch},
+    kv::{Between, KvBackend, KvError, KvRead, SCAN_BYTES, Table, WriteBatch},
     rng::Rng,
     room::Low,
 };
@@ -204,7 +204,13 @@ impl KvRead for MemBackend {
         let within = |((found, key), _): &(&Name, &Bytes)| {
             *found == table && RangeBounds::<[u8]>::contains(&keys, &key[..])
         };
-        let found = found.take_while(within).take(limit);
+        // As the real engines do.
+        let mut bytes = 0;
+        let has_room = |(_, value): &(&Name, &Bytes)| {
+            bytes += value.len();
+            bytes - value.len() < SCAN_BYTES
+        };
+        let found = found.take_while(within).take(limit).take_while(has_room);
         found.map(|(name, value)| state.readable(name).map(|()| (name.1.clone(), value.clone()))).collect()
     }
 }

@@ -363,10 +363,13 @@ async fn a_guest_is_stopped_on_its_way_back_from_a_recursion() {
 
 #[tokio::test]
 async fn the_names_of_a_range_count_as_memory_with_their_copies() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 18 << 20));
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 44 << 20));
     let module = load_with(&engine, Guest::Families, "quotas-range", FAMILIES, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    let list = |bytes: usize| serde_json::json!(["maps.entries", "m", {"prefix": "x".repeat(bytes)}]);
-    let answers = tell(&server, serde_json::json!([list(10), list(1 << 20), list((1 << 20) + 1)])).await;
-    assert_eq!([0, 1, 2].map(|call| answers[call]["fails"].as_str()), [None, Some("quota"), Some("invalid")]);
+    for (bytes, fails) in [(10, None), (1 << 20, Some("quota")), ((1 << 20) + 1, Some("invalid"))] {
+        let name = "x".repeat(bytes);
+        let range = serde_json::json!({"prefix": name, "after": name, "before": name});
+        let answers = tell(&server, serde_json::json!([["maps.entries", "m", range]])).await;
+        assert_eq!(answers[0]["fails"].as_str(), fails);
+    }
 }
