@@ -269,7 +269,10 @@ impl Connection {
     /// Returns when another one needs its room. Not while it has a request, which may have come at the same moment.
     pub(super) async fn closed(&self) {
         loop {
-            self.state.close.notified().await;
+            // By its marks and not by the notice, which a waiter that was dropped has taken with it: others count on its room.
+            while !self.state.closing.load(Ordering::Relaxed) && !self.state.evicted.load(Ordering::Relaxed) {
+                self.state.close.notified().await;
+            }
             if self.state.evicted.load(Ordering::Relaxed) {
                 return;
             }

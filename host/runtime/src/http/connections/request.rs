@@ -55,6 +55,8 @@ impl Request {
             }
             held.connection_heirs.wait(RETRY).await;
         }
+        // One of its streams may have left it a place meanwhile.
+        all.release(state);
         let time = u64::try_from(time.as_millis()).unwrap_or(BUSY);
         let now = all.now();
         state.claimed.store(now, Ordering::Relaxed);

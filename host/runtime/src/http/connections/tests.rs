@@ -109,6 +109,7 @@ async fn stalled_streams_and_steady_uploads_give_way_to_their_modules_requests()
     taking.ends();
     assert!(!carrier.asker().close_request(&grant, |_| true, |_| false), "uploads are not the most");
     drop(stream);
+    carrier.silence(Side::Answer).sent();
     assert!(carrier.asker().close_request(&grant, |_| true, |_| false));
     upload.connection().closed().await;
 }
@@ -476,4 +477,33 @@ async fn answers_count_in_the_share_of_their_module_until_they_are_flushed() {
     let client = plain.state.client.clone();
     drop(plain);
     assert_eq!((held(), client.requests()), (0, 0));
+}
+
+#[tokio::test]
+async fn a_place_that_a_stream_leaves_while_its_connection_waits_for_one_is_given_back() {
+    let (all, grant, mut others) = (Connections::new(20), grant(), Vec::new());
+    let carrier = Arc::new(all.admit(HERE).await);
+    let stream = Arc::new(carrier.room_for_stream().unwrap()).begin();
+    assert!(stream.claim(&grant, Duration::MAX).await);
+    while let other = Arc::new(all.admit(HERE).await).begin()
+        && other.claim(&grant, Duration::MAX).await
+    {
+        others.push(other);
+    }
+    others[0].has_events();
+    *carrier.state.last() = Some(grant.clone());
+    let leave = async move { drop((stream, others)) };
+    assert!(tokio::join!(biased; carrier.claim_again(Duration::MAX), leave).0.is_some());
+    drop(carrier);
+    assert_eq!(grant.held().connections.load(Ordering::Relaxed), 0);
+}
+
+#[tokio::test]
+async fn a_connection_that_was_told_to_close_does_so_though_its_first_waiter_was_dropped() {
+    let all = Connections::new(1);
+    let connection = all.admit(HERE).await;
+    all.close_idle();
+    let mut cx = Context::from_waker(std::task::Waker::noop());
+    assert!(std::pin::pin!(connection.closed()).poll(&mut cx).is_pending());
+    tokio::time::timeout(Duration::from_secs(20), connection.closed()).await.unwrap();
 }
