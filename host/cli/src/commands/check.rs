@@ -11,6 +11,9 @@ use super::{print, print_json};
 use crate::exit::Failure;
 
 pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
+    if !module.exists() {
+        return Err(super::run::modules::absent(module));
+    }
     if let Some(warning) = ModuleConfig::file(module).policy_warning() {
         eprintln!("warning: {warning}");
     }

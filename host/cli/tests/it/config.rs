@@ -41,6 +41,8 @@ fn what_a_component_lacks_is_said_without_running_it() {
     component.extend([5 + name.len() as u8, 1, 0, name.len() as u8]);
     component.extend(name);
     component.extend([5, 0]);
+    let absent = run(folder.path(), &["check", "app.wasm"]).expect(1, &["app.wasm does not exist"]);
+    assert!(!absent.err.contains("policy"), "{}", absent.err);
     fs::write(folder.path().join("app.wasm"), component).unwrap();
     let checked = run(folder.path(), &["check", "app.wasm"]).expect(1, &["policy init", "1 of its imports"]);
     assert_eq!(checked.out, "imports acme:thing/x@1.0.0: unknown to this node\n");

@@ -103,7 +103,7 @@ pub(super) fn pooled(instances: u32, memory: u64) -> (Config, u64) {
 /// What [`pooled`] chose, for the start-up report.
 pub(super) fn pooled_report(instances: u32) -> String {
     let reset = if can_scan_pagemap() {
-        "dirty pages found by the kernel"
+        "with fast reset"
     } else {
         "no pagemap scan on this kernel, so resetting an instance costs more"
     };

@@ -99,7 +99,8 @@ impl Routes {
         let table = self.table.load();
         let module = table.router.find(path).ok_or((StatusCode::NOT_FOUND, "no module has this path"))?;
         let site = table.served.get(module).and_then(|served| served.sites.get(worker));
-        site.cloned().ok_or((StatusCode::SERVICE_UNAVAILABLE, "the module of this path does not run yet"))
+        site.cloned()
+            .ok_or((StatusCode::SERVICE_UNAVAILABLE, "the module of this path is starting or has failed"))
     }
 
     /// All modules, as one worker serves them.

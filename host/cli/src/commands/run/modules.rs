@@ -83,10 +83,9 @@ fn present(module: &ModuleConfig, must_be_signed: bool) -> Result<(), Failure> {
     if module.path.exists() {
         return Ok(());
     }
-    let path = module.path.display();
     // Building runs the project's own code as this user, and no signature covers that.
     if let Some(project) = module.build.as_ref().filter(|_| !must_be_signed) {
-        eprintln!("{path} is not built yet; building {}", project.display());
+        eprintln!("{} is not built yet; building {}", module.path.display(), project.display());
         build_with_progress(&BuildArgs {
             dir: project.into(),
             out: Some(module.path.clone()),
@@ -94,13 +93,19 @@ fn present(module: &ModuleConfig, must_be_signed: bool) -> Result<(), Failure> {
         })?;
         return Ok(());
     }
-    Err(match project_of(&module.path) {
+    Err(absent(&module.path))
+}
+
+/// What to say of a component that is not there.
+pub(crate) fn absent(wasm: &Path) -> Failure {
+    let path = wasm.display();
+    match project_of(wasm) {
         Some(project) => Failure::failed(format!(
             "{path} does not exist yet; {0} is a guest project, build it with:  numax build {0}",
             project.display()
         )),
         None => Failure::failed(format!("{path} does not exist")),
-    })
+    }
 }
 
 /// The guest project that a file in its output folder would come from.

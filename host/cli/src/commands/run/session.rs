@@ -34,7 +34,7 @@ pub(crate) async fn run(
     tokio::spawn(logging::follow(node.settings()));
     if let Some(address) = node.cluster_address() {
         let text = match address.listen {
-            Some(listen) => format!("cluster listening on {listen} as {}", address.node),
+            Some(listen) => format!("cluster listening on {listen} (UDP and TCP) as {}", address.node),
             None => format!("in the cluster as {}", address.node),
         };
         announce(config.log_format.value, &text);
