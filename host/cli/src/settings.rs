@@ -45,6 +45,7 @@ fn arg(key: &Key) -> Arg {
         .long(key.flag.trim_start_matches("--"))
         .value_name(key.value)
         .help(format!("{} [{}{default}]", key.help, key.variable))
+        .help_heading(key.section)
         .action(if key.many { ArgAction::Append } else { ArgAction::Set });
     if key.flag == "--datastore-path" { arg.visible_alias("data") } else { arg }
 }

@@ -96,6 +96,7 @@ impl RuntimeIntrospection for Modules {
         for (name, status) in &modules {
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
                 let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
+                let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
                 troubles.push(Trouble { what: format!("{name} does not run: {trouble}"), next });
             }
         }

@@ -214,6 +214,20 @@ async fn fresh_instances_share_nothing() {
 }
 
 #[tokio::test]
+async fn modules_with_the_same_code_share_neither_memory_nor_grants() {
+    let node = Node::new();
+    let first = web(&node, "http-twin-first").await;
+    let only_serves = "version = 1\n[capabilities]\nnetwork.serve = true\n";
+    let second = serve(&node, load(Guest::Web, "http-twin-second", only_serves)).await;
+    for server in [&first, &second, &first, &second] {
+        assert_eq!(get(server.addr(), "/instance").await.text(), "1");
+        assert_eq!(get(server.addr(), "/residue").await.text(), "0");
+        get(server.addr(), "/visit").await;
+    }
+    assert_eq!(node.counter("visits"), 2);
+}
+
+#[tokio::test]
 async fn an_instance_is_used_again_as_often_as_the_policy_says() {
     let node = Node::new();
     let policy = with_http("reuse = { max = 3, idle = \"1h\" }");

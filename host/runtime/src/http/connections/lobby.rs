@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 pub(in crate::http) struct Lobby<S> {
     all: Arc<Connections>,
     seats: usize,
-    /// By their clients' sizes when they came, and then in order.
+    /// By their clients' sizes when they came or [stepped back](Lobby::step_back), and then in order.
     waiting: Mutex<BTreeMap<(u32, u64), (S, Seat)>>,
     came: Notify,
 }
@@ -75,11 +75,25 @@ impl<S> Lobby<S> {
                 continue;
             };
             // Not for long: a smaller client may come, for which others give way that do not for this one.
-            if let Ok(connection) = timeout(RETRY, self.all.admit(from)).await
-                && let Some((socket, _)) = self.waiting().remove(&place)
-            {
+            let Ok(connection) = timeout(RETRY, self.all.admit(from)).await else {
+                self.step_back(self.all.clients.at(from).open());
+                continue;
+            };
+            if let Some((socket, _)) = self.waiting().remove(&place) {
                 return (socket, connection);
             }
+        }
+    }
+
+    /// Nothing has given way to a client with so much `open`, and so nothing will to those with more. They all go behind the ones that
+    /// have less, or one that has grown since it came would hold the door.
+    fn step_back(&self, open: usize) {
+        let mut waiting = self.waiting();
+        let stuck: Vec<_> =
+            waiting.extract_if(.., |_, (_, seat)| open > 0 && seat.client.open() >= open).collect();
+        for ((size, _), (socket, seat)) in stuck {
+            let place = (size.max(seat.client.size()), self.all.next.fetch_add(1, Ordering::Relaxed));
+            waiting.insert(place, (socket, seat));
         }
     }
 }

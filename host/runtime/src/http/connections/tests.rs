@@ -184,6 +184,32 @@ async fn a_large_client_that_fills_the_lobby_neither_holds_the_door_nor_goes_fir
 }
 
 #[tokio::test]
+async fn a_client_that_grows_while_it_waits_does_not_hold_the_door() {
+    let (all, mut grown) = (Connections::new(64), Vec::new());
+    let (lobby, crowd) = (Lobby::new(all.clone(), 3), all.admit([127, 0, 0, 3].into()).await);
+    let taken = all.sockets.clone().acquire_many_owned(61).await.unwrap();
+    assert!(lobby.enter(1, HERE).await.is_none());
+    drop(taken);
+    while all.has_room() {
+        grown.push(all.admit(HERE).await);
+        grown.last().unwrap().state.idle.store(BUSY, Ordering::Relaxed);
+    }
+    // However slowly this test runs.
+    crowd.state.idle.store(BUSY / 2, Ordering::Relaxed);
+    assert!(lobby.enter(2, [127, 0, 0, 2].into()).await.is_none());
+    let giving_way = async {
+        while !grown.iter().chain([&crowd]).any(|it| it.state.closing.load(Ordering::Relaxed)) {
+            tokio::time::sleep(RETRY).await;
+        }
+        grown.clear();
+    };
+    let both =
+        tokio::time::timeout(Duration::from_secs(60), async { tokio::join!(lobby.next(), giving_way) });
+    assert_eq!(both.await.expect("nobody was asked to make room for the second").0.0, 2);
+    assert_eq!(lobby.next().await.0, 1);
+}
+
+#[tokio::test]
 async fn a_crowd_of_small_clients_waits_beyond_the_lobby() {
     let all = Connections::new(1);
     let (lobby, busy) = (Lobby::new(all.clone(), 1), all.admit(HERE).await);
