@@ -67,7 +67,7 @@ impl Listener for TcpListener {
     }
 
     fn client(stream: &Self::Stream) -> Option<IpAddr> {
-        Some(stream.peer_addr().ok()?.ip())
+        Some(numax_os::ports::client_at(stream.peer_addr().ok()?.ip()))
     }
 
     async fn close(mut stream: Self::Stream) {

@@ -2,8 +2,17 @@
 //! node itself would pass every firewall around it, and a module that calls itself would do so without end.
 
 use std::io::ErrorKind;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::{PoisonError, RwLock};
+
+/// What the limits of a port count an address as: who has one address of IPv6 has all with the same first 64 bits.
+#[must_use]
+pub fn client_at(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
+        address @ IpAddr::V4(_) => address,
+    }
+}
 
 /// Keeps what waits unsent in a TCP socket below so many bytes, where the system can.
 #[cfg(feature = "async")]

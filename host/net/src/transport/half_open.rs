@@ -10,6 +10,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
+use numax_os::ports::client_at;
 use tokio_util::sync::CancellationToken;
 
 /// Counts unfinished handshakes. Clones count together.
@@ -43,21 +44,21 @@ impl HalfOpen {
     pub(crate) fn enter(&self, ip: IpAddr) -> Option<HalfOpenPermit> {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let mut by_network = BTreeMap::<IpAddr, usize>::new();
-        counts.open.values().for_each(|(ip, _)| *by_network.entry(network(*ip)).or_default() += 1);
-        let own = by_network.get(&network(ip)).copied().unwrap_or(0);
+        counts.open.values().for_each(|(ip, _)| *by_network.entry(client_at(*ip)).or_default() += 1);
+        let own = by_network.get(&client_at(ip)).copied().unwrap_or(0);
         let gives_way = if own >= self.limit / 2 {
             if counts.open.values().any(|(other, _)| *other == ip) {
                 return None;
             }
-            Some(network(ip))
+            Some(client_at(ip))
         } else if counts.open.len() >= self.limit {
             let most = by_network.values().max().filter(|most| own == 0 || **most > own + 1)?;
-            counts.open.values().map(|(ip, _)| network(*ip)).find(|it| by_network.get(it) == Some(most))
+            counts.open.values().map(|(ip, _)| client_at(*ip)).find(|it| by_network.get(it) == Some(most))
         } else {
             None
         };
         let oldest =
-            counts.open.iter().find(|(_, (ip, _))| Some(network(*ip)) == gives_way).map(|(at, _)| *at);
+            counts.open.iter().find(|(_, (ip, _))| Some(client_at(*ip)) == gives_way).map(|(at, _)| *at);
         if let Some((_, displaced)) = oldest.and_then(|oldest| counts.open.remove(&oldest)) {
             displaced.cancel();
         }
@@ -70,14 +71,6 @@ impl HalfOpen {
     /// Whether so many are unfinished that newcomers should first prove that they can receive at their address.
     pub(crate) fn is_busy(&self) -> bool {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner).open.len() > self.limit / 4
-    }
-}
-
-/// Who has one IPv6 address has its whole network.
-fn network(ip: IpAddr) -> IpAddr {
-    match ip.to_canonical() {
-        IpAddr::V6(ip) => IpAddr::V6((ip.to_bits() >> 64 << 64).into()),
-        ip @ IpAddr::V4(_) => ip,
     }
 }
 

@@ -103,7 +103,7 @@ impl Draft {
         }
     }
 
-    /// Whether reads block instead of ending with [`DraftError::Miss`]: for tools and tests, never on an async worker.
+    /// Whether reads block instead of ending with [`DraftError::Miss`]: for threads that may block, never on an async worker.
     pub fn load_inline(&mut self, inline: bool) {
         self.inline = inline;
     }

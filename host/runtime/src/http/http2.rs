@@ -95,7 +95,12 @@ async fn serve_streams(
             biased;
             Some(_) = streams.join_next() => continue,
             () = stop.cancelled(), if !ending => {}
-            () = idle, if streams.is_empty() => if ending { return Ok(()) },
+            () = idle, if streams.is_empty() => match ending {
+                // The end of an answer still waits in h2 or TLS, for as long as the socket's clock lets it.
+                true if connection.is_asked() => continue,
+                true => return Ok(()),
+                false => {}
+            },
             next = poll_fn(|cx| poll_arrivals(&mut h2, connection, cx)) => {
                 let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
                 rounds.count_streams(taken.len() + refused);
@@ -204,14 +209,11 @@ async fn exchange(
         answer = worker.answer(request, &busy) => answer,
     };
     let (mut head, body) = answer.into_parts();
-    // The head holds its stream's room until h2 has let go of its date. That is never put into the table of headers.
+    // The head holds its stream's room until h2 has let go of its date.
     let now = || httpdate::fmt_http_date(SystemTime::now()).into_bytes();
     let (date, gone) =
-        Piece::of(head.headers.get(DATE).map_or_else(now, |date| date.as_bytes().into()).into());
-    if let Ok(mut date) = HeaderValue::from_maybe_shared(date) {
-        date.set_sensitive(true);
-        head.headers.insert(DATE, date);
-    }
+        Piece::in_header(head.headers.get(DATE).map_or_else(now, |date| date.as_bytes().into()))?;
+    head.headers.insert(DATE, date);
     let length = content_length(&head.headers).or(body.size_hint().exact());
     let bodiless = is_head || !has_body(head.status) || length == Some(0);
     let stream = respond.send_response(Response::from_parts(head, ()), bodiless)?;
@@ -237,7 +239,17 @@ async fn send(
         };
         let mut bytes = match frame.map(Frame::into_data) {
             Some(Ok(bytes)) => bytes,
-            Some(Err(trailers)) => return stream.send_trailers(trailers.into_trailers().unwrap_or_default()),
+            Some(Err(trailers)) => {
+                let mut trailers = trailers.into_trailers().unwrap_or_default();
+                let Some(first) = trailers.values_mut().next() else {
+                    return stream.send_data(Bytes::new(), true);
+                };
+                // They can be as large as a head, and hold the stream's room as that does.
+                let gone;
+                (*first, gone) = Piece::in_header(first.as_bytes().into())?;
+                stream.send_trailers(trailers)?;
+                return Ok(taken(gone, 0, &mut clock, room).await?);
+            }
             None => return stream.send_data(Bytes::new(), true),
         };
         while !bytes.is_empty() {
@@ -289,6 +301,14 @@ impl Piece {
         let (_gone, gone) = oneshot::channel();
         (Bytes::from_owner(Piece { bytes, _gone }), gone)
     }
+
+    /// The same as the value of a header. It is sensitive, so that h2 never keeps it in its table.
+    fn in_header(bytes: Vec<u8>) -> Result<(HeaderValue, oneshot::Receiver<()>), Reason> {
+        let (bytes, gone) = Piece::of(bytes.into());
+        let mut value = HeaderValue::from_maybe_shared(bytes).map_err(|_| Reason::INTERNAL_ERROR)?;
+        value.set_sensitive(true);
+        Ok((value, gone))
+    }
 }
 
 impl AsRef<[u8]> for Piece {
@@ -327,5 +347,28 @@ mod tests {
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);
+    }
+
+    #[tokio::test]
+    async fn a_stream_lasts_until_its_trailers_have_left() {
+        for first in ["", "1"] {
+            let (client, server) = tokio::io::duplex(64 << 10);
+            let (mut asks, client) = h2::client::handshake(client).await.unwrap();
+            tokio::spawn(client);
+            let (answer, _) = asks.send_request(Request::get("http://x/").body(()).unwrap(), true).unwrap();
+            let mut h2 = h2::server::handshake(server).await.unwrap();
+            let stream =
+                h2.accept().await.unwrap().unwrap().1.send_response(Response::new(()), false).unwrap();
+            let room = Connections::new(5).admit([127, 0, 0, 1].into()).await;
+            let trailers = HeaderMap::from_iter([(COOKIE, HeaderValue::from_static(first))]);
+            let end = std::future::ready(Some(Ok(trailers.clone())));
+            let body = WasiBody::default().with_trailers(end).boxed_unsync();
+            let clock = Clock::new(Duration::from_secs(60), room.silence(Side::Answer));
+            let mut sending = pin!(send(body, None, stream, clock, &room));
+            assert!(poll_fn(|cx| Poll::Ready(sending.as_mut().poll(cx).is_pending())).await);
+            tokio::spawn(async move { h2.accept().await.is_none() });
+            sending.await.unwrap();
+            assert_eq!(answer.await.unwrap().into_body().trailers().await.unwrap(), Some(trailers));
+        }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_admin::{Door, Observed};
-use numax_node::config::{LogFormat, ModuleConfig, NodeConfig};
+use numax_node::config::{LogFormat, ModuleConfig, NodeConfig, Transport};
 use numax_node::{ModuleError, Modules, Node, NodeError};
 use numax_os::process::raise_open_files;
 use numax_os::signals::{Listener, Signal};
@@ -33,8 +33,13 @@ pub(crate) async fn run(
     })?;
     tokio::spawn(logging::follow(node.settings()));
     if let Some(address) = node.cluster_address() {
+        let over = match config.transport.value {
+            Transport::Both => "UDP and TCP",
+            Transport::Quic => "UDP",
+            Transport::Tcp => "TCP",
+        };
         let text = match address.listen {
-            Some(listen) => format!("cluster listening on {listen} (UDP and TCP) as {}", address.node),
+            Some(listen) => format!("cluster listening on {listen} ({over}) as {}", address.node),
             None => format!("in the cluster as {}", address.node),
         };
         announce(config.log_format.value, &text);

@@ -5,8 +5,9 @@
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::in_use::InUse;
+use numax_os::ports::client_at;
 use std::hash::{BuildHasher, RandomState};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -146,11 +147,7 @@ impl Clients {
     }
 
     pub(super) fn at(&self, address: IpAddr) -> Arc<Client> {
-        let address = match address.to_canonical() {
-            // One machine may choose among all addresses of its network.
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-            address => address,
-        };
+        let address = client_at(address);
         self.known.get(address, || Client {
             id: ClientId::of_hash(self.ids.hash_one(address)),
             open: 0.into(),

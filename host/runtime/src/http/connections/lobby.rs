@@ -42,8 +42,10 @@ impl<S> Lobby<S> {
     /// Lets a socket in if there is room. Else it waits for [`Lobby::next`], and if too many do, the latest of the largest client is
     /// closed.
     pub(in crate::http) async fn enter(&self, socket: S, from: IpAddr) -> Option<(S, Connection)> {
-        if self.waiting().is_empty() && self.all.has_room() {
-            return Some((socket, self.all.admit(from).await));
+        if self.waiting().is_empty()
+            && let Some(connection) = self.all.try_admit(from)
+        {
+            return Some((socket, connection));
         }
         // A crowd of small clients loses nothing: the rest of it stays in the kernel's queue.
         while self.is_crowded() {

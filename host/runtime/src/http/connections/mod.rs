@@ -91,16 +91,29 @@ impl Connections {
         if are_few { find() } else { self.searches.run(search, Instant::now, find) }
     }
 
-    /// Whether a connection would be let in at once.
-    fn has_room(&self) -> bool {
-        self.sockets.available_permits() > 0 && self.room.available_permits() > 0
+    /// Lets a connection in if there is room now. To look first and take it then would not do: a stream can have it in between.
+    fn try_admit(self: &Arc<Self>, from: IpAddr) -> Option<Connection> {
+        let socket = self.sockets.clone().try_acquire_owned().ok()?;
+        let room = self.room.clone().try_acquire_owned().ok()?;
+        Some(self.enter_socket(self.clients.at(from), socket, room))
     }
 
     /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
     pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
         let client = self.clients.at(from);
-        let socket = self.take(&self.sockets, &client, |state| state.carrier.is_none()).await;
-        let room = self.take(&self.room, &client, |_| true).await;
+        // A guest that goes on after its answer has neither of the two.
+        let socket =
+            self.take(&self.sockets, &client, |state| state.has_room && state.carrier.is_none()).await;
+        let room = self.take(&self.room, &client, |state| state.has_room || state.carrier.is_some()).await;
+        self.enter_socket(client, socket, room)
+    }
+
+    fn enter_socket(
+        self: &Arc<Self>,
+        client: Arc<Client>,
+        socket: OwnedSemaphorePermit,
+        room: OwnedSemaphorePermit,
+    ) -> Connection {
         client.sockets.fetch_add(1, Ordering::Relaxed);
         let mut connection = self.enter(client, Some(room), None);
         connection.socket = Some(socket);
@@ -371,6 +384,11 @@ impl Connection {
         self.state.carrier.as_deref().map_or(own, add)
     }
 
+    /// Whether its client is owed an answer, or the rest of one.
+    pub(super) fn is_asked(&self) -> bool {
+        self.state.has_request()
+    }
+
     /// A poll of its task begins.
     pub(super) fn polled(&self) {
         self.state.answered.store(false, Ordering::Relaxed);
@@ -383,6 +401,8 @@ impl Connection {
 
     /// A request has come; it lasts until the answer to it is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> Request {
+        // Until a module has taken it, it would go before all that have been answered later. It stays busy if it is.
+        self.state.idle.fetch_max(self.all.now(), Ordering::Relaxed);
         self.state.over.store(false, Ordering::Relaxed);
         self.state.had_guest.store(false, Ordering::Relaxed);
         self.state.asked.store(true, Ordering::Relaxed);

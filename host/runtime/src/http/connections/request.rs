@@ -66,6 +66,7 @@ impl Request {
         state.client.requests.fetch_add(1, Ordering::Relaxed);
         if let Some(carrier) = &state.carrier {
             carrier.carried.fetch_add(1, Ordering::Relaxed);
+            all.release(carrier);
         }
         true
     }
@@ -98,12 +99,13 @@ impl Drop for Request {
         state.endless.store(BUSY, Ordering::Relaxed);
         state.over.store(true, Ordering::Relaxed);
         // The answer's end may still wait in hyper or TLS, so the socket keeps its place until it is flushed: a crowd that asks in advance
-        // would keep all connections busy outside of any share.
+        // would keep all connections busy outside of any share. Not while other streams stand for it, or a module that needs the
+        // place would end those of other modules with the socket.
         let Some(carrier) = &state.carrier else { return };
         let Some(grant) = state.grant().take() else { return };
         state.claimed.store(BUSY, Ordering::Relaxed);
         let mut kept = carrier.grant();
-        if kept.is_some() {
+        if kept.is_some() || carrier.carried.load(Ordering::Relaxed) > 1 {
             state.client.requests.fetch_sub(1, Ordering::Relaxed);
             all.quiet.give_back(&grant.held().connections, state.weight());
         } else {

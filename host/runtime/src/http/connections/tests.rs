@@ -122,8 +122,8 @@ async fn a_large_client_does_not_end_the_streams_of_a_small_one() {
     for state in [&small.state, &upload.state] {
         state.idle.store(BUSY / 2, Ordering::Relaxed);
     }
-    while all.has_room() {
-        let request = Arc::new(all.admit(HERE).await).begin();
+    while let Some(connection) = all.try_admit(HERE) {
+        let request = Arc::new(connection).begin();
         assert!(request.claim(&grant(), Duration::MAX).await);
         large.push(request);
     }
@@ -190,9 +190,9 @@ async fn a_client_that_grows_while_it_waits_does_not_hold_the_door() {
     let taken = all.sockets.clone().acquire_many_owned(61).await.unwrap();
     assert!(lobby.enter(1, HERE).await.is_none());
     drop(taken);
-    while all.has_room() {
-        grown.push(all.admit(HERE).await);
-        grown.last().unwrap().state.idle.store(BUSY, Ordering::Relaxed);
+    while let Some(connection) = all.try_admit(HERE) {
+        connection.state.idle.store(BUSY, Ordering::Relaxed);
+        grown.push(connection);
     }
     // However slowly this test runs.
     crowd.state.idle.store(BUSY / 2, Ordering::Relaxed);
@@ -325,8 +325,8 @@ async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
     assert!(download.claim(&grant, Duration::MAX).await);
     let slow = download.connection().silence(Side::Answer);
     slow.begins(Duration::from_millis(SILENCE));
-    while all.has_room() {
-        flood.push(Arc::new(all.admit(HERE).await).begin());
+    while let Some(connection) = all.try_admit(HERE) {
+        flood.push(Arc::new(connection).begin());
         flood.last().unwrap().connection.state.idle.store(BUSY, Ordering::Relaxed);
         flood.last().unwrap().claim(&grant, Duration::MAX).await;
     }
@@ -532,4 +532,41 @@ async fn a_connection_that_was_told_to_close_does_so_though_its_first_waiter_was
     let mut cx = Context::from_waker(std::task::Waker::noop());
     assert!(std::pin::pin!(connection.closed()).poll(&mut cx).is_pending());
     tokio::time::timeout(Duration::from_secs(20), connection.closed()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_socket_has_a_place_in_a_module_only_while_it_has_no_stream_of_another() {
+    let (all, [first, second]) = (Connections::new(100), [grant(), grant()]);
+    let socket = all.admit(HERE).await;
+    let stream = async |of| {
+        let request = Arc::new(socket.room_for_stream().unwrap()).begin();
+        assert!(request.claim(of, Duration::MAX).await);
+        request
+    };
+    let places = || [&first, &second].map(|of| of.held().connections.load(Ordering::Relaxed));
+    let (page, download) = (stream(&first).await, stream(&second).await);
+    drop(page);
+    assert_eq!(places(), [0, 2]);
+    drop(download);
+    assert_eq!(places(), [0, 1]);
+    let page = stream(&first).await;
+    assert_eq!(places(), [2, 0]);
+    drop(page);
+    socket.silence(Side::Answer).sent();
+    assert_eq!((places(), socket.state.client.requests()), ([0, 0], 0));
+}
+
+#[tokio::test]
+async fn no_guest_ends_for_a_connection_to_which_it_leaves_no_room() {
+    let (all, grant) = (Connections::new(1), grant());
+    let busy = all.admit(HERE).await;
+    busy.state.idle.store(BUSY, Ordering::Relaxed);
+    let asker = busy.asker();
+    let mut guests: Vec<_> = (0..20).map(|_| Box::pin(asker.displaced(&grant))).collect();
+    let mut cx = Context::from_waker(std::task::Waker::noop());
+    assert!(guests.iter_mut().all(|guest| guest.as_mut().poll(&mut cx).is_pending()));
+    tokio::time::sleep(Duration::from_millis(NEW + 10)).await;
+    assert!(std::pin::pin!(all.admit([127, 0, 0, 2].into())).poll(&mut cx).is_pending());
+    assert!(busy.state.evicted.load(Ordering::Relaxed));
+    assert!(guests.iter_mut().all(|guest| guest.as_mut().poll(&mut cx).is_pending()));
 }
