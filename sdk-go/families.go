@@ -110,6 +110,7 @@ func (m Map) Size() (uint64, error) { return maps.Size(string(m)) }
 func (m Map) Clear(within ...Range) (bool, error) { return maps.Clear(string(m), raw("", within)) }
 
 // Sweep removes all of a range, in as many turns as it takes.
+// Beyond ops_per_sec it fails with a quota error; what it has committed stays removed, so call it again later.
 func (m Map) Sweep(within ...Range) error { return sweep(m.Clear, within) }
 
 // Set is a set in which an addition wins over a concurrent removal.

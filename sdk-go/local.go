@@ -39,4 +39,5 @@ func (local) Entries(within ...Range) iter.Seq2[Entry, error] {
 func (local) Clear(within ...Range) (bool, error) { return numax_runtime_local.Clear(raw("", within)) }
 
 // Sweep removes all of a range, in as many turns as it takes.
+// Beyond ops_per_sec it fails with a quota error; what it has committed stays removed, so call it again later.
 func (l local) Sweep(within ...Range) error { return sweep(l.Clear, within) }

@@ -119,7 +119,10 @@ export interface Collection<Entry> extends Named, Iterable<Entry> {
   entries(within?: Range): Generator<Entry, void, undefined>;
   /** Removes what lies within a range, or as much as this turn still takes; false when some is left for another turn. */
   clear(within?: Range): boolean;
-  /** Removes all of a range, in as many turns as it takes. */
+  /**
+   * Removes all of a range, in as many turns as it takes.
+   * Beyond `ops_per_sec` it fails with `quota`; what it has committed stays removed, so call it again later.
+   */
   sweep(within?: Range): void;
 }
 

@@ -146,7 +146,10 @@ class Listing(Generic[T]):
         return bool(call(self._host.clear, *self._key, _range(**within)))
 
     def sweep(self, **within: Any) -> None:
-        """Removes all of a range, in as many turns as it takes."""
+        """Removes all of a range, in as many turns as it takes.
+
+        Beyond `ops_per_sec` it fails with `quota`; what it has committed stays removed, so call it again later.
+        """
         while not self.clear(**within):
             _host.turn.commit()
 

@@ -21,6 +21,7 @@ macro_rules! collection {
             }
 
             #[doc = concat!("Removes all ", $entries, " within a range, in as many turns as it takes.")]
+            /// Beyond `ops_per_sec` it fails with `quota`; what it has committed stays removed, so call it again later.
             pub fn sweep(&self, within: impl Into<Range>) -> Result {
                 let within = within.into();
                 while !self.clear(within.clone())? {

@@ -46,6 +46,7 @@ pub fn clear(within: impl Into<Range>) -> Result<bool> {
 }
 
 /// Removes all keys within a range, in as many turns as it takes.
+/// Beyond `ops_per_sec` it fails with `quota`; what it has committed stays removed, so call it again later.
 ///
 /// # Errors
 /// As [`clear`].

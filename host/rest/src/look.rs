@@ -59,7 +59,11 @@ pub fn values(store: &Store, name: &str, query: &ValueQuery) -> Result<ValueFact
             Some(row) => {
                 format!("{name:?} has no row {row:?}; `numax inspect` without --row shows how rows are named")
             }
-            None => format!("there is nothing under {name:?}; `numax keys` lists what there is"),
+            None => {
+                let among =
+                    query.family.as_ref().map(|family| format!(" among the {family}")).unwrap_or_default();
+                format!("there is nothing under {name:?}{among}; `numax keys` lists what there is")
+            }
         }));
     }
     Ok(ValueFacts { text: lines.join("\n"), json: format!("{:#}", Json::Array(json)) })

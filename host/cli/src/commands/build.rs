@@ -1,6 +1,7 @@
 //! `numax build`.
 
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use clap::Args;
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, build};
@@ -49,19 +50,22 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Failure> {
 
 /// Builds and shows the steps on stderr.
 pub(crate) fn build_with_progress(args: &BuildArgs) -> Result<BuildOutput, Failure> {
-    let (mut steps, quiet) = (Steps::new().verbose(args.verbose), args.quiet);
+    let (steps, quiet) = (Arc::new(Mutex::new(Steps::new().verbose(args.verbose))), args.quiet);
+    let steps =
+        move |tell: &dyn Fn(&mut Steps)| tell(&mut steps.lock().unwrap_or_else(PoisonError::into_inner));
+    let last = steps.clone();
     let options = BuildOptions {
         out: args.out.clone(),
         precompile: args.precompile,
         quiet,
         colour: coloured(),
         on_progress: Some(Box::new(move |progress| match progress {
-            Progress::Step(step) if !quiet => steps.begin(step),
-            Progress::Output(line) if !quiet => steps.output(line),
+            Progress::Step(step) if !quiet => steps(&|steps| steps.begin(step)),
+            Progress::Output(line) if !quiet => steps(&|steps| steps.output(line)),
             _ => {}
         })),
     };
-    build(&args.dir, options).map_err(|error| match error {
+    build(&args.dir, options).inspect(|_| last(&Steps::done)).map_err(|error| match error {
         BuildError::NotAProject { .. } => Failure::usage(error),
         BuildError::Policy(error) => Failure::policy(error),
         // What the tool said stands above this already.

@@ -33,7 +33,9 @@ fn a_module_that_is_not_built_names_the_command() {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir_all(folder.path().join("shop")).unwrap();
     fs::write(folder.path().join("shop/app.py"), "").unwrap();
-    run(folder.path(), &["run", "shop/dist/shop.wasm"]).expect(1, &["numax build shop"]);
+    for command in [&["run"][..], &["check"], &["policy", "init"]] {
+        run(folder.path(), &[command, &["shop/dist/shop.wasm"]].concat()).expect(1, &["numax build shop"]);
+    }
     run(&folder.path().join("shop"), &["run", "dist/shop.wasm"]).expect(1, &["numax build ."]);
 }
 

@@ -91,6 +91,7 @@ fn wrong_input_gets_one_clear_error() {
         (&["inspect", "k"], 1, &[".numax/data holds no datastore", "--data"]),
         (&["inspect", "k", "--data", "photos"], 1, &["photos holds no datastore"]),
         (&["get", "k", "--data", "notes.txt"], 1, &["notes.txt holds no datastore"]),
+        (&["get", "k", "--family", "sets", "--data", "a"], 1, &["nothing under \"k\" among the sets"]),
         (&["get", "k", "--data", "a"], 1, &["nothing under \"k\"", "numax keys"]),
         (&["get", "k\\q", "--data", "a"], 2, &["KEY", "backslash"]),
         (&["get", &long, "--data", "a"], 2, &["9000 bytes", "at most 8192"]),

@@ -97,6 +97,9 @@ fn diff(old: &Path, new: &Path, as_json: bool) -> Result<(), Failure> {
 }
 
 fn init(module: &Path, grant_all: bool, force: bool, stdout: bool) -> Result<(), Failure> {
+    if !module.exists() {
+        return Err(super::run::modules::absent(module));
+    }
     let artifact = Artifact::without_policy(module).map_err(Failure::failed)?;
     if let Err(error) = artifact.check() {
         eprintln!("warning: {error}");
