@@ -101,10 +101,10 @@ impl Connections {
     /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
     pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
         let client = self.clients.at(from);
-        // A guest that goes on after its answer has neither of the two.
+        // A guest that goes on after its answer would free neither of the two, nor a stream in its connection's own room.
         let socket =
             self.take(&self.sockets, &client, |state| state.has_room && state.carrier.is_none()).await;
-        let room = self.take(&self.room, &client, |state| state.has_room || state.carrier.is_some()).await;
+        let room = self.take(&self.room, &client, |state| state.has_room).await;
         self.enter_socket(client, socket, room)
     }
 
