@@ -1,7 +1,7 @@
 //! `numax build`.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use clap::Args;
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, build};
@@ -48,24 +48,26 @@ pub(crate) fn run(args: &BuildArgs) -> Result<(), Failure> {
     Ok(())
 }
 
+fn lock(steps: &Mutex<Steps>) -> MutexGuard<'_, Steps> {
+    steps.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Builds and shows the steps on stderr.
 pub(crate) fn build_with_progress(args: &BuildArgs) -> Result<BuildOutput, Failure> {
     let (steps, quiet) = (Arc::new(Mutex::new(Steps::new().verbose(args.verbose))), args.quiet);
-    let steps =
-        move |tell: &dyn Fn(&mut Steps)| tell(&mut steps.lock().unwrap_or_else(PoisonError::into_inner));
-    let last = steps.clone();
+    let shown = steps.clone();
     let options = BuildOptions {
         out: args.out.clone(),
         precompile: args.precompile,
         quiet,
         colour: coloured(),
         on_progress: Some(Box::new(move |progress| match progress {
-            Progress::Step(step) if !quiet => steps(&|steps| steps.begin(step)),
-            Progress::Output(line) if !quiet => steps(&|steps| steps.output(line)),
+            Progress::Step(step) if !quiet => lock(&shown).begin(step),
+            Progress::Output(line) if !quiet => lock(&shown).output(line),
             _ => {}
         })),
     };
-    build(&args.dir, options).inspect(|_| last(&Steps::done)).map_err(|error| match error {
+    build(&args.dir, options).inspect(|_| lock(&steps).done()).map_err(|error| match error {
         BuildError::NotAProject { .. } => Failure::usage(error),
         BuildError::Policy(error) => Failure::policy(error),
         // What the tool said stands above this already.

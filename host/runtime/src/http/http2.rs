@@ -97,7 +97,7 @@ async fn serve_streams(
             () = stop.cancelled(), if !ending => {}
             () = idle, if streams.is_empty() => match ending {
                 // The end of an answer still waits in h2 or TLS, for as long as the socket's clock lets it.
-                true if connection.is_asked() => continue,
+                true if connection.has_request() => continue,
                 true => return Ok(()),
                 false => {}
             },

@@ -385,7 +385,7 @@ impl Connection {
     }
 
     /// Whether its client is owed an answer, or the rest of one.
-    pub(super) fn is_asked(&self) -> bool {
+    pub(super) fn has_request(&self) -> bool {
         self.state.has_request()
     }
 
