@@ -170,7 +170,7 @@ fn poll_arrivals(
     Poll::Ready(Some(Err(Reason::ENHANCE_YOUR_CALM.into())))
 }
 
-/// Serves a stream until it ends, or another one needs its room. Its connection must outlive it, to give back the place that it inherits.
+/// Serves a stream until it ends, or another one needs its room.
 async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, rounds: Arc<Rounds>, arrival: Arrival) {
     let Arrival { request, mut respond, mut room } = arrival;
     if room.is_none() {

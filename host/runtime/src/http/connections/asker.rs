@@ -1,8 +1,9 @@
 //! Who gives way when a module has no room for a request.
 
 use super::client::{Client, is_far_more};
+use super::place::Place;
 use super::searches::{Need, Search};
-use super::{BUSY, Connection, Connections, RETRY, State};
+use super::{BUSY, Connection, Connections, Kind, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::shares::{Requests, Shares, WHOLE};
@@ -218,7 +219,7 @@ impl Asker {
     /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
     pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
         let part = |of: &ModuleGrant| shares.part(of);
-        let is_large = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) >= LARGE_PART);
+        let is_large = |state: &State| state.module(part) >= Some(LARGE_PART);
         let urgent = !shares.has_room(grant);
         let closes = self.search(Need::Relief { urgent }, grant, || {
             let leftovers = shares.is_short_of_memory() && self.close_slow(is_large, State::leftovers_since);
@@ -234,7 +235,7 @@ impl Asker {
     fn relieve_connections(&self, grant: &ModuleGrant) -> bool {
         let quiet = &self.all.quiet;
         let part = |of: &ModuleGrant| quiet.part(&of.held().connections);
-        let is_larger = |state: &State| state.grant().as_deref().is_some_and(|of| part(of) > 2 * part(grant));
+        let is_larger = |state: &State| state.module(part) > Some(2 * part(grant));
         quiet.is_short() && self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
     }
 
@@ -251,15 +252,14 @@ impl Asker {
         let own = part(grant);
         // Many small modules can have all of the node too.
         let large = if urgent { own.clamp(1, LARGE_PART) } else { LARGE_PART };
-        let part = |state: &State| state.grant().as_deref().map_or(0, &part);
-        let slack = |state: &State| state.grant().as_deref().map_or(0, burst);
+        let part = |state: &State| state.module(&part).unwrap_or(0);
+        let slack = |state: &State| state.module(burst).unwrap_or(0);
         let may = |state: &State| {
             holds(state) && !self.client.crowds(&state.client, slack(state)) && part(state) >= own.max(large)
         };
         let (now, mut parts) = (self.all.now(), BTreeMap::new());
         for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
-            let module = state.grant().as_deref().map(ModuleGrant::identity);
-            parts.insert(module, part(state));
+            parts.insert(state.module(ModuleGrant::identity), part(state));
         }
         // Parts are small, and times far from 2⁴⁸ ms.
         let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
@@ -287,12 +287,13 @@ impl Asker {
     /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
     /// answer does: else clients that are long gone could hold all of the module's instances.
     pub(in crate::http) async fn displaced(&self, grant: &Arc<ModuleGrant>) {
-        let entry = self.all.enter(self.client.clone(), None, None);
-        entry.state.idle.store(BUSY, Ordering::Relaxed);
-        entry.state.endless.store(self.all.now(), Ordering::Relaxed);
+        let (entry, now) = (self.all.enter(Kind::Guest, self.client.clone(), None), self.all.now());
+        // It weighs nothing, so there always is one.
+        if let Some(place) = Place::take(&self.all.quiet, grant, &entry.state) {
+            entry.state.hold(place, now);
+        }
+        entry.state.endless.store(now, Ordering::Relaxed);
         entry.state.guests.store(1, Ordering::Relaxed);
-        *entry.state.grant() = Some(grant.clone());
-        self.client.requests.fetch_add(1, Ordering::Relaxed);
         entry.closed().await;
     }
 }
@@ -301,7 +302,7 @@ impl Requests for Connections {
     /// It asks as a client that has nothing.
     fn displace(self: Arc<Self>, grant: &Arc<ModuleGrant>, wants: u64) -> bool {
         let nobody = self.clients.at(Ipv4Addr::UNSPECIFIED.into());
-        Asker::of(&self.enter(nobody, None, None)).displace_guest(grant, wants, true)
+        Asker::of(&self.enter(Kind::Guest, nobody, None)).displace_guest(grant, wants, true)
     }
 }
 

@@ -4,6 +4,7 @@
 mod asker;
 mod client;
 mod lobby;
+mod place;
 mod request;
 mod searches;
 mod silence;
@@ -17,14 +18,14 @@ pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};
 pub(super) use silence::{Side, Silence};
-use state::{BUSY, SILENCE, State};
+use state::{BUSY, Kind, SILENCE, State};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// How often a connection that waits to be let in looks for one that has become idle.
 pub(super) const RETRY: Duration = Duration::from_millis(20);
@@ -51,7 +52,7 @@ pub(super) struct Connections {
     spare: Arc<Semaphore>,
     clients: Clients,
     /// Those that are not busy, for modules to share.
-    quiet: Supply,
+    quiet: Arc<Supply>,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
     next: AtomicU64,
@@ -68,7 +69,7 @@ impl Connections {
             ahead: limit.div_ceil(128),
             spare: Arc::new(Semaphore::new(limit / 4)),
             clients: Clients::new(limit.div_ceil(32)),
-            quiet: Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX)),
+            quiet: Arc::new(Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX))),
             open: Mutex::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),
@@ -101,10 +102,8 @@ impl Connections {
     /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
     pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
         let client = self.clients.at(from);
-        // A guest that goes on after its answer would free neither of the two, nor a stream in its connection's own room.
-        let socket =
-            self.take(&self.sockets, &client, |state| state.has_room && state.carrier.is_none()).await;
-        let room = self.take(&self.room, &client, |state| state.has_room).await;
+        let socket = self.take(&self.sockets, &client, Kind::is_socket).await;
+        let room = self.take(&self.room, &client, Kind::has_room).await;
         self.enter_socket(client, socket, room)
     }
 
@@ -115,23 +114,23 @@ impl Connections {
         room: OwnedSemaphorePermit,
     ) -> Connection {
         client.sockets.fetch_add(1, Ordering::Relaxed);
-        let mut connection = self.enter(client, Some(room), None);
+        let mut connection = self.enter(Kind::Socket, client, Some(room));
         connection.socket = Some(socket);
         connection
     }
 
-    /// Takes a permit for a client. While there is none, others are closed of those that may have one.
+    /// Takes a permit for a client. While there is none, others are closed of a kind that `has` one.
     async fn take(
         &self,
         of: &Arc<Semaphore>,
         client: &Client,
-        has: impl Fn(&State) -> bool,
+        has: fn(&Kind) -> bool,
     ) -> OwnedSemaphorePermit {
         loop {
             if let Ok(permit) = of.clone().try_acquire_owned() {
                 return permit;
             }
-            self.search(Search::new(Need::Admission, None, client.size()), || self.close_ahead(client, &has));
+            self.search(Search::new(Need::Admission, None, client.size()), || self.close_ahead(client, has));
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
                 return permit;
             }
@@ -139,9 +138,9 @@ impl Connections {
     }
 
     /// Closes some of those that `has` names, for a client's new connections. False if none is closing.
-    fn close_ahead(&self, client: &Client, has: impl Fn(&State) -> bool) -> bool {
-        let now = self.now();
-        let may = |state: &State| has(state) && (state.carrier.is_some() || state.opened + NEW <= now);
+    fn close_ahead(&self, client: &Client, has: fn(&Kind) -> bool) -> bool {
+        let (now, has) = (self.now(), |state: &State| has(&state.kind));
+        let may = |state: &State| has(state) && (!state.kind.is_socket() || state.opened + NEW <= now);
         let peer = |state: &State| may(state) && !client.outweighs(&state.client);
         // These give way in a moment.
         let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
@@ -149,7 +148,7 @@ impl Connections {
             self.open().values().filter(|state| has(state) && state.closing.load(Ordering::Relaxed)).count();
         while closing < self.ahead
             && (self.close_slow(client, Client::open, may, State::stale_since)
-                || self.evict_for(client, &has)
+                || self.evict_for(client, has)
                 || self.close_stream(peer)
                 || self.close(peer, State::idle_since)
                 || !self.open().values().any(is_new)
@@ -162,36 +161,12 @@ impl Connections {
 
     fn enter(
         self: &Arc<Self>,
+        kind: Kind,
         client: Arc<Client>,
         room: Option<OwnedSemaphorePermit>,
-        carrier: Option<Arc<State>>,
     ) -> Connection {
         client.open.fetch_add(1, Ordering::Relaxed);
-        let state = Arc::new(State {
-            client,
-            opened: self.now(),
-            idle: AtomicU64::new(self.now()),
-            waits: [AtomicU64::new(BUSY), AtomicU64::new(BUSY)],
-            endless: AtomicU64::new(BUSY),
-            claimed: AtomicU64::new(BUSY),
-            asked: AtomicBool::new(false),
-            over: AtomicBool::new(false),
-            last: Mutex::default(),
-            answered: AtomicBool::new(false),
-            grant: Mutex::default(),
-            guests: AtomicUsize::new(0),
-            memory: 0.into(),
-            guest_began: AtomicU64::new(self.now()),
-            had_guest: AtomicBool::new(false),
-            has_room: room.as_ref().is_some_and(|room| Arc::ptr_eq(room.semaphore(), &self.room)),
-            carrier,
-            own: Arc::new(Semaphore::new(1)),
-            carried: AtomicU64::new(0),
-            sent: AtomicUsize::new(0),
-            closing: AtomicBool::new(false),
-            evicted: AtomicBool::new(false),
-            close: Notify::new(),
-        });
+        let state = Arc::new(State::new(kind, client, self.now()));
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.open().insert(id, state.clone());
         Connection { all: self.clone(), id, state, _room: room, socket: None }
@@ -227,7 +202,7 @@ impl Connections {
 
     /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
     fn close_stream(&self, may: impl Fn(&State) -> bool) -> bool {
-        self.close(|state| may(state) && state.carrier.is_some(), State::idle_since)
+        self.close(|state| may(state) && state.kind.carrier().is_some(), State::idle_since)
     }
 
     /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
@@ -322,7 +297,7 @@ impl Connection {
     /// Takes a place again in the share of the module that has answered last, for a connection that has ended while the system still
     /// delivers that answer. None if it has no room; then nothing keeps the connection from being closed.
     pub(super) async fn claim_again(self: &Arc<Self>, time: Duration) -> Option<Request> {
-        self.all.release(&self.state);
+        self.state.release(self.all.now());
         let grant = self.state.last().take()?;
         let request = Request { connection: self.clone() };
         request.claim(&grant, time).await.then_some(request)
@@ -342,9 +317,9 @@ impl Connection {
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
         self.all.search(Search::new(Need::Stream, None, client.size()), || {
-            self.all.close_slow(client, Client::open, |state| state.has_room, State::stale_since)
-                || self.all.evict_for(client, |state| state.has_room)
-                || self.all.close_stream(|state| state.has_room && !client.outweighs(&state.client))
+            self.all.close_slow(client, Client::open, |state| state.kind.has_room(), State::stale_since)
+                || self.all.evict_for(client, |state| state.kind.has_room())
+                || self.all.close_stream(|state| state.kind.has_room() && !client.outweighs(&state.client))
         })
     }
 
@@ -357,7 +332,12 @@ impl Connection {
     }
 
     fn carry(&self, room: OwnedSemaphorePermit) -> Connection {
-        self.all.enter(self.state.client.clone(), Some(room), Some(self.state.clone()))
+        let has_room = Arc::ptr_eq(room.semaphore(), &self.all.room);
+        self.all.enter(
+            Kind::Stream { socket: self.state.clone(), has_room },
+            self.state.client.clone(),
+            Some(room),
+        )
     }
 
     /// The same for a stream for which something [was closed](Self::close_for_stream). Only these queue for room: thousands would stand
@@ -381,7 +361,7 @@ impl Connection {
     pub(super) fn carried_bytes(&self, more: usize) -> usize {
         let add = |state: &State| state.sent.fetch_add(more, Ordering::Relaxed).wrapping_add(more);
         let own = add(&self.state);
-        self.state.carrier.as_deref().map_or(own, add)
+        self.state.kind.carrier().map_or(own, add)
     }
 
     /// Whether its client is owed an answer, or the rest of one.
@@ -415,11 +395,8 @@ impl Drop for Connection {
         self.all.open().remove(&self.id);
         self.state.client.open.fetch_sub(1, Ordering::Relaxed);
         self.state.client.sockets.fetch_sub(self.socket.is_some().into(), Ordering::Relaxed);
-        self.all.release(&self.state);
-        // Only a guest that goes on after its answer still has one, without a place.
-        if self.state.grant().is_some() {
-            self.state.client.requests.fetch_sub(1, Ordering::Relaxed);
-        }
+        // Its state may live on with a guest.
+        self.state.release(self.all.now());
     }
 }
 

@@ -1,7 +1,8 @@
-//! A request's place in its module's share of the connections.
+//! A request, from when it comes until its answer is over.
 
-use super::state::{BUSY, SILENCE, State};
-use super::{Connection, Connections, RETRY};
+use super::place::Place;
+use super::state::{BUSY, SILENCE};
+use super::{Connection, RETRY};
 use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
@@ -18,55 +19,38 @@ pub(in crate::http) struct Request {
     pub(super) connection: Arc<Connection>,
 }
 
-impl Connections {
-    /// Gives back the place that a connection has in a module's share; it is idle then. False if it has none.
-    pub(super) fn release(&self, state: &State) -> bool {
-        let Some(grant) = state.grant().take_if(|_| state.is_claimed()) else { return false };
-        state.claimed.store(BUSY, Ordering::Relaxed);
-        state.idle.store(self.now(), Ordering::Relaxed);
-        state.client.requests.fetch_sub(1, Ordering::Relaxed);
-        self.quiet.give_back(&grant.held().connections, state.weight());
-        *state.last() = Some(grant);
-        true
-    }
-}
-
 impl Request {
     /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, a request
     /// of a far larger module makes room, or one of its own. False if none can.
     pub(in crate::http) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
-        all.release(state);
+        state.release(all.now());
         if state.client.is_held_back(grant) {
             return false;
         }
         // Room that other requests have made is theirs, at a stream's weight each.
         let held = grant.held();
         let mut kept = 2 * held.connection_heirs.count();
-        loop {
+        let place = loop {
             let kept = std::mem::take(&mut kept);
             let has_room =
-                || all.quiet.has_room(held.connections.load(Ordering::Relaxed), kept + state.weight());
-            if (kept == 0 || has_room()) && all.quiet.take(&held.connections, state.weight()) {
-                break;
+                || all.quiet.has_room(held.connections.load(Ordering::Relaxed), kept + state.kind.weight());
+            if (kept == 0 || has_room())
+                && let Some(place) = Place::take(&all.quiet, grant, state)
+            {
+                break place;
             }
             if !self.connection.asker().close_connection(grant) {
                 return false;
             }
             held.connection_heirs.wait(RETRY).await;
-        }
-        // One of its streams may have left it a place meanwhile.
-        all.release(state);
-        let time = u64::try_from(time.as_millis()).unwrap_or(BUSY);
-        let now = all.now();
-        state.claimed.store(now, Ordering::Relaxed);
+        };
+        let (now, time) = (all.now(), u64::try_from(time.as_millis()).unwrap_or(BUSY));
+        state.hold(place, now);
         state.endless.store(now.saturating_add(time), Ordering::Relaxed);
-        state.idle.store(BUSY, Ordering::Relaxed);
-        *state.grant() = Some(grant.clone());
-        state.client.requests.fetch_add(1, Ordering::Relaxed);
-        if let Some(carrier) = &state.carrier {
+        if let Some(carrier) = state.kind.carrier() {
             carrier.carried.fetch_add(1, Ordering::Relaxed);
-            all.release(carrier);
+            carrier.release(now);
         }
         true
     }
@@ -101,17 +85,11 @@ impl Drop for Request {
         // The answer's end may still wait in hyper or TLS, so the socket keeps its place until it is flushed: a crowd that asks in advance
         // would keep all connections busy outside of any share. Not while other streams stand for it, or a module that needs the
         // place would end those of other modules with the socket.
-        let Some(carrier) = &state.carrier else { return };
-        let Some(grant) = state.grant().take() else { return };
-        state.claimed.store(BUSY, Ordering::Relaxed);
-        let mut kept = carrier.grant();
-        if kept.is_some() || carrier.carried.load(Ordering::Relaxed) > 1 {
-            state.client.requests.fetch_sub(1, Ordering::Relaxed);
-            all.quiet.give_back(&grant.held().connections, state.weight());
-        } else {
-            all.quiet.give_back(&grant.held().connections, state.weight() - carrier.weight());
-            carrier.claimed.store(all.now(), Ordering::Relaxed);
-            *kept = Some(grant);
+        let Some(carrier) = state.kind.carrier() else { return };
+        let now = all.now();
+        let Some(place) = state.release(now) else { return };
+        if carrier.carried.load(Ordering::Relaxed) == 1 {
+            carrier.hold(place.left_to(carrier), now);
         }
         carrier.idle.store(BUSY, Ordering::Relaxed);
         carrier.asked.store(true, Ordering::Relaxed);

@@ -35,7 +35,7 @@ impl Silence {
     pub(in crate::http) fn moved(&self) {
         self.ends();
         let now = self.all.now();
-        for state in std::iter::once(&self.state).chain(&self.state.carrier) {
+        for state in std::iter::once(&*self.state).chain(self.state.kind.carrier()) {
             // It stays busy if it is.
             state.idle.fetch_max(now, Ordering::Relaxed);
         }
@@ -45,9 +45,9 @@ impl Silence {
     pub(in crate::http) fn sent(&self) {
         if self.state.over.swap(false, Ordering::Relaxed) {
             self.state.asked.store(false, Ordering::Relaxed);
-            if !self.all.release(&self.state) {
-                self.state.idle.store(self.all.now(), Ordering::Relaxed);
-            }
+            let now = self.all.now();
+            self.state.release(now);
+            self.state.idle.store(now, Ordering::Relaxed);
         }
     }
 

@@ -1,6 +1,7 @@
 //! What is known of an open connection or stream: enough to judge whether it gives way.
 
 use super::client::Client;
+use super::place::Place;
 use crate::grant::ModuleGrant;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +17,48 @@ pub(super) const SILENCE: u64 = 2000;
 /// The same for a stream that takes nothing of its answer while its module has no room: it costs its client a dozen bytes.
 pub(super) const STALL: u64 = 200;
 
+/// What an entry among the connections is, and so what its end would free.
+pub(super) enum Kind {
+    Socket,
+    /// A stream of HTTP/2. It has some of the room that all compete for, or else its socket's [own](State::own).
+    Stream {
+        socket: Arc<State>,
+        has_room: bool,
+    },
+    /// A guest that goes on after its answer: it has an instance and nothing else.
+    Guest,
+}
+
+impl Kind {
+    pub(super) fn is_socket(&self) -> bool {
+        matches!(self, Kind::Socket)
+    }
+
+    /// Of a stream, its socket.
+    pub(super) fn carrier(&self) -> Option<&State> {
+        match self {
+            Kind::Stream { socket, .. } => Some(socket),
+            Kind::Socket | Kind::Guest => None,
+        }
+    }
+
+    /// Whether it has some of the room that all compete for.
+    pub(super) fn has_room(&self) -> bool {
+        matches!(self, Kind::Socket | Kind::Stream { has_room: true, .. })
+    }
+
+    /// Connections that its request keeps busy.
+    pub(super) fn weight(&self) -> u64 {
+        match self {
+            Kind::Guest => 0,
+            Kind::Socket => 1,
+            Kind::Stream { .. } => 2,
+        }
+    }
+}
+
 pub(super) struct State {
+    pub(super) kind: Kind,
     pub(super) client: Arc<Client>,
     /// Milliseconds from the server's start to its own.
     pub(super) opened: u64,
@@ -34,10 +76,10 @@ pub(super) struct State {
     pub(super) over: AtomicBool,
     /// It has been given an answer in this poll of its task.
     pub(super) answered: AtomicBool,
-    /// Whose request it has, or whose answer it has yet to flush.
-    pub(super) grant: Mutex<Option<Arc<ModuleGrant>>>,
+    /// With the module whose request it has, or whose answer it has yet to flush.
+    place: Mutex<Option<Place>>,
     /// Whose request it, or one of its streams, has had last.
-    pub(super) last: Mutex<Option<Arc<ModuleGrant>>>,
+    last: Mutex<Option<Arc<ModuleGrant>>>,
     /// Guests that run for it.
     pub(super) guests: AtomicUsize,
     /// Bytes of memory that they have.
@@ -46,10 +88,6 @@ pub(super) struct State {
     pub(super) guest_began: AtomicU64,
     /// A guest has had its request, so what waits of the answer counts as the module's memory.
     pub(super) had_guest: AtomicBool,
-    /// Of a stream, its connection.
-    pub(super) carrier: Option<Arc<State>>,
-    /// It has some of the room that all compete for.
-    pub(super) has_room: bool,
     /// Its own room, which one of its streams may have when there is no other.
     pub(super) own: Arc<Semaphore>,
     /// Its streams that count in a module's share. Only those keep it from being idle.
@@ -64,6 +102,49 @@ pub(super) struct State {
 }
 
 impl State {
+    pub(super) fn new(kind: Kind, client: Arc<Client>, now: u64) -> State {
+        State {
+            kind,
+            client,
+            opened: now,
+            idle: now.into(),
+            waits: [BUSY.into(), BUSY.into()],
+            endless: BUSY.into(),
+            claimed: BUSY.into(),
+            asked: false.into(),
+            over: false.into(),
+            answered: false.into(),
+            place: Mutex::default(),
+            last: Mutex::default(),
+            guests: 0.into(),
+            memory: 0.into(),
+            guest_began: now.into(),
+            had_guest: false.into(),
+            own: Arc::new(Semaphore::new(1)),
+            carried: 0.into(),
+            sent: 0.into(),
+            closing: false.into(),
+            evicted: false.into(),
+            close: Notify::new(),
+        }
+    }
+
+    /// It has a place from `now` on, instead of any other, and is busy.
+    pub(super) fn hold(&self, place: Place, now: u64) {
+        self.claimed.store(if matches!(self.kind, Kind::Guest) { BUSY } else { now }, Ordering::Relaxed);
+        self.idle.store(BUSY, Ordering::Relaxed);
+        *self.kind.carrier().unwrap_or(self).last() = Some(place.grant().clone());
+        *self.place() = Some(place);
+    }
+
+    /// Gives up its place, if it has one; it is idle then.
+    pub(super) fn release(&self, now: u64) -> Option<Place> {
+        let place = self.place().take()?;
+        self.claimed.store(BUSY, Ordering::Relaxed);
+        self.idle.store(now, Ordering::Relaxed);
+        Some(place)
+    }
+
     /// Since when nothing has happened that would keep it open; [`BUSY`] if something does.
     pub(super) fn idle_since(&self, now: u64) -> u64 {
         let silent = self.waits.iter().map(|since| long(since, SILENCE, now)).min().unwrap_or(BUSY);
@@ -71,11 +152,6 @@ impl State {
             0 => self.idle.load(Ordering::Relaxed).min(silent),
             _ => silent,
         }
-    }
-
-    /// Connections that its request keeps busy.
-    pub(super) fn weight(&self) -> u64 {
-        1 + u64::from(self.carrier.is_some())
     }
 
     /// Since when its answer has been endless.
@@ -86,7 +162,7 @@ impl State {
     /// Since when it is a stream that has taken nothing at all of its answer.
     pub(super) fn stalled_since(&self, now: u64) -> u64 {
         let [_, answer] = &self.waits;
-        let is_stalled = self.carrier.is_some() && self.sent.load(Ordering::Relaxed) == 0;
+        let is_stalled = self.kind.carrier().is_some() && self.sent.load(Ordering::Relaxed) == 0;
         if is_stalled { long(answer, STALL, now) } else { BUSY }
     }
 
@@ -146,11 +222,16 @@ impl State {
     }
 
     pub(super) fn is_of(&self, grant: &Arc<ModuleGrant>) -> bool {
-        self.grant().as_ref().is_some_and(|of| of.is_of(grant))
+        self.module(|of| of.is_of(grant)).unwrap_or(false)
     }
 
-    pub(super) fn grant(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {
-        self.grant.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Something about the module with which it has a place.
+    pub(super) fn module<T>(&self, about: impl FnOnce(&ModuleGrant) -> T) -> Option<T> {
+        self.place().as_ref().map(|place| about(place.grant()))
+    }
+
+    fn place(&self) -> MutexGuard<'_, Option<Place>> {
+        self.place.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn last(&self) -> MutexGuard<'_, Option<Arc<ModuleGrant>>> {

@@ -285,7 +285,7 @@ async fn one_client_that_fills_many_modules_leaves_connections_for_another() {
     let first = grant();
     for grant in [first.clone(), grant(), grant(), grant(), grant(), grant()] {
         // Not through `admit`, which would wait for the last socket.
-        let ask = || Arc::new(all.enter(all.clients.at(HERE), None, None)).begin();
+        let ask = || Arc::new(all.enter(Kind::Socket, all.clients.at(HERE), None)).begin();
         while let request = ask()
             && request.claim(&grant, Duration::MAX).await
         {
@@ -335,7 +335,7 @@ async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
     let large = flood[0].connection();
     assert!(!large.close_for_stream() && !large.asker().close_guest(&grant, true));
     assert!(tokio::time::timeout(RETRY, all.admit(HERE)).await.is_err());
-    let third = all.enter(all.clients.at([127, 0, 0, 3].into()), None, None);
+    let third = all.enter(Kind::Socket, all.clients.at([127, 0, 0, 3].into()), None);
     assert!(third.close_for_stream() && third.asker().close_request(&grant, |_| true, |_| false));
     assert!(!download.connection.state.closing.load(Ordering::Relaxed));
     drop(flood);
@@ -569,4 +569,47 @@ async fn no_guest_ends_for_a_connection_to_which_it_leaves_no_room() {
     assert!(std::pin::pin!(all.admit([127, 0, 0, 2].into())).poll(&mut cx).is_pending());
     assert!(busy.state.evicted.load(Ordering::Relaxed));
     assert!(guests.iter_mut().all(|guest| guest.as_mut().poll(&mut cx).is_pending()));
+}
+
+#[tokio::test]
+async fn no_stream_ends_for_a_connection_to_which_it_leaves_no_room() {
+    let all = Connections::new(64);
+    let sockets = Vec::from_iter((0..40).filter_map(|_| all.try_admit(HERE)));
+    let streams = Vec::from_iter((0..24).filter_map(|_| sockets[0].room_for_stream()));
+    sockets.iter().chain(&streams).for_each(|busy| busy.state.idle.store(BUSY, Ordering::Relaxed));
+    // The youngest, and the only one that is idle.
+    let decoy = sockets[1].room_for_stream().unwrap();
+    assert!(!decoy.state.kind.has_room());
+    let mut cx = Context::from_waker(std::task::Waker::noop());
+    assert!(std::pin::pin!(all.admit([127, 0, 0, 2].into())).poll(&mut cx).is_pending());
+    assert!(!decoy.state.closing.load(Ordering::Relaxed));
+    assert!(sockets.iter().chain(&streams).any(|it| it.state.evicted.load(Ordering::Relaxed)));
+}
+
+#[tokio::test]
+async fn a_socket_takes_a_seat_at_once_if_streams_have_the_room() {
+    let all = Connections::new(64);
+    let (lobby, socket) = (Lobby::new(all.clone(), 3), all.admit(HERE).await);
+    let _streams = Vec::from_iter(std::iter::from_fn(|| socket.room_for_stream()));
+    let mut cx = Context::from_waker(std::task::Waker::noop());
+    assert!(matches!(std::pin::pin!(lobby.enter(1, HERE)).poll(&mut cx), Poll::Ready(None)));
+    assert_eq!(all.sockets.available_permits(), 62 - 1);
+}
+
+#[tokio::test]
+async fn a_place_that_a_stream_leaves_to_a_connection_that_has_ended_is_given_back() {
+    let (all, grant) = (Connections::new(20), grant());
+    let carrier = all.admit(HERE).await;
+    let stream = Arc::new(carrier.room_for_stream().unwrap()).begin();
+    assert!(stream.claim(&grant, Duration::MAX).await);
+    drop((carrier, stream));
+    assert_eq!(grant.held().connections.load(Ordering::Relaxed), 0);
+}
+
+#[tokio::test]
+async fn a_connection_that_ends_before_its_first_stream_delivers_for_that_streams_module() {
+    let carrier = Arc::new(Connections::new(20).admit(HERE).await);
+    let stream = Arc::new(carrier.room_for_stream().unwrap()).begin();
+    assert!(stream.claim(&grant(), Duration::MAX).await);
+    assert!(carrier.claim_again(Duration::MAX).await.is_some());
 }
