@@ -4,6 +4,7 @@ use crate::shell;
 use anyhow::{Context, Result};
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 /// Names a copy of the advisory database: an archive (.tar.gz) of github.com/rustsec/advisory-db.
 const ADVISORIES: &str = "NUMAX_ADVISORIES";
@@ -13,22 +14,27 @@ const DATABASE: &str = "target/advisories/advisory-db-3157b0e258782691";
 
 /// Checks all of it; advisories only with a copy of their database, so that a test never depends on what was published today.
 pub fn check() -> Result<()> {
+    if let Some(gap) = check_with(std::env::var_os(ADVISORIES).map(PathBuf::from), shell::run)? {
+        eprintln!("   {gap}");
+    }
+    Ok(())
+}
+
+/// Says what it has left out, if anything.
+fn check_with(archive: Option<PathBuf>, run: fn(&mut Command) -> Result<()>) -> Result<Option<String>> {
     if !shell::exists("python3", "--version") {
-        eprintln!("   not checked: cargo-deny comes from PyPI, and there is no python3");
-        return Ok(());
+        return Ok(Some("not checked: cargo-deny comes from PyPI, and there is no python3".to_owned()));
     }
     let checkers = checkers()?;
     let deny = checkers.join("cargo-deny");
     let about = ["check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
-    shell::run(shell::program(&deny).args(about))?;
-    let Some(archive) = std::env::var_os(ADVISORIES) else {
-        eprintln!(
-            "   advisories not checked: {ADVISORIES} names no archive of github.com/rustsec/advisory-db"
-        );
-        return Ok(());
+    run(shell::program(&deny).args(about))?;
+    let Some(archive) = archive else {
+        let why = "names no archive of github.com/rustsec/advisory-db";
+        return Ok(Some(format!("advisories not checked: {ADVISORIES} {why}")));
     };
     unpack(std::path::absolute(archive)?)?;
-    shell::run(shell::program(&deny).args(["--offline", "check", "--hide-inclusion-graph", "advisories"]))?;
+    run(shell::program(&deny).args(["--offline", "check", "--hide-inclusion-graph", "advisories"]))?;
     // cargo-audit goes by the lock file, and so sees crates too that no feature of today builds.
     let mut audit = shell::program(checkers.join("cargo-audit"));
     audit.args(["audit", "--db", DATABASE, "--no-fetch", "--no-yanked", "--stale", "--deny", "warnings"]);
@@ -36,7 +42,7 @@ pub fn check() -> Result<()> {
     for advisory in allowed.split('"').filter(|quoted| quoted.starts_with("RUSTSEC-")) {
         audit.args(["--ignore", advisory]);
     }
-    shell::run(&mut audit)
+    run(&mut audit).map(|()| None)
 }
 
 /// Installs cargo-deny and cargo-audit the first time, and gives their folder.
@@ -71,4 +77,38 @@ fn unpack(archive: PathBuf) -> Result<()> {
         shell::run(shell::program("git").current_dir(&folder).args(command))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::process::Stdio;
+
+    /// Or a hole that is made up would stand in the output like a real one.
+    fn quietly(checker: &mut Command) -> Result<()> {
+        shell::run(checker.stdout(Stdio::null()).stderr(Stdio::null()))
+    }
+
+    /// Checks with a database that knows one hole, in all versions of a crate.
+    fn with_a_hole_in(name: &str) -> Result<Option<String>> {
+        let folder = tempfile::tempdir()?;
+        let about = folder.path().join("db/crates").join(name);
+        fs::create_dir_all(&about)?;
+        let head = format!("id = \"RUSTSEC-2020-9999\"\npackage = \"{name}\"\ndate = \"2020-01-01\"");
+        let advisory =
+            format!("```toml\n[advisory]\n{head}\n[versions]\npatched = []\n```\n\n# A hole\n\nMade up.\n");
+        fs::write(about.join("RUSTSEC-2020-9999.md"), advisory)?;
+        fs::write(folder.path().join("db/support.toml"), "")?;
+        shell::run(shell::program("tar").current_dir(&folder).args(["-czf", "db.tar.gz", "db"]))?;
+        check_with(Some(folder.path().join("db.tar.gz")), quietly)
+    }
+
+    #[test]
+    fn a_known_hole_fails_and_a_missing_database_does_not_pass_for_a_check() {
+        assert!(check_with(None, quietly).unwrap().unwrap().contains("not checked"));
+        if shell::exists("python3", "--version") {
+            assert_eq!(with_a_hole_in("no-crate-of-ours").unwrap(), None);
+            assert!(with_a_hole_in("wasmtime").unwrap_err().to_string().contains("advisories"));
+        }
+    }
 }
