@@ -129,9 +129,11 @@ impl Asker {
                 && state.client.has_far_more_than(&self.client, wants, all)
                 && state.is_of(grant)
         };
-        let memory = self.client.memory().saturating_add(wants).checked_ilog2();
-        let need = Need::Displacement { memory, starving: self.is_starving(), last_resort };
-        self.all.search(Search::new(need, Some(grant), (self.client.guests() + 1).ilog2()), || {
+        let memory = self.client.memory().saturating_add(wants);
+        let need =
+            Need::Displacement { memory: memory.checked_ilog2(), starving: self.is_starving(), last_resort };
+        let search = Search::new(need, Some(grant), (self.client.guests() + 1).ilog2());
+        self.all.search(search, usize::try_from(memory).unwrap_or(usize::MAX), || {
             let open = self.all.open();
             let clients = open.values().filter(|state| may(state)).map(|state| &state.client);
             let Some(largest) = clients.max_by_key(|client| client.memory()).cloned() else { return false };
@@ -151,8 +153,9 @@ impl Asker {
     /// none.
     pub(in crate::http) async fn free_files(&self, grant: &Arc<ModuleGrant>) -> bool {
         let has = |client: &Client| grant.held().open_of.holders(&client.id);
-        let closes = self.search(Need::Files, grant, || {
-            let own = has(&self.client);
+        let (search, own) =
+            (Search::new(Need::Files, Some(grant), self.client.size_by_requests()), has(&self.client));
+        let closes = self.all.search(search, own, || {
             let may = |state: &State| {
                 state.has_guest() && state.is_of(grant) && is_far_more(has(&state.client), own)
             };
@@ -172,7 +175,11 @@ impl Asker {
     }
 
     fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
-        self.all.search(Search::new(need, Some(grant), self.client.size_by_requests()), find)
+        self.all.search(
+            Search::new(need, Some(grant), self.client.size_by_requests()),
+            self.client.requests(),
+            find,
+        )
     }
 
     /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger

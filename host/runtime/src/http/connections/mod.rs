@@ -10,7 +10,7 @@ mod searches;
 mod silence;
 mod state;
 
-use super::pinned::Spare;
+use super::spare::Spare;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 use client::{Client, Clients, is_far_more};
@@ -86,10 +86,10 @@ impl Connections {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(BUSY - 1)
     }
 
-    /// Whether `find` finds somebody who gives way; see [`searches`].
-    fn search(&self, search: Search, find: impl FnOnce() -> bool) -> bool {
+    /// Whether `find` finds somebody who gives way to a client that `has` so much of what lacks; see [`searches`].
+    fn search(&self, search: Search, has: usize, find: impl FnOnce() -> bool) -> bool {
         let are_few = self.open().len() <= FEW_OPEN;
-        if are_few { find() } else { self.searches.run(search, Instant::now, find) }
+        if are_few { find() } else { self.searches.run(search, has, Instant::now, find) }
     }
 
     /// Lets a connection in if there is room now. To look first and take it then would not do: a stream can have it in between.
@@ -130,7 +130,9 @@ impl Connections {
             if let Ok(permit) = of.clone().try_acquire_owned() {
                 return permit;
             }
-            self.search(Search::new(Need::Admission, None, client.size()), || self.close_ahead(client, has));
+            self.search(Search::new(Need::Admission, None, client.size()), client.open(), || {
+                self.close_ahead(client, has)
+            });
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
                 return permit;
             }
@@ -147,7 +149,7 @@ impl Connections {
         let mut closing =
             self.open().values().filter(|state| has(state) && state.closing.load(Ordering::Relaxed)).count();
         while closing < self.ahead
-            && (self.close_slow(client, Client::open, may, State::stale_since)
+            && (self.close_slow(client, Client::open, has, State::stale_since)
                 || self.evict_for(client, has)
                 || self.close_stream(peer)
                 || self.close(peer, State::idle_since)
@@ -179,25 +181,27 @@ impl Connections {
         }
     }
 
-    /// Closes what has been slow longest. But no request while the asker, or another client that is there, `has` far more than its own:
-    /// on a mobile link a download is silent for seconds, behind its siblings or in the system's buffer. Unless slow ones have a
-    /// quarter of the room, as only a crowd does.
+    /// Closes what has been slow longest `among` all that hold what lacks. But no request while the asker, or another client that is there,
+    /// `has` far more than its own: on a mobile link a download is silent for seconds, behind its siblings or in the system's buffer.
+    /// Unless such requests have a quarter of the room, as only a crowd does.
     fn close_slow(
         &self,
         asker: &Client,
         has: fn(&Client) -> usize,
-        may: impl Fn(&State) -> bool,
+        among: impl Fn(&State) -> bool,
         since: impl Fn(&State, u64) -> u64,
     ) -> bool {
-        let (now, mut most, mut all, mut slow) = (self.now(), has(asker), 0, 0);
-        for state in self.open().values().filter(|state| may(state)) {
+        let (now, mut most, mut all, mut slow) = (self.now(), has(asker), 0, Vec::new());
+        for state in self.open().values().filter(|state| among(state)) {
             most = most.max(has(&state.client));
             all += 1;
-            slow += usize::from(since(state, now) != BUSY);
+            if since(state, now) != BUSY && !state.closing.load(Ordering::Relaxed) {
+                slow.push(state.clone());
+            }
         }
-        let is_spared =
-            |state: &State| 4 * slow <= all && state.has_request() && is_far_more(most, has(&state.client));
-        slow > 0 && self.close(|state| may(state) && !is_spared(state), &since)
+        let is_small = |state: &State| state.has_request() && is_far_more(most, has(&state.client));
+        let is_crowd = 4 * slow.iter().filter(|state| is_small(state)).count() > all;
+        !slow.is_empty() && self.close(|state| among(state) && (is_crowd || !is_small(state)), &since)
     }
 
     /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
@@ -316,7 +320,7 @@ impl Connection {
     /// Closes something for one of its streams. False if nothing gives way.
     pub(super) fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
-        self.all.search(Search::new(Need::Stream, None, client.size()), || {
+        self.all.search(Search::new(Need::Stream, None, client.size()), client.open(), || {
             self.all.close_slow(client, Client::open, |state| state.kind.has_room(), State::stale_since)
                 || self.all.evict_for(client, |state| state.kind.has_room())
                 || self.all.close_stream(|state| state.kind.has_room() && !client.outweighs(&state.client))

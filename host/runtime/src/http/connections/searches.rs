@@ -1,5 +1,6 @@
 //! Searches for somebody who gives way. Each walks all connections several times under their lock, and clients choose how often.
-//! So one that has found nobody answers for those like it for a moment, and those of large clients have a ration of time.
+//! So one that has found nobody answers for a moment for those like it whose clients have no less,
+//! and those of large clients have a ration of time.
 
 use crate::grant::ModuleGrant;
 use std::collections::HashMap;
@@ -58,24 +59,32 @@ impl Search {
 pub(super) struct Searches(Mutex<HashMap<Search, Last>>);
 
 struct Last {
-    /// Until when nobody is found.
+    /// Until when nobody is found, and for those who have how much at least.
     fruitless: Instant,
+    least: usize,
     /// Until when the ration is spent.
     spent: Instant,
 }
 
 impl Searches {
-    /// Whether `find` finds somebody; false without asking it if it has just not, or has taken too long.
-    pub(super) fn run(&self, search: Search, now: impl Fn() -> Instant, find: impl FnOnce() -> bool) -> bool {
+    /// Whether `find` finds somebody for a client who `has` so much; false without asking it if it has just not, or has taken too long.
+    pub(super) fn run(
+        &self,
+        search: Search,
+        has: usize,
+        now: impl Fn() -> Instant,
+        find: impl FnOnce() -> bool,
+    ) -> bool {
         let (all, began) = (|| self.0.lock().unwrap_or_else(PoisonError::into_inner), now());
-        if all().get(&search).is_some_and(|last| began < last.fruitless || began + ADVANCE < last.spent) {
+        let is_vain = |last: &Last| began < last.fruitless && has >= last.least;
+        if all().get(&search).is_some_and(|last| is_vain(last) || began + ADVANCE < last.spent) {
             return false;
         }
         let (found, mut all, now) = (find(), all(), now());
         all.retain(|_, last| now < last.fruitless.max(last.spent));
-        let last = all.entry(search).or_insert(Last { fruitless: now, spent: now });
+        let last = all.entry(search).or_insert(Last { fruitless: now, least: 0, spent: now });
         if !found {
-            last.fruitless = now + REST;
+            (last.fruitless, last.least) = (now + REST, has);
         }
         if search.size >= LARGE {
             // No more than a rest: the system may have run something else meanwhile.
@@ -96,6 +105,7 @@ mod tests {
         let run = |size, found| {
             searches.run(
                 Search::new(Need::Stream, None, size),
+                0,
                 || now.get(),
                 || {
                     now.set(now.get() + Duration::from_millis(1));
@@ -108,5 +118,12 @@ mod tests {
         let found = [LARGE, 0].map(|size| (0..1000).filter(|_| run(size, true)).count());
         assert!(matches!(found, [50..60, 1000]), "{found:?}");
         assert!(run(LARGE, true));
+    }
+
+    #[test]
+    fn a_search_in_vain_does_not_answer_for_a_client_that_has_less() {
+        let (searches, now) = (Searches::default(), Instant::now());
+        let run = |has, found| searches.run(Search::new(Need::Connection, None, 0), has, || now, || found);
+        assert_eq!([run(6, false), run(7, true), run(0, true), run(6, true)], [false, false, true, false]);
     }
 }

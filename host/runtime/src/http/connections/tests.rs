@@ -613,3 +613,19 @@ async fn a_connection_that_ends_before_its_first_stream_delivers_for_that_stream
     assert!(stream.claim(&grant(), Duration::MAX).await);
     assert!(carrier.claim_again(Duration::MAX).await.is_some());
 }
+
+#[tokio::test]
+async fn a_flood_cannot_make_a_few_slow_downloads_look_like_a_crowd() {
+    let (all, mut flood) = (Connections::new(100), Vec::new());
+    let download = Arc::new(all.admit([127, 0, 0, 2].into()).await).begin();
+    assert!(download.claim(&grant(), Duration::MAX).await);
+    let slow = download.connection().silence(Side::Answer);
+    slow.begins(Duration::from_millis(SILENCE));
+    tokio::time::sleep(Duration::from_millis(NEW)).await;
+    flood.extend(std::iter::from_fn(|| all.try_admit(HERE)));
+    all.close_ahead(&flood[0].state.client, Kind::is_socket);
+    assert!(!download.connection.state.closing.load(Ordering::Relaxed), "by being too new to count");
+    flood.iter().take(40).for_each(|stale| stale.state.idle.store(0, Ordering::Relaxed));
+    while flood[0].close_for_stream() {}
+    assert!(!download.connection.state.closing.load(Ordering::Relaxed), "by being slow itself");
+}
