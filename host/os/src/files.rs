@@ -209,7 +209,7 @@ pub fn is_own_output(path: &Path) -> bool {
 }
 
 /// What differs when a file was written or replaced.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Stamp {
     /// Of its disk, and its own there; Windows has only the rest.
     numbers: (u64, u64),
@@ -230,6 +230,21 @@ impl Stamp {
         let numbers = (0, 0);
         Self { numbers, size: about.len(), written: about.modified().ok() }
     }
+}
+
+/// Names a file as it is now. It differs also where a build gives all files one time and the new file has the old one's length and
+/// number; but, unlike a [`Stamp`], when the file has only got another name, owner or mode too.
+#[must_use]
+pub fn version(about: &Metadata) -> u64 {
+    use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+    #[cfg(unix)]
+    let changed = {
+        use std::os::unix::fs::MetadataExt;
+        (about.ctime(), about.ctime_nsec())
+    };
+    #[cfg(not(unix))]
+    let changed = about.created().ok();
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((Stamp::of(about), changed))
 }
 
 /// What the system says of a disk, in bytes.

@@ -10,7 +10,7 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty};
-use numax_os::files::{Stamp, open_canonical};
+use numax_os::files::{open_canonical, version};
 use percent_encoding::percent_decode_str;
 use std::fs::Metadata;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -18,7 +18,6 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::{SystemTime, UNIX_EPOCH};
 use tokio_util::task::AbortOnDropHandle;
 use wasmtime_wasi_http::{Error, WasiBody};
 
@@ -125,27 +124,18 @@ fn empty(status: StatusCode) -> Response<WasiBody> {
 struct Stored {
     path: PathBuf,
     length: u64,
-    modified: Option<SystemTime>,
-    /// Some builds give all files one time.
-    stamp: Stamp,
+    version: u64,
 }
 
 impl Stored {
     /// Both paths must be free of links.
     fn at(folder: &Path, path: PathBuf) -> Option<Stored> {
         let about = std::fs::metadata(&path).ok().filter(Metadata::is_file)?;
-        let (length, modified) = (about.len(), about.modified().ok());
-        path.starts_with(folder).then_some(Stored { path, length, modified, stamp: Stamp::of(&about) })
-    }
-
-    /// Names this version of the file.
-    fn tag(&self) -> String {
-        let since = self.modified.and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
-        format!("\"{:x}-{:x}\"", since.as_nanos(), self.length)
+        path.starts_with(folder).then_some(Stored { path, length: about.len(), version: version(&about) })
     }
 
     fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
-        let (tag, length) = (self.tag(), self.length);
+        let (tag, length) = (format!("\"{:x}\"", self.version), self.length);
         let said = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let known = |tags: &str| tags.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
         let mut response =
@@ -196,7 +186,7 @@ impl Stored {
     /// The first piece of these bytes.
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {
         let mut file = open_canonical(&self.path)?;
-        if Stamp::of(&file.metadata()?) != self.stamp {
+        if version(&file.metadata()?) != self.version {
             return Err(io::Error::other("it has changed while it was sent"));
         }
         file.seek(SeekFrom::Start(bytes.start))?;

@@ -130,8 +130,13 @@ async fn browsers_keep_files_and_ask_for_parts() {
         );
     }
     assert_eq!(ask("GET", "range: bytes=2-4\r\nif-range: \"x\"\r\n".to_owned()).await.status(), 200);
-    fs::write(folder.path().join("web.public/digits.txt"), "new").unwrap();
-    assert_eq!(ask("GET", format!("if-none-match: {tag}\r\n")).await.text(), "new");
+    // As builds do that give all files one time, and after a tick of the file system's clock.
+    tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    let file = folder.path().join("web.public/digits.txt");
+    let time = fs::metadata(&file).unwrap().modified().unwrap();
+    fs::write(&file, "9876543210").unwrap();
+    fs::File::options().write(true).open(file).unwrap().set_modified(time).unwrap();
+    assert_eq!(ask("GET", format!("if-none-match: {tag}\r\n")).await.text(), "9876543210");
 }
 
 #[tokio::test]
