@@ -2,9 +2,11 @@
 
 use super::config::HttpConfig;
 use super::connections::Silence;
+use super::kept::Holding;
 use super::slow::TimedBody;
 use crate::turn::Gate;
 use bytes::{Bytes, BytesMut};
+use http::Request;
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty, LengthLimitError, Limited};
 use std::pin::Pin;
@@ -22,35 +24,34 @@ pub(super) trait Incoming:
 
 impl Incoming for hyper::body::Incoming {}
 
-/// A request's body once enough of it is there for a guest to begin. It ends with an error when it is too long, and when
-/// its client is too slow.
+/// A request once enough of its body is there for a guest to begin. That ends with an error when it is too long, and when its client is
+/// too slow.
 pub(super) async fn begun(
-    body: impl Incoming,
+    request: Request<impl Incoming>,
     config: &HttpConfig,
     silence: Silence,
-) -> Result<WasiBody, Error> {
-    if body.is_end_stream() {
-        return Ok(Empty::new().map_err(|never| match never {}).boxed_unsync());
+) -> Result<Request<WasiBody>, Error> {
+    if request.body().is_end_stream() {
+        return Ok(request.map(|_| Empty::new().map_err(|never| match never {}).boxed_unsync()));
     }
-    let mut rest = limited(body, config, silence);
-    let mut first = BytesMut::new();
-    while first.len() < config.first_body {
-        let Some(frame) = rest.frame().await.transpose()? else {
-            return Ok(Begun { first: Some(Frame::data(first.freeze())), rest: None }.boxed_unsync());
-        };
-        match frame.into_data() {
-            Ok(data) => first.extend_from_slice(&data),
-            // Trailers, and so the end.
-            Err(trailers) => {
-                let rest = Begun { first: Some(trailers), rest: None }.boxed_unsync();
-                return Ok(
-                    Begun { first: Some(Frame::data(first.freeze())), rest: Some(rest) }.boxed_unsync()
-                );
-            }
+    let (mut head, body) = request.into_parts();
+    let (mut rest, mut first, mut trailers) = (Some(limited(body, config, silence)), BytesMut::new(), None);
+    while first.len() < config.first_body
+        && let Some(body) = &mut rest
+    {
+        match body.frame().await.transpose()?.map(Frame::into_data) {
+            Some(Ok(data)) => first.extend_from_slice(&data),
+            end => (trailers, rest) = (end.and_then(Result::err), None),
         }
     }
+    let (holding, footprint) = match (&rest, &trailers) {
+        (None, None) => Holding::of(first.capacity()),
+        // Its connection cannot go on while the rest is neither read nor dropped, and trailers go where nobody counts them.
+        _ => Holding::of(usize::MAX),
+    };
+    head.extensions.insert(footprint);
     let first = (!first.is_empty()).then(|| Frame::data(first.freeze()));
-    Ok(Begun { first, rest: Some(rest) }.boxed_unsync())
+    Ok(Request::from_parts(head, Begun { first, trailers, rest, holding }.boxed_unsync()))
 }
 
 fn limited(body: impl Incoming, config: &HttpConfig, silence: Silence) -> WasiBody {
@@ -69,7 +70,10 @@ fn limited(body: impl Incoming, config: &HttpConfig, silence: Silence) -> WasiBo
 /// A body whose beginning is here already.
 struct Begun {
     first: Option<Frame<Bytes>>,
+    /// If they have come already.
+    trailers: Option<Frame<Bytes>>,
     rest: Option<WasiBody>,
+    holding: Holding,
 }
 
 impl Body for Begun {
@@ -80,13 +84,12 @@ impl Body for Begun {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
-        if let Some(first) = self.first.take() {
-            return Poll::Ready(Some(Ok(first)));
-        }
-        match &mut self.rest {
-            Some(rest) => Pin::new(rest).poll_frame(cx),
-            None => Poll::Ready(None),
-        }
+        let frame = match (self.first.take().or_else(|| self.trailers.take()), &mut self.rest) {
+            (None, Some(rest)) => ready!(Pin::new(rest).poll_frame(cx)),
+            (here, _) => here.map(Ok),
+        };
+        self.holding.had_trailers |= matches!(&frame, Some(Ok(frame)) if frame.is_trailers());
+        Poll::Ready(frame)
     }
 }
 

@@ -8,6 +8,7 @@ use super::portioned::Portioned;
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
+use super::spare::SentHeads;
 use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
 use h2::{Error, Reason, SendStream};
@@ -58,7 +59,7 @@ pub(super) async fn serve(
 ) -> Result<(), Error> {
     let ((stream, full), frames) = (Pinned::new(stream, connection.spare()), AtomicUsize::new(0));
     let (input, output) = tokio::io::split(stream);
-    let stream = tokio::io::join(Portioned::new(input, &frames), output);
+    let stream = tokio::io::join(Portioned::new(input, &frames, connection.spare()), output);
     let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &full, stop));
     poll_fn(|cx| {
         frames.store(0, Ordering::Relaxed);
@@ -89,6 +90,7 @@ async fn serve_streams(
     let patience = worker.config.slow_timeout;
     let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
     let (mut streams, mut ending) = (JoinSet::new(), false);
+    let heads = Arc::new(SentHeads::new(connection.spare()));
     loop {
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
@@ -106,7 +108,7 @@ async fn serve_streams(
                 rounds.count_streams(taken.len() + refused);
                 let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_none());
                 for arrival in taken {
-                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), arrival));
+                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival));
                 }
                 if is_crowding {
                     // It may ask again at once, on each of hundreds of connections.
@@ -171,7 +173,13 @@ fn poll_arrivals(
 }
 
 /// Serves a stream until it ends, or another one needs its room.
-async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, rounds: Arc<Rounds>, arrival: Arrival) {
+async fn admit(
+    worker: Arc<Worker>,
+    connection: Arc<Connection>,
+    rounds: Arc<Rounds>,
+    heads: Arc<SentHeads>,
+    arrival: Arrival,
+) {
     let Arrival { request, mut respond, mut room } = arrival;
     if room.is_none() {
         room = connection.admit_stream().await;
@@ -186,7 +194,7 @@ async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, rounds: Arc<Rou
         () = room.closed() => return respond.send_reset(Reason::REFUSED_STREAM),
     }
     let ended = tokio::select! {
-        ended = exchange(&worker, &room, request, &mut respond) => ended,
+        ended = exchange(&worker, &room, &heads, request, &mut respond) => ended,
         () = room.closed() => Err(Reason::CANCEL.into()),
     };
     if let Err(error) = ended {
@@ -197,6 +205,7 @@ async fn admit(worker: Arc<Worker>, connection: Arc<Connection>, rounds: Arc<Rou
 async fn exchange(
     worker: &Worker,
     room: &Arc<Connection>,
+    heads: &SentHeads,
     mut request: Request<Received>,
     respond: &mut SendResponse<Bytes>,
 ) -> Result<(), Error> {
@@ -209,6 +218,9 @@ async fn exchange(
         answer = worker.answer(request, &busy) => answer,
     };
     let (mut head, body) = answer.into_parts();
+    if !heads.make_room(&head.headers) {
+        return Err(Reason::ENHANCE_YOUR_CALM.into());
+    }
     // The head holds its stream's room until h2 has let go of its date.
     let now = || httpdate::fmt_http_date(SystemTime::now()).into_bytes();
     let (date, gone) =
@@ -219,7 +231,7 @@ async fn exchange(
     let stream = respond.send_response(Response::from_parts(head, ()), bodiless)?;
     let mut clock = Clock::new(worker.config.slow_timeout, room.silence(Side::Answer));
     taken(gone, 0, &mut clock, room).await?;
-    if bodiless { Ok(()) } else { send(body, length, stream, clock, room).await }
+    if bodiless { Ok(()) } else { send(body, length, stream, clock, room, heads).await }
 }
 
 /// Sends a body of which so many bytes are left, if that is known. Each piece waits until the one before is gone, so h2 never
@@ -230,6 +242,7 @@ async fn send(
     mut stream: SendStream<Bytes>,
     mut clock: Clock,
     room: &Connection,
+    heads: &SentHeads,
 ) -> Result<(), Error> {
     while left != Some(0) {
         let frame = tokio::select! {
@@ -241,6 +254,9 @@ async fn send(
             Some(Ok(bytes)) => bytes,
             Some(Err(trailers)) => {
                 let mut trailers = trailers.into_trailers().unwrap_or_default();
+                if !heads.make_room(&trailers) {
+                    return Err(Reason::ENHANCE_YOUR_CALM.into());
+                }
                 let Some(first) = trailers.values_mut().next() else {
                     return stream.send_data(Bytes::new(), true);
                 };
@@ -364,7 +380,8 @@ mod tests {
             let end = std::future::ready(Some(Ok(trailers.clone())));
             let body = WasiBody::default().with_trailers(end).boxed_unsync();
             let clock = Clock::new(Duration::from_secs(60), room.silence(Side::Answer));
-            let mut sending = pin!(send(body, None, stream, clock, &room));
+            let heads = SentHeads::new(room.spare());
+            let mut sending = pin!(send(body, None, stream, clock, &room, &heads));
             assert!(poll_fn(|cx| Poll::Ready(sending.as_mut().poll(cx).is_pending())).await);
             tokio::spawn(async move { h2.accept().await.is_none() });
             sending.await.unwrap();

@@ -15,6 +15,7 @@ mod files;
 mod heavy;
 mod hpack;
 mod http2;
+mod kept;
 mod paced;
 mod patience;
 mod pinned;
@@ -29,6 +30,7 @@ mod script;
 mod server;
 mod site;
 mod slow;
+mod spare;
 mod tls;
 
 pub use config::HttpConfig;

@@ -26,6 +26,9 @@ use tokio::task::{JoinError, spawn_blocking};
 /// Bytes that a new connection reads at will, and that one keeps of its portion when its socket is empty: most requests.
 const LITTLE: usize = 4 << 10;
 
+/// Bytes that a read counts at least: for one byte more, a parser may go over all of a head again.
+const LEAST: usize = 256;
+
 /// Bytes for which a connection waits a round: milliseconds of the dearest frames.
 const PORTION: usize = 32 << 10;
 
@@ -225,7 +228,8 @@ impl AsyncRead for Paced<'_> {
             pace.left.store(if pace.greeted.load(Relaxed) { left.min(LITTLE) } else { 0 }, Relaxed);
         }
         ready!(polled)?;
-        pace.left.store(usize::try_from(limited.limit()).unwrap_or(0), Relaxed);
+        let rest = usize::try_from(limited.limit()).unwrap_or(0);
+        pace.left.store(if rest < left { rest.min(left.saturating_sub(LEAST)) } else { rest }, Relaxed);
         pace.wants.store(left == 0, Relaxed);
         if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
     }
@@ -388,5 +392,20 @@ mod tests {
             done = output.write_all(b"more") => done.unwrap(),
             never = pace.fetch(&rounds) => match never {},
         }
+    }
+
+    #[tokio::test]
+    async fn single_bytes_are_not_read_at_will_by_the_thousand() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        client.write_all(&[0; LITTLE]).await.unwrap();
+        let (mut socket, pace) = (listener.accept().await.unwrap().0, Pace::default());
+        pace.greeted();
+        let mut input = Paced { input: socket.split().0, pace: &pace };
+        for _ in 0..LITTLE / LEAST {
+            input.read_u8().await.unwrap();
+        }
+        let more = poll_fn(|cx| Poll::Ready(Pin::new(&mut input).poll_read(cx, &mut ReadBuf::new(&mut [0]))));
+        assert!(more.await.is_pending());
     }
 }

@@ -5,16 +5,16 @@
 //! table, frames are counted on their way in, each head that may leave an entry as if it had. A connection whose count outgrows its room is asked to end.
 
 use super::hpack::may_add_pseudo_header;
+use super::spare::{Borrowed, STEP, Spare};
 use std::io::{Error, IoSlice, Result};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Bytes that a connection has by itself, and the step in which it borrows more: hundreds of a browser's requests.
-const ROOM: usize = 128 << 10;
+const ROOM: usize = STEP;
 
 /// Bytes beyond its room for requests that are on their way when it is asked to end.
 const GRACE: usize = 2 * ROOM;
@@ -26,33 +26,20 @@ const BUFFER: usize = 32 << 10;
 const MOST: usize = 128 * ROOM;
 
 pub(super) const PREFACE: usize = 24;
-const HEADERS: u8 = 1;
-const SETTINGS: u8 = 4;
+pub(super) const HEADERS: u8 = 1;
+pub(super) const SETTINGS: u8 = 4;
 /// No client may send it, and h2 decodes it before it says so.
-const PUSH_PROMISE: u8 = 5;
+pub(super) const PUSH_PROMISE: u8 = 5;
 const CONTINUATION: u8 = 9;
 
 const ACK: u8 = 0x01;
-const END_HEADERS: u8 = 0x04;
+pub(super) const END_HEADERS: u8 = 0x04;
 const PADDED: u8 = 0x08;
 /// Five bytes stand before the headers.
 const PRIORITY: u8 = 0x20;
 
 /// At the beginning of a head: the table has the size 0 (RFC 7541, 6.3).
 const NO_TABLE: u8 = 0x20;
-
-/// Room that connections borrow, a permit for each step.
-pub(super) struct Spare {
-    pub(super) all: Arc<Semaphore>,
-    /// The part of it that this connection's client may have.
-    pub(super) client: Arc<Semaphore>,
-}
-
-impl Spare {
-    fn borrow(&self) -> Option<[OwnedSemaphorePermit; 2]> {
-        Some([self.client.clone().try_acquire_owned().ok()?, self.all.clone().try_acquire_owned().ok()?])
-    }
-}
 
 /// A connection whose frames are counted.
 pub(super) struct Pinned<S> {
@@ -72,7 +59,7 @@ struct Count {
     between: usize,
     bytes: usize,
     spare: Spare,
-    borrowed: Vec<[OwnedSemaphorePermit; 2]>,
+    borrowed: Vec<Borrowed>,
     full: Arc<AtomicBool>,
 }
 
@@ -211,6 +198,7 @@ mod tests {
     use super::*;
     use crate::http::received::tests::frame;
     use tokio::io::{AsyncWriteExt, DuplexStream};
+    use tokio::sync::Semaphore;
 
     fn spare(all: usize, client: usize) -> Spare {
         Spare { all: Semaphore::new(all).into(), client: Semaphore::new(client).into() }

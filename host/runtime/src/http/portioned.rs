@@ -3,8 +3,9 @@
 //! h2 reads all that the socket has, and notes each frame of a body in a table that never shrinks: ten bytes on the wire take 240 there,
 //! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
 
-use super::pinned::PREFACE;
-use std::io::Result;
+use super::pinned::{END_HEADERS, HEADERS, PREFACE, PUSH_PROMISE, SETTINGS};
+use super::spare::{Borrowed, Spare};
+use std::io::{Error, Result};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
@@ -16,7 +17,11 @@ const FRAMES: usize = 128;
 /// Bytes that are read at once: the largest frame.
 const BUFFER: usize = 16 << 10;
 
+/// Frames that a connection may send of those for which h2 walks all of its streams. Clients that tune their window send dozens.
+const WALKS: usize = 256;
+
 const DATA: u8 = 0;
+const GOAWAY: u8 = 7;
 
 pub(super) struct Portioned<'a, R> {
     input: BufReader<R>,
@@ -26,22 +31,33 @@ pub(super) struct Portioned<'a, R> {
     skip: usize,
     /// As much as has come of that frame's header.
     header: Vec<u8>,
+    /// See [`WALKS`].
+    walks: usize,
+    spare: Spare,
+    /// For a head of several frames while it arrives: h2 decodes each at once, to twenty times its bytes.
+    head: Option<Borrowed>,
+    /// The present frame is the last of a head, if it is of one.
+    ends_head: bool,
 }
 
 impl<'a, R: AsyncRead> Portioned<'a, R> {
-    pub(super) fn new(input: R, frames: &'a AtomicUsize) -> Self {
+    pub(super) fn new(input: R, frames: &'a AtomicUsize, spare: Spare) -> Self {
         Portioned {
             input: BufReader::with_capacity(BUFFER, input),
             frames,
             skip: PREFACE,
             header: Vec::new(),
+            walks: 0,
+            spare,
+            head: None,
+            ends_head: true,
         }
     }
 }
 
 impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
-        let Portioned { input, frames, skip, header } = self.get_mut();
+        let Portioned { input, frames, skip, header, walks, spare, head, ends_head } = self.get_mut();
         if frames.load(Relaxed) >= FRAMES {
             cx.waker().wake_by_ref();
             return Poll::Pending;
@@ -51,14 +67,27 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
         while frames.load(Relaxed) < FRAMES {
             let skipped = (*skip).min(there.len() - taken);
             (*skip, taken) = (*skip - skipped, taken + skipped);
+            if *skip == 0 && *ends_head {
+                *head = None;
+            }
             let Some(byte) = there.get(taken) else { break };
             header.push(*byte);
             taken += 1;
-            if let [high, middle, low, kind, _, _, _, _, _] = header[..] {
+            if let [high, middle, low, kind, flags, _, _, _, _] = header[..] {
                 *skip = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
                 frames.fetch_add(usize::from(kind == DATA), Relaxed);
+                *walks += usize::from(matches!(kind, SETTINGS | GOAWAY));
+                *ends_head = flags & END_HEADERS != 0;
+                if matches!(kind, HEADERS | PUSH_PROMISE) && !*ends_head {
+                    *head = Some(
+                        spare.borrow().ok_or_else(|| Error::other("too many large heads arrive at once"))?,
+                    );
+                }
                 header.clear();
             }
+        }
+        if *walks > WALKS {
+            return Poll::Ready(Err(Error::other("the client changes its settings without end")));
         }
         buf.put_slice(&there[..taken]);
         Pin::new(input).consume(taken);
@@ -79,7 +108,7 @@ mod tests {
             [vec![0; PREFACE], frame(1, 4, 1, &[0; 20_000]), frame(DATA, 0, 1, b"x").repeat(1000)].concat();
         let (frames, mut got, mut polls) = (AtomicUsize::new(0), Vec::new(), 1);
         {
-            let mut input = Portioned::new(&sent[..], &frames);
+            let mut input = Portioned::new(&sent[..], &frames, Spare::of(0));
             let mut reading = std::pin::pin!(input.read_to_end(&mut got));
             while reading.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
                 frames.store(0, Relaxed);
@@ -87,5 +116,31 @@ mod tests {
             }
         }
         assert!(got == sent && polls == 1000_usize.div_ceil(FRAMES), "{polls} polls");
+    }
+
+    #[tokio::test]
+    async fn settings_have_an_end() {
+        for (times, passes) in [(WALKS, true), (WALKS + 1, false)] {
+            let sent = [vec![0; PREFACE], frame(SETTINGS, 0, 0, &[0; 6]).repeat(times)].concat();
+            let read = Portioned::new(&sent[..], &AtomicUsize::new(0), Spare::of(0))
+                .read_to_end(&mut Vec::new())
+                .await;
+            assert_eq!(read.is_ok(), passes);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_head_of_several_frames_borrows_room_until_its_last_byte() {
+        let head = [frame(HEADERS, 0, 1, &[0; 100]), frame(9, END_HEADERS, 1, &[0; 100])].concat();
+        let (sent, frames, spare) =
+            ([&[0; PREFACE], &head[..], &head].concat(), AtomicUsize::new(0), Spare::of(1));
+        let mut unfinished = Portioned::new(&sent[..sent.len() - 1], &frames, spare.clone());
+        unfinished.read_to_end(&mut Vec::new()).await.unwrap();
+        let whole = || Portioned::new(&sent[..], &frames, spare.clone());
+        whole().read_to_end(&mut Vec::new()).await.unwrap_err();
+        drop(unfinished);
+        let mut finished = whole();
+        finished.read_to_end(&mut Vec::new()).await.unwrap();
+        assert_eq!(spare.all.available_permits(), 1);
     }
 }

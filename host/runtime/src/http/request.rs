@@ -103,9 +103,9 @@ impl Worker {
             return if self.claim(grant, connection).await { file } else { self.full(grant) };
         }
         let (target, bodiless) = (request.uri().clone(), *request.method() == Method::HEAD);
-        let (parts, body) = request.into_parts();
-        let request = match begun(body, &self.config, connection.connection().silence(Side::Request)).await {
-            Ok(body) => Request::from_parts(parts, body),
+        let request = match begun(request, &self.config, connection.connection().silence(Side::Request)).await
+        {
+            Ok(request) => request,
             Err(error) => return refused(&error),
         };
         let missing = match batch::named(request.headers()).filter(|_| grant.policy().reaches_data()) {
@@ -267,9 +267,7 @@ impl Worker {
         }
         let mut response = response.unwrap_or_else(|code| {
             if grant.may_log() {
-                // It can carry any text of the guest's.
-                let code = format!("{:.200}", code.to_string());
-                tracing::warn!(module = grant.name(), code, "the guest answered with an error");
+                tracing::warn!(module = grant.name(), %code, "the guest answered with an error");
             }
             plain(StatusCode::BAD_GATEWAY, "the module answered with an error")
         });

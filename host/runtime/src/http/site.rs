@@ -1,6 +1,7 @@
 //! A module as one worker thread serves it: it makes instances, and keeps those that may serve again.
 
 use super::connections::{Asker, RETRY};
+use super::kept::Kept;
 use super::patience::{Patience, Served};
 use crate::cpu::metered;
 use crate::error::RunError;
@@ -61,6 +62,7 @@ struct Idle {
     proxy: Proxy,
     uses: u64,
     since: Instant,
+    kept: Kept,
 }
 
 impl Site {
@@ -92,7 +94,7 @@ impl Site {
     /// for it, requests of the module that wait for their clients make some.
     pub(super) async fn run(
         self: Arc<Self>,
-        request: Request<WasiBody>,
+        mut request: Request<WasiBody>,
         tls: bool,
         head: oneshot::Sender<Head>,
         asker: Option<Asker>,
@@ -118,6 +120,7 @@ impl Site {
             .data_mut()
             .memory
             .set_caller(asker.as_ref().map(|asker| Served::of(asker, meter.clone())));
+        let body = request.extensions_mut().remove();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
         idle.slot.store.data_mut().memory.set_caller(None);
         let ended = call.map_err(|e| match classify(e, &self.module) {
@@ -136,7 +139,7 @@ impl Site {
         }
         ended?;
         idle.uses += 1;
-        if idle.uses < reuse {
+        if idle.uses < reuse && idle.kept.pay(body, &idle.slot.store.data().memory) {
             idle.since = Instant::now();
             let mut waiting = self.idle();
             if waiting.len() < MAX_IDLE {
@@ -238,7 +241,7 @@ impl Site {
         };
         let proxy = metered(&meter, Box::pin(making)).await;
         let proxy = proxy.map_err(|e| classify(e, &self.module))?;
-        Ok(Idle { slot, proxy, uses: 0, since: Instant::now() })
+        Ok(Idle { slot, proxy, uses: 0, since: Instant::now(), kept: Kept::default() })
     }
 }
 

@@ -20,6 +20,9 @@ use wasmtime_wasi_http::p2::types::{HostOutgoingRequest, HostOutgoingResponse, H
 /// Bytes that one write to the stream of a file may have: no fewer than `check-write` permits.
 const FILE_WRITE: usize = 1 << 20;
 
+/// Bytes that are kept of the text in an error that a guest answers with.
+const ERROR_TEXT: usize = 200;
+
 type Input = Resource<DynInputStream>;
 type Output = Resource<DynOutputStream>;
 type Answer<T, E> = Result<(std::result::Result<T, E>,)>;
@@ -190,10 +193,29 @@ fn requests_and_responses(l: &mut Wraps<'_>) -> Result<()> {
         "[static]response-outparam.set",
         unless roll_back_if(fails(&d.table, &r), d),
         |d, out: Resource<HostResponseOutparam>, r: Response| {
-            types::HostResponseOutparam::set(&mut d.http(), out, r)
+            types::HostResponseOutparam::set(&mut d.http(), out, r.map_err(shortened))
         }
     );
     Ok(())
+}
+
+/// An error with the beginning of its text. That can have megabytes, which would be written out for the log in no module's time or memory.
+fn shortened(mut code: types::ErrorCode) -> types::ErrorCode {
+    use types::ErrorCode as E;
+    let text = match &mut code {
+        E::DnsError(about) => &mut about.rcode,
+        E::TlsAlertReceived(about) => &mut about.alert_message,
+        E::HttpRequestHeaderSize(Some(about))
+        | E::HttpRequestTrailerSize(about)
+        | E::HttpResponseHeaderSize(about)
+        | E::HttpResponseTrailerSize(about) => &mut about.field_name,
+        E::HttpResponseTransferCoding(text) | E::HttpResponseContentCoding(text) | E::InternalError(text) => {
+            text
+        }
+        _ => return code,
+    };
+    *text = text.as_ref().map(|text| text[..text.floor_char_boundary(ERROR_TEXT)].to_owned());
+    code
 }
 
 /// Whether an answer says that the server has failed: then what led to it was for nothing.
@@ -230,5 +252,16 @@ impl RunError {
     /// The exit code, if the call ended by `exit`.
     pub(crate) fn exit_code(error: &wasmtime::Error) -> Option<i32> {
         error.downcast_ref::<I32Exit>().map(|exit| exit.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_beginning_of_an_errors_text_is_kept() {
+        let code = shortened(types::ErrorCode::InternalError(Some(format!("x{}", "ü".repeat(1 << 20)))));
+        assert!(matches!(code, types::ErrorCode::InternalError(Some(text)) if text.len() == ERROR_TEXT - 1));
     }
 }

@@ -240,6 +240,46 @@ async fn an_instance_is_used_again_as_often_as_the_policy_says() {
 }
 
 #[tokio::test]
+async fn an_instance_that_keeps_the_bodies_of_its_requests_is_not_used_for_long() {
+    let node = Node::new();
+    let policy = with_http("reuse = { max = 1000, idle = \"1h\" }");
+    let server =
+        serve_with(&node, vec![load(Guest::Web, "http-reuse-bodies", &policy)], |c| c.first_body = 64 << 10)
+            .await;
+    let mut client = Client::connect(server.addr()).await;
+    let mut longest = async |query| {
+        let mut most = 0;
+        for _ in 0..40 {
+            let head = format!("POST /body?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 60000\r\n\r\n");
+            client.send(head + &"x".repeat(60_000)).await;
+            most = client.answer().await.unwrap().text().parse::<u32>().unwrap().max(most);
+        }
+        most
+    };
+    assert!((2..20).contains(&longest("kept").await));
+    assert!(longest("dropped").await >= 20);
+}
+
+#[tokio::test]
+async fn a_body_that_is_kept_unread_does_not_hold_up_its_connection() {
+    let node = Node::new();
+    let policy = with_http("reuse = { max = 1000, idle = \"1h\" }");
+    let server = serve(&node, load(Guest::Web, "http-reuse-unread", &policy)).await;
+    let mut client = Client::connect(server.addr()).await;
+    client
+        .send(
+            "POST /body?kept HTTP/1.1\r\nhost: x\r\ncontent-length: 60000\r\n\r\n".to_owned()
+                + &"x".repeat(60_000),
+        )
+        .await;
+    client.request("GET", "/instance").await;
+    assert_eq!(client.answer().await.unwrap().text(), "1");
+    // It is answered, or the connection ends so that the client can ask on another.
+    let next = tokio::time::timeout(Duration::from_secs(60), client.answer()).await.expect("it hangs");
+    assert!(next.ok().is_none_or(|answer| answer.text() == "1"));
+}
+
+#[tokio::test]
 async fn an_instance_that_trapped_is_not_used_again() {
     let node = Node::new();
     let policy = with_http("reuse = { max = 100, idle = \"1h\" }");

@@ -19,6 +19,13 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
         let (path, query) = target(&request);
         match path.as_str() {
             "/instance" => answer(out, 200, &requests.to_string()),
+            "/body" => {
+                let body = request.consume().expect("a body");
+                if query == "kept" {
+                    std::mem::forget(body);
+                }
+                answer(out, 200, &requests.to_string());
+            }
             "/echo" => echo(&request, out),
             "/bytes" => bytes(query.parse().expect("a number"), out),
             "/request" => describe(&request, out),

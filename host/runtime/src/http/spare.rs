@@ -1,0 +1,95 @@
+//! Room that connections of HTTP/2 borrow for heads, which make h2 keep far more than a connection has by itself.
+
+use http::HeaderMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Bytes that are borrowed at once.
+pub(super) const STEP: usize = 128 << 10;
+
+/// Bytes of a head that is sent without borrowing.
+const FRAME: usize = 16 << 10;
+
+/// What one connection may borrow, a permit for each step.
+#[derive(Clone)]
+pub(super) struct Spare {
+    pub(super) all: Arc<Semaphore>,
+    /// The part of it that this connection's client may have.
+    pub(super) client: Arc<Semaphore>,
+}
+
+/// One step; given back when it is dropped.
+pub(super) type Borrowed = [OwnedSemaphorePermit; 2];
+
+impl Spare {
+    pub(super) fn borrow(&self) -> Option<Borrowed> {
+        Some([self.client.clone().try_acquire_owned().ok()?, self.all.clone().try_acquire_owned().ok()?])
+    }
+}
+
+/// Pays for the largest head that a connection has sent: h2 keeps two buffers of that size for as long as it lasts.
+pub(super) struct SentHeads {
+    spare: Spare,
+    borrowed: Mutex<Vec<Borrowed>>,
+}
+
+impl SentHeads {
+    pub(super) fn new(spare: Spare) -> SentHeads {
+        SentHeads { spare, borrowed: Mutex::default() }
+    }
+
+    /// False if the connection cannot get the room to send these.
+    pub(super) fn make_room(&self, headers: &HeaderMap) -> bool {
+        let texts = || headers.iter().flat_map(|(name, value)| [name.as_ref(), value.as_bytes()]);
+        if texts().map(<[u8]>::len).sum::<usize>() <= FRAME / RARE {
+            return true;
+        }
+        let bytes = texts().flatten().copied().map(encoded).sum::<usize>();
+        let steps = if bytes > FRAME { (2 * bytes).div_ceil(STEP) } else { 0 };
+        let mut borrowed = self.borrowed.lock().unwrap_or_else(PoisonError::into_inner);
+        let more: Option<Vec<_>> = (borrowed.len()..steps).map(|_| self.spare.borrow()).collect();
+        more.map(|more| borrowed.extend(more)).is_some()
+    }
+}
+
+/// Bytes that a rare one takes at most: h2 uses the Huffman code of HPACK also where that is longer (RFC 7541, appendix B).
+const RARE: usize = 4;
+
+fn encoded(byte: u8) -> usize {
+    if byte.is_ascii_alphanumeric() || b" %&*,-./:;=_".contains(&byte) { 1 } else { RARE }
+}
+
+#[cfg(test)]
+impl Spare {
+    /// So many steps, all for one client.
+    pub(super) fn of(steps: usize) -> Spare {
+        Spare { all: Arc::new(Semaphore::new(steps)), client: Arc::new(Semaphore::new(steps)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http::HeaderValue;
+    use http::header::LOCATION;
+
+    #[test]
+    fn a_connection_pays_once_for_its_largest_head() {
+        let spare = Spare::of(3);
+        let heads = SentHeads::new(spare.clone());
+        let send = |byte, length| {
+            let value = HeaderValue::from_bytes(&vec![byte; length]).unwrap();
+            (heads.make_room(&HeaderMap::from_iter([(LOCATION, value)])), spare.all.available_permits())
+        };
+        let sent = [
+            send(b'a', 16_000),
+            send(b'a', 60_000),
+            send(0xdc, 60_000),
+            send(0xdc, 30_000),
+            send(b'a', 60_000),
+        ];
+        assert_eq!(sent, [(true, 3), (true, 2), (false, 2), (true, 1), (true, 1)]);
+        drop(heads);
+        assert_eq!(spare.all.available_permits(), 3);
+    }
+}
