@@ -267,8 +267,10 @@ async fn accept(
         let accepted = listener.accept().await.and_then(|(stream, from)| Ok((stream.into_std()?, from)));
         let (stream, from) = match accepted {
             Ok(accepted) => accepted,
+            // What BSD says of a client that has left again. A pause for each would let him stop all accepting.
+            Err(error) if error.kind() == std::io::ErrorKind::ConnectionAborted => continue,
             Err(error) => {
-                // Out of file descriptors, or a client that left again. Trying at once would spin.
+                // Out of file descriptors. Trying at once would spin.
                 if let Some(times) = failures.due(Instant::now()) {
                     tracing::warn!(%error, times, "cannot accept a connection");
                 }

@@ -7,8 +7,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Bytes that are borrowed at once.
 pub(super) const STEP: usize = 128 << 10;
 
-/// Bytes of a head that is sent without borrowing.
-const FRAME: usize = 16 << 10;
+/// Bytes of a head that is sent without borrowing: more than proxies pass on.
+const FREE: usize = 32 << 10;
 
 /// What one connection may borrow, a permit for each step.
 #[derive(Clone)]
@@ -41,11 +41,11 @@ impl SentHeads {
     /// False if the connection cannot get the room to send these.
     pub(super) fn make_room(&self, headers: &HeaderMap) -> bool {
         let texts = || headers.iter().flat_map(|(name, value)| [name.as_ref(), value.as_bytes()]);
-        if texts().map(<[u8]>::len).sum::<usize>() <= FRAME / RARE {
+        if texts().map(<[u8]>::len).sum::<usize>() <= FREE / RARE {
             return true;
         }
         let bytes = texts().flatten().copied().map(encoded).sum::<usize>();
-        let steps = if bytes > FRAME { (2 * bytes).div_ceil(STEP) } else { 0 };
+        let steps = if bytes > FREE { (2 * bytes).div_ceil(STEP) } else { 0 };
         let mut borrowed = self.borrowed.lock().unwrap_or_else(PoisonError::into_inner);
         let more: Option<Vec<_>> = (borrowed.len()..steps).map(|_| self.spare.borrow()).collect();
         more.map(|more| borrowed.extend(more)).is_some()
@@ -82,7 +82,7 @@ mod tests {
             (heads.make_room(&HeaderMap::from_iter([(LOCATION, value)])), spare.all.available_permits())
         };
         let sent = [
-            send(b'a', 16_000),
+            send(b'a', 32_000),
             send(b'a', 60_000),
             send(0xdc, 60_000),
             send(0xdc, 30_000),

@@ -390,6 +390,9 @@ impl Connection {
         self.state.over.store(false, Ordering::Relaxed);
         self.state.had_guest.store(false, Ordering::Relaxed);
         self.state.asked.store(true, Ordering::Relaxed);
+        if let Some(carrier) = self.state.kind.carrier() {
+            carrier.begun.fetch_add(1, Ordering::Relaxed);
+        }
         Request { connection: self.clone() }
     }
 }

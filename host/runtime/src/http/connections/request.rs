@@ -86,6 +86,7 @@ impl Drop for Request {
         // would keep all connections busy outside of any share. Not while other streams stand for it, or a module that needs the
         // place would end those of other modules with the socket.
         let Some(carrier) = state.kind.carrier() else { return };
+        carrier.begun.fetch_sub(1, Ordering::Relaxed);
         let now = all.now();
         let Some(place) = state.release(now) else { return };
         if carrier.carried.load(Ordering::Relaxed) == 1 {

@@ -90,7 +90,9 @@ pub(super) struct State {
     pub(super) had_guest: AtomicBool,
     /// Its own room, which one of its streams may have when there is no other.
     pub(super) own: Arc<Semaphore>,
-    /// Its streams that count in a module's share. Only those keep it from being idle.
+    /// Its streams that have a request.
+    pub(super) begun: AtomicU64,
+    /// Those of them that count in a module's share. Only they keep it from being idle.
     pub(super) carried: AtomicU64,
     /// Bytes of answers that it has sent as a stream, or its streams have.
     pub(super) sent: AtomicUsize,
@@ -121,6 +123,7 @@ impl State {
             guest_began: now.into(),
             had_guest: false.into(),
             own: Arc::new(Semaphore::new(1)),
+            begun: 0.into(),
             carried: 0.into(),
             sent: 0.into(),
             closing: false.into(),
@@ -204,7 +207,7 @@ impl State {
     }
 
     pub(super) fn has_request(&self) -> bool {
-        self.asked.load(Ordering::Relaxed) || self.carried.load(Ordering::Relaxed) > 0
+        self.asked.load(Ordering::Relaxed) || self.begun.load(Ordering::Relaxed) > 0
     }
 
     /// Since when it has been idle, if that is long.

@@ -629,3 +629,19 @@ async fn a_flood_cannot_make_a_few_slow_downloads_look_like_a_crowd() {
     while flood[0].close_for_stream() {}
     assert!(!download.connection.state.closing.load(Ordering::Relaxed), "by being slow itself");
 }
+
+#[tokio::test]
+async fn the_socket_of_a_slow_upload_stays_while_a_far_larger_client_is_there() {
+    let all = Connections::new(100);
+    let socket = all.admit([127, 0, 0, 2].into()).await;
+    let upload = Arc::new(socket.room_for_stream().unwrap()).begin();
+    let flood = Vec::from_iter(std::iter::from_fn(|| all.try_admit(HERE)));
+    socket.state.idle.store(0, Ordering::Relaxed);
+    let is_closed = || {
+        while flood[0].close_for_stream() {}
+        socket.state.closing.load(Ordering::Relaxed)
+    };
+    assert!(!is_closed());
+    drop(upload);
+    assert!(is_closed());
+}
