@@ -232,8 +232,8 @@ impl Stamp {
     }
 }
 
-/// Names a file as it is now. It differs also where a build gives all files one time and the new file has the old one's length and
-/// number; but, unlike a [`Stamp`], when the file has only got another name, owner or mode too.
+/// Names a file as it is now, on this machine. It differs also where a new file has the old one's time, length and number; but, unlike a
+/// [`Stamp`], when the file has only got another name, owner or mode too.
 #[must_use]
 pub fn version(about: &Metadata) -> u64 {
     use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

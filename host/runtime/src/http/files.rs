@@ -10,7 +10,7 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Empty};
-use numax_os::files::{open_canonical, version};
+use numax_os::files::{Stamp, open_canonical, version};
 use percent_encoding::percent_decode_str;
 use std::fs::Metadata;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -18,6 +18,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::{Duration, UNIX_EPOCH};
 use tokio_util::task::AbortOnDropHandle;
 use wasmtime_wasi_http::{Error, WasiBody};
 
@@ -29,6 +30,9 @@ const LOOKS: usize = 3;
 
 /// Parts of a file's name. Resolving it takes the square of their number.
 const MAX_DEPTH: usize = 32;
+
+/// From 1970 to 2011. Builds that repeat give all files one time before that: Nix 1970, npm 1985, Bazel 2000 or 2010.
+const MADE_UP: Duration = Duration::from_secs(1_293_840_000);
 
 /// A hidden folder whose files are meant for everybody: certificates and contacts are looked up in it.
 const WELL_KNOWN: &str = ".well-known";
@@ -124,18 +128,28 @@ fn empty(status: StatusCode) -> Response<WasiBody> {
 struct Stored {
     path: PathBuf,
     length: u64,
-    version: u64,
+    /// Its time, which copies on other nodes can have too; if that is [made up](MADE_UP), what only this node knows of it.
+    version: u128,
+    stamp: Stamp,
 }
 
 impl Stored {
     /// Both paths must be free of links.
     fn at(folder: &Path, path: PathBuf) -> Option<Stored> {
         let about = std::fs::metadata(&path).ok().filter(Metadata::is_file)?;
-        path.starts_with(folder).then_some(Stored { path, length: about.len(), version: version(&about) })
+        let time =
+            about.modified().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+        let version = if time < MADE_UP { version(&about).into() } else { time.as_nanos() };
+        path.starts_with(folder).then_some(Stored {
+            path,
+            length: about.len(),
+            version,
+            stamp: Stamp::of(&about),
+        })
     }
 
     fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
-        let (tag, length) = (format!("\"{:x}\"", self.version), self.length);
+        let (tag, length) = (format!("\"{:x}-{:x}\"", self.version, self.length), self.length);
         let said = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let known = |tags: &str| tags.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
         let mut response =
@@ -186,7 +200,7 @@ impl Stored {
     /// The first piece of these bytes.
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {
         let mut file = open_canonical(&self.path)?;
-        if version(&file.metadata()?) != self.version {
+        if Stamp::of(&file.metadata()?) != self.stamp {
             return Err(io::Error::other("it has changed while it was sent"));
         }
         file.seek(SeekFrom::Start(bytes.start))?;

@@ -197,11 +197,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Pinned<S> {
 mod tests {
     use super::*;
     use crate::http::received::tests::frame;
+    use crate::http::spare::RESERVE;
     use tokio::io::{AsyncWriteExt, DuplexStream};
     use tokio::sync::Semaphore;
 
     fn spare(all: usize, client: usize) -> Spare {
-        Spare { all: Semaphore::new(all).into(), client: Semaphore::new(client).into() }
+        Spare { all: Semaphore::new(all).into(), ..Spare::of(client) }
     }
 
     /// The most memory that a server takes for 90 requests, each of which leaves a small entry in a large buffer. Before them the client
@@ -266,7 +267,7 @@ mod tests {
         assert_eq!([heads(256).unwrap(), heads(1).unwrap(), heads(255).unwrap()], [false, true, true]);
         pinned.read(&frame(PUSH_PROMISE, 4, 1, &[1; 503])).unwrap_err();
         drop(pinned);
-        assert_eq!(client.available_permits(), 1);
+        assert_eq!(client.available_permits(), 1 + RESERVE);
     }
 
     #[test]

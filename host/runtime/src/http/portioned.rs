@@ -9,6 +9,7 @@ use std::io::{Error, Result};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
 
 /// Frames of bodies that h2 gets in one poll of its task.
@@ -17,8 +18,10 @@ const FRAMES: usize = 128;
 /// Bytes that are read at once: the largest frame.
 const BUFFER: usize = 16 << 10;
 
-/// Frames that a connection may send of those for which h2 walks all of its streams. Clients that tune their window send dozens.
-const WALKS: usize = 256;
+/// Frames for which h2 walks all streams of their connection: so many may come at once, and then one in so much time. Clients that tune
+/// their window send fewer.
+const WALKS: u32 = 256;
+const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 
 const DATA: u8 = 0;
 const GOAWAY: u8 = 7;
@@ -31,8 +34,8 @@ pub(super) struct Portioned<'a, R> {
     skip: usize,
     /// As much as has come of that frame's header.
     header: Vec<u8>,
-    /// See [`WALKS`].
-    walks: usize,
+    /// Until when its [`WALKS`] so far would take at their pace.
+    walks: Instant,
     spare: Spare,
     /// For a head of several frames while it arrives: h2 decodes each at once, to twenty times its bytes.
     head: Option<Borrowed>,
@@ -47,7 +50,7 @@ impl<'a, R: AsyncRead> Portioned<'a, R> {
             frames,
             skip: PREFACE,
             header: Vec::new(),
-            walks: 0,
+            walks: Instant::now(),
             spare,
             head: None,
             ends_head: true,
@@ -76,18 +79,23 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
             if let [high, middle, low, kind, flags, _, _, _, _] = header[..] {
                 *skip = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
                 frames.fetch_add(usize::from(kind == DATA), Relaxed);
-                *walks += usize::from(matches!(kind, SETTINGS | GOAWAY));
+                if matches!(kind, SETTINGS | GOAWAY) {
+                    let now = Instant::now();
+                    *walks = now.max(*walks) + BETWEEN_WALKS;
+                    if *walks > now + WALKS * BETWEEN_WALKS {
+                        return Poll::Ready(Err(Error::other("the client changes its settings without end")));
+                    }
+                }
                 *ends_head = flags & END_HEADERS != 0;
                 if matches!(kind, HEADERS | PUSH_PROMISE) && !*ends_head {
                     *head = Some(
-                        spare.borrow().ok_or_else(|| Error::other("too many large heads arrive at once"))?,
+                        spare
+                            .borrow_briefly()
+                            .ok_or_else(|| Error::other("too many large heads arrive at once"))?,
                     );
                 }
                 header.clear();
             }
-        }
-        if *walks > WALKS {
-            return Poll::Ready(Err(Error::other("the client changes its settings without end")));
         }
         buf.put_slice(&there[..taken]);
         Pin::new(input).consume(taken);
@@ -119,9 +127,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn settings_have_an_end() {
-        for (times, passes) in [(WALKS, true), (WALKS + 1, false)] {
-            let sent = [vec![0; PREFACE], frame(SETTINGS, 0, 0, &[0; 6]).repeat(times)].concat();
+    async fn a_flood_of_settings_ends_its_connection() {
+        for (times, passes) in [(WALKS, true), (100 * WALKS, false)] {
+            let sent = [vec![0; PREFACE], frame(SETTINGS, 0, 0, &[0; 6]).repeat(times as usize)].concat();
             let read = Portioned::new(&sent[..], &AtomicUsize::new(0), Spare::of(0))
                 .read_to_end(&mut Vec::new())
                 .await;

@@ -7,6 +7,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Bytes that are borrowed at once.
 pub(super) const STEP: usize = 128 << 10;
 
+/// Steps of a client that its connections do not keep: they are for heads that are arriving.
+pub(super) const RESERVE: usize = 2;
+
 /// Bytes of a head that is sent without borrowing: more than proxies pass on.
 const FREE: usize = 32 << 10;
 
@@ -22,7 +25,12 @@ pub(super) struct Spare {
 pub(super) type Borrowed = [OwnedSemaphorePermit; 2];
 
 impl Spare {
+    /// A step that may be kept as long as the connection.
     pub(super) fn borrow(&self) -> Option<Borrowed> {
+        if self.client.available_permits() > RESERVE { self.borrow_briefly() } else { None }
+    }
+
+    pub(super) fn borrow_briefly(&self) -> Option<Borrowed> {
         Some([self.client.clone().try_acquire_owned().ok()?, self.all.clone().try_acquire_owned().ok()?])
     }
 }
@@ -61,9 +69,9 @@ fn encoded(byte: u8) -> usize {
 
 #[cfg(test)]
 impl Spare {
-    /// So many steps, all for one client.
+    /// So many steps, all of which its client may keep.
     pub(super) fn of(steps: usize) -> Spare {
-        Spare { all: Arc::new(Semaphore::new(steps)), client: Arc::new(Semaphore::new(steps)) }
+        Spare { all: Arc::new(Semaphore::new(steps)), client: Arc::new(Semaphore::new(steps + RESERVE)) }
     }
 }
 
@@ -91,5 +99,12 @@ mod tests {
         assert_eq!(sent, [(true, 3), (true, 2), (false, 2), (true, 1), (true, 1)]);
         drop(heads);
         assert_eq!(spare.all.available_permits(), 3);
+    }
+
+    #[test]
+    fn what_connections_keep_leaves_room_for_heads_that_arrive() {
+        let spare = Spare { all: Spare::of(100).all, ..Spare::of(3) };
+        let kept = Vec::from_iter(std::iter::from_fn(|| spare.borrow()));
+        assert!(kept.len() == 3 && spare.borrow_briefly().is_some());
     }
 }

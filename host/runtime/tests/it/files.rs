@@ -130,13 +130,24 @@ async fn browsers_keep_files_and_ask_for_parts() {
         );
     }
     assert_eq!(ask("GET", "range: bytes=2-4\r\nif-range: \"x\"\r\n".to_owned()).await.status(), 200);
-    // As builds do that give all files one time, and after a tick of the file system's clock.
-    tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     let file = folder.path().join("web.public/digits.txt");
-    let time = fs::metadata(&file).unwrap().modified().unwrap();
-    fs::write(&file, "9876543210").unwrap();
-    fs::File::options().write(true).open(file).unwrap().set_modified(time).unwrap();
-    assert_eq!(ask("GET", format!("if-none-match: {tag}\r\n")).await.text(), "9876543210");
+    fs::write(&file, "new").unwrap();
+    assert_eq!(ask("GET", format!("if-none-match: {tag}\r\n")).await.text(), "new");
+    // A copy with its time, as on another node, is the same; unless a build gives all files that time.
+    for (seconds, status) in [(1_700_000_000, 304), (1, 200)] {
+        let copy = || {
+            fs::write(&file, "new").unwrap();
+            let time = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
+            fs::File::options().write(true).open(&file).unwrap().set_modified(time).unwrap();
+        };
+        copy();
+        let before = ask("HEAD", String::new()).await;
+        // A tick of the file system's clock.
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        copy();
+        let known = format!("if-none-match: {}\r\n", header(&before, "etag"));
+        assert_eq!(ask("GET", known).await.status(), status);
+    }
 }
 
 #[tokio::test]
