@@ -14,7 +14,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use numax_os::local_socket;
-use numax_os::tcp::undelivered;
+use numax_os::tcp::{ACCEPT_AGAIN, accept, undelivered};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -32,7 +32,7 @@ pub(crate) type Body = UnsyncBoxBody<Bytes, Infallible>;
 pub(crate) trait Listener: Send {
     type Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static;
 
-    fn next(&self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
+    fn next(&self) -> impl Future<Output = Self::Stream> + Send;
 
     /// Where a connection comes from, if that tells clients apart.
     fn client(_: &Self::Stream) -> Option<IpAddr> {
@@ -48,22 +48,28 @@ pub(crate) trait Listener: Send {
 impl Listener for local_socket::Listener {
     type Stream = local_socket::Stream;
 
-    async fn next(&self) -> io::Result<Self::Stream> {
-        Ok(self.accept().await?.0)
+    async fn next(&self) -> Self::Stream {
+        loop {
+            match self.accept().await {
+                Ok((stream, _)) => return stream,
+                Err(error) => cannot_accept(error),
+            }
+            tokio::time::sleep(ACCEPT_AGAIN).await;
+        }
     }
 }
 
 impl Listener for TcpListener {
     type Stream = tokio::net::TcpStream;
 
-    /// A stranger makes the system hold little, and nothing once his connection has been pushed out.
-    async fn next(&self) -> io::Result<Self::Stream> {
-        let stream = self.accept().await?.0;
-        let socket = SockRef::from(&stream);
-        socket.set_linger(Some(Duration::ZERO))?;
-        socket.set_recv_buffer_size(BUFFER)?;
-        socket.set_send_buffer_size(BUFFER)?;
-        Ok(stream)
+    async fn next(&self) -> Self::Stream {
+        loop {
+            let (stream, _) = accept(self, cannot_accept).await;
+            // That fails, on BSD, for a client that has left again.
+            if keep_small(&SockRef::from(&stream)).is_ok() {
+                return stream;
+            }
+        }
     }
 
     fn client(stream: &Self::Stream) -> Option<IpAddr> {
@@ -84,6 +90,17 @@ impl Listener for TcpListener {
     }
 }
 
+fn cannot_accept(error: io::Error) {
+    tracing::debug!(%error, "cannot accept a connection");
+}
+
+/// A stranger makes the system hold little, and nothing once his connection has been pushed out.
+fn keep_small(socket: &SockRef<'_>) -> io::Result<()> {
+    socket.set_linger(Some(Duration::ZERO))?;
+    socket.set_recv_buffer_size(BUFFER)?;
+    socket.set_send_buffer_size(BUFFER)
+}
+
 /// Answers everything that comes, for ever. Beyond `most` connections the oldest of the client that has most is closed.
 pub(crate) async fn all<L: Listener + 'static, A, F>(listener: L, most: usize, answer: A)
 where
@@ -92,15 +109,7 @@ where
 {
     let mut open = VecDeque::<(Option<IpAddr>, AbortHandle)>::new();
     loop {
-        let mut stream = match listener.next().await {
-            Ok(stream) => stream,
-            Err(error) => {
-                // Out of files, or the client has left again. Trying at once would spin.
-                tracing::debug!(%error, "cannot accept a connection");
-                tokio::time::sleep(Duration::from_millis(50)).await;
-                continue;
-            }
-        };
+        let mut stream = listener.next().await;
         let (client, answer) = (L::client(&stream), answer.clone());
         let service = service_fn(move |request| {
             let answer = answer(request);

@@ -1,6 +1,27 @@
-//! What the system holds for a connection.
+//! Connections: how they are accepted, and what the system holds for them.
 
-use tokio::net::TcpStream;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+
+/// The wait when no connection can be accepted, mostly for lack of files. Trying at once would spin.
+pub const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
+
+/// The next connection, however often accepting has `failed` before. Cancel safe.
+pub async fn accept(listener: &TcpListener, mut failed: impl FnMut(io::Error)) -> (TcpStream, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok(accepted) => return accepted,
+            // What BSD says of a client that has left again. A pause for each would let him stop all accepting.
+            Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
+            Err(error) => {
+                failed(error);
+                tokio::time::sleep(ACCEPT_AGAIN).await;
+            }
+        }
+    }
+}
 
 /// Bytes up to which the system lets a connection's buffer for output grow by itself. Only Linux tells; elsewhere it is about 4 MiB.
 #[must_use]
@@ -40,7 +61,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_not_read_counts_until_a_reset() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let writer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (reader, _) = listener.accept().await.unwrap();
         assert_eq!(undelivered(&writer), 0);

@@ -15,7 +15,7 @@ use socket2::SockRef;
 use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},
     sync::Mutex,
-    time::{sleep, timeout},
+    time::timeout,
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -30,9 +30,6 @@ const UNSENT: u32 = 32 * 1024;
 
 /// How long a connection that is closed may take to deliver its last bytes.
 const LINGER: Duration = Duration::from_secs(2);
-
-/// The pause after `accept` failed: without file descriptors it would fail again at once.
-const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 
 /// One node's TCP listener and connections.
 pub(super) struct TcpTransport {
@@ -77,12 +74,8 @@ impl TcpTransport {
 
 /// The next connection, however often accepting fails before. Cancel safe.
 pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
-    loop {
-        match listener.accept().await {
-            Ok((stream, addr)) => return (stream, canonical(addr)),
-            Err(_) => sleep(ACCEPT_AGAIN).await,
-        }
-    }
+    let (stream, addr) = numax_os::tcp::accept(listener, drop).await;
+    (stream, canonical(addr))
 }
 
 #[async_trait]

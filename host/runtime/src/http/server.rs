@@ -264,22 +264,16 @@ async fn accept(
     // Dropped before the listener: then the port may be another program's.
     let _port = port;
     loop {
-        let accepted = listener.accept().await.and_then(|(stream, from)| Ok((stream.into_std()?, from)));
-        let (stream, from) = match accepted {
-            Ok(accepted) => accepted,
-            // What BSD says of a client that has left again. A pause for each would let him stop all accepting.
-            Err(error) if error.kind() == std::io::ErrorKind::ConnectionAborted => continue,
-            Err(error) => {
-                // Out of file descriptors. Trying at once would spin.
-                if let Some(times) = failures.due(Instant::now()) {
-                    tracing::warn!(%error, times, "cannot accept a connection");
-                }
-                connections.close_idle();
-                tokio::time::sleep(Duration::from_millis(50)).await;
-                continue;
+        let failed = |error| {
+            if let Some(times) = failures.due(Instant::now()) {
+                tracing::warn!(%error, times, "cannot accept a connection");
             }
+            connections.close_idle();
         };
-        if let Some(admitted) = lobby.enter(stream, from.ip()).await {
+        let (stream, from) = numax_os::tcp::accept(&listener, failed).await;
+        if let Ok(stream) = stream.into_std()
+            && let Some(admitted) = lobby.enter(stream, from.ip()).await
+        {
             hand_over(admitted, workers);
         }
     }

@@ -52,10 +52,7 @@ type Answer = Response<UnsyncBoxBody<Bytes, hyper::Error>>;
 pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>, any_host: bool) {
     let _port = listener.local_addr().map(|bound| OwnPort::new(Protocol::Tcp, bound));
     loop {
-        let Ok((stream, _)) = listener.accept().await else {
-            sleep(Duration::from_millis(50)).await;
-            continue;
-        };
+        let (stream, _) = numax_os::tcp::accept(&listener, drop).await;
         // Or the script behind a page waits for the browser to acknowledge that.
         let _ = stream.set_nodelay(true);
         let state = state.clone();
