@@ -3,8 +3,7 @@
 
 use super::connections::{Connection, Side};
 use super::paced::Rounds;
-use super::pinned::Pinned;
-use super::portioned::Portioned;
+use super::portioned::{Portioned, Portions};
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
@@ -19,7 +18,6 @@ use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -57,24 +55,23 @@ pub(super) async fn serve(
     rounds: &Arc<Rounds>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
-    let ((stream, full), frames) = (Pinned::new(stream, connection.spare()), AtomicUsize::new(0));
-    let (input, output) = tokio::io::split(stream);
-    let stream = tokio::io::join(Portioned::new(input, &frames, connection.spare()), output);
-    let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &full, stop));
+    let ((input, output), portions) = (tokio::io::split(stream), Portions::default());
+    let stream = tokio::io::join(Portioned::new(input, &portions, connection.spare()), output);
+    let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &portions, stop));
     poll_fn(|cx| {
-        frames.store(0, Ordering::Relaxed);
+        portions.begin();
         serving.as_mut().poll(cx)
     })
     .await
 }
 
-/// Takes streams until the connection ends. It is asked to when it is `full`.
+/// Takes streams until the connection ends. It is asked to when it is [full](Portions::is_full).
 async fn serve_streams(
     worker: &Arc<Worker>,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     connection: &Arc<Connection>,
     rounds: &Arc<Rounds>,
-    full: &AtomicBool,
+    portions: &Portions,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
     let handshake = Builder::new()
@@ -114,7 +111,7 @@ async fn serve_streams(
                     // It may ask again at once, on each of hundreds of connections.
                     rounds.next_for_connection().await;
                 }
-                if ending || !full.load(Ordering::Relaxed) {
+                if ending || !portions.is_full() {
                     continue;
                 }
             }

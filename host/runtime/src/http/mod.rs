@@ -12,6 +12,7 @@ mod buffers;
 mod config;
 mod connections;
 mod files;
+mod frames;
 mod heavy;
 mod hpack;
 mod http2;

@@ -4,14 +4,11 @@
 //! on an idle connection. So the server asks for a table of no size, but h2 lets a client ignore that. Until a client has emptied its
 //! table, frames are counted on their way in, each head that may leave an entry as if it had. A connection whose count outgrows its room is asked to end.
 
+use super::frames::{
+    ACK, CONTINUATION, END_HEADERS, Frame, HEADER, HEADERS, PADDED, PRIORITY, PUSH_PROMISE, SETTINGS,
+};
 use super::hpack::may_add_pseudo_header;
 use super::spare::{Borrowed, STEP, Spare};
-use std::io::{Error, IoSlice, Result};
-use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Bytes that a connection has by itself, and the step in which it borrows more: hundreds of a browser's requests.
 const ROOM: usize = STEP;
@@ -25,180 +22,91 @@ const BUFFER: usize = 32 << 10;
 /// The entries that a table can have, each in the largest buffer of a head.
 const MOST: usize = 128 * ROOM;
 
-pub(super) const PREFACE: usize = 24;
-pub(super) const HEADERS: u8 = 1;
-pub(super) const SETTINGS: u8 = 4;
-/// No client may send it, and h2 decodes it before it says so.
-pub(super) const PUSH_PROMISE: u8 = 5;
-const CONTINUATION: u8 = 9;
-
-const ACK: u8 = 0x01;
-pub(super) const END_HEADERS: u8 = 0x04;
-const PADDED: u8 = 0x08;
-/// Five bytes stand before the headers.
-const PRIORITY: u8 = 0x20;
-
 /// At the beginning of a head: the table has the size 0 (RFC 7541, 6.3).
 const NO_TABLE: u8 = 0x20;
 
-/// A connection whose frames are counted.
-pub(super) struct Pinned<S> {
-    stream: S,
-    /// None once the table is empty for good.
-    count: Option<Count>,
-}
-
-struct Count {
-    /// Bytes until the next frame.
-    skip: usize,
-    /// As much as has come of that frame's header, and of a head's first bytes.
-    start: Vec<u8>,
+/// The count of one connection.
+#[derive(Default)]
+pub(super) struct Pinned {
     /// The client has acknowledged the settings: from then on h2 refuses a larger table.
     agreed: bool,
+    /// Its table is empty for good.
+    emptied: bool,
     /// Bytes of other frames since the last head.
     between: usize,
     bytes: usize,
-    spare: Spare,
     borrowed: Vec<Borrowed>,
-    full: Arc<AtomicBool>,
 }
 
-impl<S> Pinned<S> {
-    /// The flag tells when the connection should end.
-    pub(super) fn new(stream: S, spare: Spare) -> (Self, Arc<AtomicBool>) {
-        let (start, borrowed, full) = (Vec::new(), Vec::new(), Arc::<AtomicBool>::default());
-        let count = Count {
-            skip: PREFACE,
-            start,
-            agreed: false,
-            between: 0,
-            bytes: 0,
-            spare,
-            borrowed,
-            full: full.clone(),
-        };
-        (Pinned { stream, count: Some(count) }, full)
-    }
+/// How a count stands to its room.
+pub(super) enum Fit {
+    Within,
+    /// The connection should end.
+    Full,
+    /// It has to, at once.
+    Beyond,
+}
 
-    fn read(&mut self, bytes: &[u8]) -> Result<()> {
-        if let Some(count) = &mut self.count
-            && count.read(bytes)?
-        {
-            self.count = None;
+impl Pinned {
+    /// Counts a frame, behind whose beginning `rest` has arrived.
+    pub(super) fn count(&mut self, frame: &Frame<'_>, rest: &[u8], spare: &Spare) -> Fit {
+        let bytes = HEADER + frame.length;
+        match frame.kind {
+            _ if self.emptied => {}
+            HEADERS if self.agreed && empties_table(frame) => {
+                *self = Pinned { emptied: true, ..Pinned::default() }
+            }
+            // Buffers grow by doubling. Java's client keeps no table, and never says so again.
+            HEADERS if adds_nothing(frame, rest) => self.between = BUFFER.min(self.between + 2 * bytes),
+            HEADERS | PUSH_PROMISE | CONTINUATION => return self.head(2 * bytes, spare),
+            kind => {
+                self.between = BUFFER.min(self.between + bytes);
+                self.agreed |= kind == SETTINGS && frame.flags & ACK != 0;
+            }
         }
-        Ok(())
+        Fit::Within
+    }
+
+    fn head(&mut self, bytes: usize, spare: &Spare) -> Fit {
+        self.bytes = MOST.min(self.bytes + bytes + std::mem::take(&mut self.between));
+        while let Some(over @ 1..) = self.bytes.checked_sub((1 + self.borrowed.len()) * ROOM) {
+            match spare.borrow() {
+                Some(more) => self.borrowed.push(more),
+                None if over > GRACE => return Fit::Beyond,
+                None => return Fit::Full,
+            }
+        }
+        Fit::Within
     }
 }
 
-/// Whether a head that begins so, behind its frame's length and type, empties the table.
-fn empties_table(start: &[u8]) -> bool {
-    match *start {
-        [flags, _, _, _, _, NO_TABLE, ..] if flags & (PADDED | PRIORITY) == 0 => true,
+fn empties_table(head: &Frame<'_>) -> bool {
+    match (head.flags & (PADDED | PRIORITY), head.stream, head.first) {
+        (0, _, [NO_TABLE, ..]) => true,
         // h2 does not decode the head of a stream that depends on itself. The first bit is no part of either number.
-        [flags, a, b, c, d, e, f, g, h, _, NO_TABLE] if flags & (PADDED | PRIORITY) == PRIORITY => {
-            [a << 1, b, c, d] != [e << 1, f, g, h]
-        }
+        (PRIORITY, [a, b, c, d], &[e, f, g, h, _, NO_TABLE]) => [a << 1, b, c, d] != [e << 1, f, g, h],
         _ => false,
     }
 }
 
-/// Whether a frame is a whole head, and one that puts no pseudo-header into the table.
-fn adds_nothing(flags: u8, frame: &[u8]) -> bool {
-    let block = frame.get(if flags & PRIORITY == 0 { 0 } else { 5 }..);
-    flags & (END_HEADERS | PADDED) == END_HEADERS && block.is_some_and(|block| !may_add_pseudo_header(block))
-}
-
-impl Count {
-    /// True when there is no more to count.
-    fn read(&mut self, mut bytes: &[u8]) -> Result<bool> {
-        loop {
-            let skipped = self.skip.min(bytes.len());
-            (self.skip, bytes) = (self.skip - skipped, &bytes[skipped..]);
-            let Some(byte) = bytes.split_off_first() else { return Ok(false) };
-            self.start.push(*byte);
-            let [high, middle, low, kind, flags, _, _, _, _, ref first @ ..] = self.start[..] else {
-                continue;
-            };
-            let length = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
-            if kind == HEADERS && first.len() < length.min(6) {
-                continue;
-            }
-            self.skip = length - first.len();
-            match kind {
-                HEADERS if self.agreed && empties_table(&self.start[4..]) => return Ok(true),
-                // Buffers grow by doubling. Java's client keeps no table, and never says so again.
-                HEADERS
-                    if bytes
-                        .get(..self.skip)
-                        .is_some_and(|rest| adds_nothing(flags, &[first, rest].concat())) =>
-                {
-                    self.between = BUFFER.min(self.between + 2 * (9 + length));
-                }
-                HEADERS | PUSH_PROMISE | CONTINUATION => self.head(2 * (9 + length))?,
-                _ => self.between = BUFFER.min(self.between + 9 + length),
-            }
-            self.agreed |= kind == SETTINGS && flags & ACK != 0;
-            self.start.clear();
-        }
-    }
-
-    fn head(&mut self, bytes: usize) -> Result<()> {
-        self.bytes = MOST.min(self.bytes + bytes + std::mem::take(&mut self.between));
-        while let Some(over @ 1..) = self.bytes.checked_sub((1 + self.borrowed.len()) * ROOM) {
-            let Some(more) = self.spare.borrow() else {
-                self.full.store(true, Ordering::Relaxed);
-                return if over > GRACE {
-                    Err(Error::other("the client's heads take too much memory"))
-                } else {
-                    Ok(())
-                };
-            };
-            self.borrowed.push(more);
-        }
-        Ok(())
-    }
-}
-
-impl<S: AsyncRead + Unpin> AsyncRead for Pinned<S> {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
-        let (me, before) = (self.get_mut(), buf.filled().len());
-        ready!(Pin::new(&mut me.stream).poll_read(cx, buf))?;
-        Poll::Ready(me.read(&buf.filled()[before..]))
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for Pinned<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, buf)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[IoSlice<'_>],
-    ) -> Poll<Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
-    }
+/// Whether a frame is a whole head that has arrived, and one that puts no pseudo-header into the table.
+fn adds_nothing(head: &Frame<'_>, rest: &[u8]) -> bool {
+    let Some(rest) = rest.get(..head.length - head.first.len()) else { return false };
+    let payload = [head.first, rest].concat();
+    let block = payload.get(if head.flags & PRIORITY == 0 { 0 } else { 5 }..);
+    head.flags & (END_HEADERS | PADDED) == END_HEADERS
+        && block.is_some_and(|block| !may_add_pseudo_header(block))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::frames::PREFACE;
+    use crate::http::portioned::{Portioned, Portions};
     use crate::http::received::tests::frame;
     use crate::http::spare::RESERVE;
-    use tokio::io::{AsyncWriteExt, DuplexStream};
+    use std::io::Result;
+    use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
     use tokio::sync::Semaphore;
 
     fn spare(all: usize, client: usize) -> Spare {
@@ -245,7 +153,11 @@ mod tests {
             [ack.clone(), head(PRIORITY, &[0x80, 0, 0, 1, 0, NO_TABLE])].concat(),
         ];
         for before in &cheats {
-            let ours = peak(before, |stream| Pinned::new(stream, spare(0, 0)).0);
+            let portions = Portions::default();
+            let ours = peak(before, |stream| {
+                let (input, output) = tokio::io::split(stream);
+                tokio::io::join(Portioned::new(input, &portions, spare(0, 0)), output)
+            });
             let plain = peak(before, |stream| stream);
             assert!(ours < 500_000, "{ours} bytes");
             assert!(plain > 700_000, "h2 holds only {plain} bytes by itself: counting may be needless now");
@@ -254,45 +166,65 @@ mod tests {
         assert!(emptied < 200_000, "{emptied} bytes");
     }
 
-    #[test]
-    fn a_connection_borrows_room_before_it_is_asked_to_end_however_its_bytes_are_cut() {
-        let spare = spare(9, 1);
-        let client = spare.client.clone();
-        let (mut pinned, full) = Pinned::new((), spare);
-        pinned.read(&[0; PREFACE]).unwrap();
-        let mut heads = |number| {
-            let bytes = frame(HEADERS, 5, 1, &[1; 503]).repeat(number);
-            bytes.chunks(7).try_for_each(|piece| pinned.read(piece)).map(|()| full.load(Ordering::Relaxed))
-        };
-        assert_eq!([heads(256).unwrap(), heads(1).unwrap(), heads(255).unwrap()], [false, true, true]);
-        pinned.read(&frame(PUSH_PROMISE, 4, 1, &[1; 503])).unwrap_err();
-        drop(pinned);
-        assert_eq!(client.available_permits(), 1 + RESERVE);
+    /// A connection whose bytes arrive in pieces of one size.
+    struct Client<'a> {
+        output: DuplexStream,
+        input: Portioned<'a, DuplexStream>,
+        portions: &'a Portions,
     }
 
-    #[test]
-    fn a_client_that_has_emptied_its_table_needs_no_room_and_gives_back_what_it_had() {
-        for (flags, first) in
-            [(4, &[NO_TABLE, 0x83][..]), (4 | PRIORITY, &[0x80, 0, 0, 0, 0xdb, NO_TABLE, 0x83])]
-        {
-            let spare = spare(1, 1);
-            let all = spare.all.clone();
-            let (mut pinned, full) = Pinned::new((), spare);
-            let upload =
-                [frame(HEADERS, 4, 1, &[0x83, 0x44, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
-            pinned.read(&[vec![0; PREFACE], upload.repeat(10)].concat()).unwrap();
-            assert_eq!(all.available_permits(), 0);
-            let later = [frame(SETTINGS, ACK, 0, &[]), frame(HEADERS, flags, 3, first), upload.repeat(100)];
-            later.concat().chunks(7).try_for_each(|piece| pinned.read(piece)).unwrap();
-            assert!(!full.load(Ordering::Relaxed) && all.available_permits() == 1);
+    impl<'a> Client<'a> {
+        async fn new(portions: &'a Portions, spare: Spare) -> Client<'a> {
+            let (output, input) = tokio::io::duplex(1 << 20);
+            let mut client = Client { output, input: Portioned::new(input, portions, spare), portions };
+            client.send(&[0; PREFACE], PREFACE).await.unwrap();
+            client
+        }
+
+        /// Whether it is asked to end.
+        async fn send(&mut self, bytes: &[u8], pieces: usize) -> Result<bool> {
+            for piece in bytes.chunks(pieces) {
+                self.portions.begin();
+                self.output.write_all(piece).await?;
+                self.input.read_exact(&mut vec![0; piece.len()]).await?;
+            }
+            Ok(self.portions.is_full())
         }
     }
 
-    #[test]
-    fn uploads_of_a_client_that_never_uses_its_table_need_no_room() {
-        let (mut pinned, full) = Pinned::new((), spare(0, 0));
+    #[tokio::test]
+    async fn a_connection_borrows_room_before_it_is_asked_to_end_however_its_bytes_are_cut() {
+        let (spare, portions) = (spare(9, 1), Portions::default());
+        let mut client = Client::new(&portions, spare.clone()).await;
+        for (heads, full) in [(256, false), (1, true), (255, true)] {
+            assert_eq!(client.send(&frame(HEADERS, 5, 1, &[1; 503]).repeat(heads), 7).await.unwrap(), full);
+        }
+        client.send(&frame(PUSH_PROMISE, 4, 1, &[1; 503]), 512).await.unwrap_err();
+        drop(client);
+        assert_eq!(spare.client.available_permits(), 1 + RESERVE);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_has_emptied_its_table_needs_no_room_and_gives_back_what_it_had() {
+        for (flags, first) in
+            [(4, &[NO_TABLE, 0x83][..]), (4 | PRIORITY, &[0x80, 0, 0, 0, 0xdb, NO_TABLE, 0x83])]
+        {
+            let (spare, portions) = (spare(1, 1), Portions::default());
+            let mut client = Client::new(&portions, spare.clone()).await;
+            let upload =
+                [frame(HEADERS, 4, 1, &[0x83, 0x44, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
+            client.send(&upload.repeat(10), upload.len()).await.unwrap();
+            assert_eq!(spare.all.available_permits(), 0);
+            let later = [frame(SETTINGS, ACK, 0, &[]), frame(HEADERS, flags, 3, first), upload.repeat(100)];
+            assert!(!client.send(&later.concat(), 7).await.unwrap() && spare.all.available_permits() == 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn uploads_of_a_client_that_never_uses_its_table_need_no_room() {
+        let portions = Portions::default();
         let upload = [frame(HEADERS, 4, 1, &[0x83, 0x04, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
-        pinned.read(&[vec![0; PREFACE], upload.repeat(1000)].concat()).unwrap();
-        assert!(!full.load(Ordering::Relaxed));
+        let mut client = Client::new(&portions, spare(0, 0)).await;
+        assert!(!client.send(&upload.repeat(1000), upload.len()).await.unwrap());
     }
 }

@@ -2,12 +2,14 @@
 //!
 //! h2 reads all that the socket has, and notes each frame of a body in a table that never shrinks: ten bytes on the wire take 240 there,
 //! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
+//! Other frames that cost h2 far more than their bytes are counted on the same way.
 
-use super::pinned::{END_HEADERS, HEADERS, PREFACE, PUSH_PROMISE, SETTINGS};
+use super::frames::{DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, PUSH_PROMISE, SETTINGS};
+use super::pinned::{Fit, Pinned};
 use super::spare::{Borrowed, Spare};
 use std::io::{Error, Result};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
@@ -23,20 +25,43 @@ const BUFFER: usize = 16 << 10;
 const WALKS: u32 = 256;
 const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 
-const DATA: u8 = 0;
-const GOAWAY: u8 = 7;
+/// What the input shares with the task that serves its connection.
+#[derive(Default)]
+pub(super) struct Portions {
+    /// Frames of bodies in the present poll of that task.
+    frames: AtomicUsize,
+    full: AtomicBool,
+}
+
+impl Portions {
+    /// The task is polled anew.
+    pub(super) fn begin(&self) {
+        self.frames.store(0, Relaxed);
+    }
+
+    fn is_over(&self) -> bool {
+        self.frames.load(Relaxed) >= FRAMES
+    }
+
+    /// Whether the connection should be asked to end.
+    pub(super) fn is_full(&self) -> bool {
+        self.full.load(Relaxed)
+    }
+}
 
 pub(super) struct Portioned<'a, R> {
     input: BufReader<R>,
-    /// Frames of bodies so far. Whoever polls the connection's task sets it to zero each time.
-    frames: &'a AtomicUsize,
-    /// Bytes until the next frame.
-    skip: usize,
-    /// As much as has come of that frame's header.
-    header: Vec<u8>,
+    frames: Frames,
+    costs: Costs<'a>,
+}
+
+/// What the frames so far have cost.
+struct Costs<'a> {
+    portions: &'a Portions,
     /// Until when its [`WALKS`] so far would take at their pace.
     walks: Instant,
     spare: Spare,
+    pinned: Pinned,
     /// For a head of several frames while it arrives: h2 decodes each at once, to twenty times its bytes.
     head: Option<Borrowed>,
     /// The present frame is the last of a head, if it is of one.
@@ -44,59 +69,65 @@ pub(super) struct Portioned<'a, R> {
 }
 
 impl<'a, R: AsyncRead> Portioned<'a, R> {
-    pub(super) fn new(input: R, frames: &'a AtomicUsize, spare: Spare) -> Self {
-        Portioned {
-            input: BufReader::with_capacity(BUFFER, input),
-            frames,
-            skip: PREFACE,
-            header: Vec::new(),
+    pub(super) fn new(input: R, portions: &'a Portions, spare: Spare) -> Self {
+        let costs = Costs {
+            portions,
             walks: Instant::now(),
             spare,
+            pinned: Pinned::default(),
             head: None,
             ends_head: true,
+        };
+        Portioned { input: BufReader::with_capacity(BUFFER, input), frames: Frames::new(), costs }
+    }
+}
+
+impl Costs<'_> {
+    /// Counts a frame, behind whose beginning `rest` has arrived. An error ends the connection.
+    fn count(&mut self, frame: &Frame<'_>, rest: &[u8]) -> Result<()> {
+        self.ends_head = frame.flags & END_HEADERS != 0;
+        match frame.kind {
+            DATA => _ = self.portions.frames.fetch_add(1, Relaxed),
+            SETTINGS | GOAWAY => {
+                let now = Instant::now();
+                self.walks = now.max(self.walks) + BETWEEN_WALKS;
+                if self.walks > now + WALKS * BETWEEN_WALKS {
+                    return Err(Error::other("the client changes its settings without end"));
+                }
+            }
+            HEADERS | PUSH_PROMISE if !self.ends_head => {
+                let room = self.spare.borrow_briefly();
+                self.head = Some(room.ok_or_else(|| Error::other("too many large heads arrive at once"))?);
+            }
+            _ => {}
         }
+        match self.pinned.count(frame, rest, &self.spare) {
+            Fit::Within => {}
+            Fit::Full => self.portions.full.store(true, Relaxed),
+            Fit::Beyond => return Err(Error::other("the client's heads take too much memory")),
+        }
+        Ok(())
     }
 }
 
 impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
-        let Portioned { input, frames, skip, header, walks, spare, head, ends_head } = self.get_mut();
-        if frames.load(Relaxed) >= FRAMES {
+        let Portioned { input, frames, costs } = self.get_mut();
+        if costs.portions.is_over() {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
         let there = ready!(Pin::new(&mut *input).poll_fill_buf(cx))?;
-        let (there, mut taken) = (&there[..there.len().min(buf.remaining())], 0);
-        while frames.load(Relaxed) < FRAMES {
-            let skipped = (*skip).min(there.len() - taken);
-            (*skip, taken) = (*skip - skipped, taken + skipped);
-            if *skip == 0 && *ends_head {
-                *head = None;
+        let most = there.len().min(buf.remaining());
+        let mut left = &there[..most];
+        while !costs.portions.is_over() && frames.finish(&mut left) {
+            if costs.ends_head {
+                costs.head = None;
             }
-            let Some(byte) = there.get(taken) else { break };
-            header.push(*byte);
-            taken += 1;
-            if let [high, middle, low, kind, flags, _, _, _, _] = header[..] {
-                *skip = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
-                frames.fetch_add(usize::from(kind == DATA), Relaxed);
-                if matches!(kind, SETTINGS | GOAWAY) {
-                    let now = Instant::now();
-                    *walks = now.max(*walks) + BETWEEN_WALKS;
-                    if *walks > now + WALKS * BETWEEN_WALKS {
-                        return Poll::Ready(Err(Error::other("the client changes its settings without end")));
-                    }
-                }
-                *ends_head = flags & END_HEADERS != 0;
-                if matches!(kind, HEADERS | PUSH_PROMISE) && !*ends_head {
-                    *head = Some(
-                        spare
-                            .borrow_briefly()
-                            .ok_or_else(|| Error::other("too many large heads arrive at once"))?,
-                    );
-                }
-                header.clear();
-            }
+            let Some(frame) = frames.begin(&mut left) else { break };
+            costs.count(&frame, &there[most - left.len()..])?;
         }
+        let taken = most - left.len();
         buf.put_slice(&there[..taken]);
         Pin::new(input).consume(taken);
         Poll::Ready(Ok(()))
@@ -106,6 +137,7 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::frames::PREFACE;
     use crate::http::received::tests::frame;
     use std::task::Waker;
     use tokio::io::AsyncReadExt;
@@ -114,12 +146,12 @@ mod tests {
     fn tiny_frames_of_a_body_come_in_portions_and_all_arrive() {
         let sent =
             [vec![0; PREFACE], frame(1, 4, 1, &[0; 20_000]), frame(DATA, 0, 1, b"x").repeat(1000)].concat();
-        let (frames, mut got, mut polls) = (AtomicUsize::new(0), Vec::new(), 1);
+        let (portions, mut got, mut polls) = (Portions::default(), Vec::new(), 1);
         {
-            let mut input = Portioned::new(&sent[..], &frames, Spare::of(0));
+            let mut input = Portioned::new(&sent[..], &portions, Spare::of(0));
             let mut reading = std::pin::pin!(input.read_to_end(&mut got));
             while reading.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
-                frames.store(0, Relaxed);
+                portions.begin();
                 polls += 1;
             }
         }
@@ -130,7 +162,7 @@ mod tests {
     async fn a_flood_of_settings_ends_its_connection() {
         for (times, passes) in [(WALKS, true), (100 * WALKS, false)] {
             let sent = [vec![0; PREFACE], frame(SETTINGS, 0, 0, &[0; 6]).repeat(times as usize)].concat();
-            let read = Portioned::new(&sent[..], &AtomicUsize::new(0), Spare::of(0))
+            let read = Portioned::new(&sent[..], &Portions::default(), Spare::of(0))
                 .read_to_end(&mut Vec::new())
                 .await;
             assert_eq!(read.is_ok(), passes);
@@ -140,11 +172,11 @@ mod tests {
     #[tokio::test]
     async fn a_head_of_several_frames_borrows_room_until_its_last_byte() {
         let head = [frame(HEADERS, 0, 1, &[0; 100]), frame(9, END_HEADERS, 1, &[0; 100])].concat();
-        let (sent, frames, spare) =
-            ([&[0; PREFACE], &head[..], &head].concat(), AtomicUsize::new(0), Spare::of(1));
-        let mut unfinished = Portioned::new(&sent[..sent.len() - 1], &frames, spare.clone());
+        let (sent, portions, spare) =
+            ([&[0; PREFACE], &head[..], &head].concat(), Portions::default(), Spare::of(1));
+        let mut unfinished = Portioned::new(&sent[..sent.len() - 1], &portions, spare.clone());
         unfinished.read_to_end(&mut Vec::new()).await.unwrap();
-        let whole = || Portioned::new(&sent[..], &frames, spare.clone());
+        let whole = || Portioned::new(&sent[..], &portions, spare.clone());
         whole().read_to_end(&mut Vec::new()).await.unwrap_err();
         drop(unfinished);
         let mut finished = whole();
