@@ -126,7 +126,7 @@ impl Site {
         let ended = call.map_err(|e| match classify(e, &self.module) {
             // Most guests have no better answer to a failing datastore than to stop.
             RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
-                RunError::Unavailable(format!("storage failed, and then the guest trapped: {trap}"))
+                RunError::Unavailable(format!("a call was `unavailable`, and then the guest trapped: {trap}"))
             }
             RunError::Trap(trap) => {
                 RunError::Trap(with_last_words(trap, &idle.slot.store.data().errors.take_said()))

@@ -59,8 +59,9 @@ fn next_writer() -> WriterId {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
+/// Not `quota`: no policy sets this limit, and reads meet it too.
 fn no_memory() -> SessionError {
-    SessionError::Quota("the module's share of the node's memory; try again".to_owned())
+    SessionError::Unavailable("the module's share of the node's memory is used up; try again".to_owned())
 }
 
 /// Waits for something that others hold, but not for ever.

@@ -358,7 +358,7 @@ async fn a_guest_that_rolls_back_after_an_edit_without_memory_goes_on() {
     let module = load_with(&engine, Guest::Turns, "texts-rollback", policy, Default::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let answer = post(server.addr(), "/outgrow", "").await;
-    assert!(answer.status() == 409 && answer.text().contains("Quota"), "{}", answer.text());
+    assert!(answer.status() == 409 && answer.text().contains("Unavailable"), "{}", answer.text());
 }
 
 #[tokio::test]

@@ -295,7 +295,8 @@ async fn a_list_of_arguments_counts_as_memory() {
     let module = load_with(&engine, Guest::Web, "limits-list", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     assert_eq!(get(server.addr(), "/long-keys?100").await.text(), "Ok(100)");
-    assert!(get(server.addr(), "/long-keys?1000").await.text().contains("share of the node's memory"));
+    let refused = get(server.addr(), "/long-keys?1000").await.text();
+    assert!(refused.contains("Unavailable") && refused.contains("share of the node's memory"), "{refused}");
 }
 
 #[tokio::test]
