@@ -7,13 +7,12 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use numax_introspect::{
-    NodeFacts, NodeState, Problem, RuntimeControl, RuntimeIntrospection, prometheus, text,
-};
+use numax_introspect::{NodeState, Problem, RuntimeControl, RuntimeIntrospection, prometheus, text};
 use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::sync::Mutex;
 
 use crate::commands::Running;
 use crate::serve::Body;
@@ -32,13 +31,20 @@ pub(crate) async fn with_token(
     answer.unwrap_or_else(|problem| refusal(&problem))
 }
 
-/// Answers anybody whether the node is well, and its metrics.
+/// Answers anybody whether the node is well, and its metrics. Those are work: they are made in `turns`, and everybody else goes
+/// first in between.
 pub(crate) async fn observed(
     node: Arc<dyn RuntimeIntrospection>,
+    turns: Arc<Mutex<()>>,
     request: Request<Incoming>,
 ) -> Response<Body> {
     let path = request.uri().path();
-    health(&*node, path.trim_start_matches('/'), &Answer::to(&request))
+    let name = path.trim_start_matches('/');
+    let turn = if name == "metrics" { Some(turns.lock().await) } else { None };
+    if turn.is_some() {
+        tokio::task::yield_now().await;
+    }
+    health(&*node, name, &Answer::to(&request))
         .unwrap_or_else(|| Err(absent(path)))
         .unwrap_or_else(|problem| refusal(&problem))
 }
@@ -63,15 +69,14 @@ fn health(
         }
         _ => return None,
     };
-    let NodeFacts { state, troubles, .. } = node.node();
-    Some(answer.with(&json!({ "state": state, "troubles": troubles }), |_| format!("{state}\n")).map(
-        |mut answer| {
-            if !well(state) {
-                *answer.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-            }
-            answer
-        },
-    ))
+    // Not its troubles: anybody may ask, and they quote paths, addresses and the errors of guests.
+    let state = node.node().state;
+    Some(answer.with(&json!({ "state": state }), |_| format!("{state}\n")).map(|mut answer| {
+        if !well(state) {
+            *answer.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+        }
+        answer
+    }))
 }
 
 async fn answer(

@@ -26,6 +26,9 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Bytes of a socket's buffers.
 const BUFFER: usize = 64 << 10;
 
+/// Bytes of a stranger's request. hyper may parse all that has come of one again for each new byte.
+const HEAD: usize = 16 << 10;
+
 pub(crate) type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// Something that connections come to.
@@ -38,6 +41,9 @@ pub(crate) trait Listener: Send {
     fn client(_: &Self::Stream) -> Option<IpAddr> {
         None
     }
+
+    /// Limits what its clients may ask.
+    fn limit(_: &mut http1::Builder) {}
 
     /// Ends a connection that has been served.
     fn close(_: Self::Stream) -> impl Future<Output = ()> + Send {
@@ -74,6 +80,11 @@ impl Listener for TcpListener {
 
     fn client(stream: &Self::Stream) -> Option<IpAddr> {
         Some(numax_os::ports::client_at(stream.peer_addr().ok()?.ip()))
+    }
+
+    /// Requests sent in advance would be answered without a pause, on threads that the links to peers need too.
+    fn limit(builder: &mut http1::Builder) {
+        builder.keep_alive(false).max_buf_size(HEAD);
     }
 
     async fn close(mut stream: Self::Stream) {
@@ -117,6 +128,7 @@ where
         });
         let mut builder = http1::Builder::new();
         builder.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
+        L::limit(&mut builder);
         let connection = tokio::spawn(async move {
             if let Err(error) = builder.serve_connection(TokioIo::new(&mut stream), service).await {
                 tracing::debug!(%error, "a connection ended");

@@ -219,6 +219,7 @@ fn health_and_metrics_are_for_everybody() {
     for path in ["/health", "/ready"] {
         let answer = get(path);
         assert!(answer.starts_with("HTTP/1.1 200 ") && answer.contains("\"ready\""), "{answer}");
+        assert!(!answer.contains("troubles"), "they are not for strangers: {answer}");
     }
     let (answer, _open) = super::guests::ask(&mut node, "GET /none");
     assert!(answer.starts_with("HTTP/1.1 404"), "{answer}");
@@ -239,6 +240,9 @@ fn health_and_metrics_are_for_everybody() {
         metrics.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse::<f64>().unwrap()
     });
     assert!(seconds > 0.0 && (seconds * 1000.0 - ms).abs() <= 1.0, "{seconds} s, {ms} ms");
+    // A connection has one answer.
+    let twice = get("/health HTTP/1.1\r\nhost: test\r\n\r\nGET /health");
+    assert_eq!(twice.matches("HTTP/1.1 200").count(), 1, "{twice}");
     // Silent connections give way, long before their time is over.
     let mut silent: Vec<_> = (0..100).map(|_| TcpStream::connect(address).unwrap()).collect();
     silent[0].set_read_timeout(Some(Duration::from_secs(20))).unwrap();
