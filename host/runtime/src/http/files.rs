@@ -127,29 +127,37 @@ fn empty(status: StatusCode) -> Response<WasiBody> {
 #[derive(Clone)]
 struct Stored {
     path: PathBuf,
+    state: State,
+}
+
+/// What changes with a file's content.
+#[derive(Clone, PartialEq, Eq)]
+struct State {
     length: u64,
     /// Its time, which copies on other nodes can have too; if that is [made up](MADE_UP), what only this node knows of it.
     version: u128,
     stamp: Stamp,
 }
 
+impl State {
+    fn of(about: &Metadata) -> State {
+        let time =
+            about.modified().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+        let version = if time < MADE_UP { version(about).into() } else { time.as_nanos() };
+        State { length: about.len(), version, stamp: Stamp::of(about) }
+    }
+}
+
 impl Stored {
     /// Both paths must be free of links.
     fn at(folder: &Path, path: PathBuf) -> Option<Stored> {
         let about = std::fs::metadata(&path).ok().filter(Metadata::is_file)?;
-        let time =
-            about.modified().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
-        let version = if time < MADE_UP { version(&about).into() } else { time.as_nanos() };
-        path.starts_with(folder).then_some(Stored {
-            path,
-            length: about.len(),
-            version,
-            stamp: Stamp::of(&about),
-        })
+        path.starts_with(folder).then(|| Stored { path, state: State::of(&about) })
     }
 
     fn answer(self, headers: &HeaderMap, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
-        let (tag, length) = (format!("\"{:x}-{:x}\"", self.version, self.length), self.length);
+        let State { version, length, .. } = self.state;
+        let tag = format!("\"{version:x}-{length:x}\"");
         let said = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let known = |tags: &str| tags.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
         let mut response =
@@ -173,12 +181,12 @@ impl Stored {
 
     fn part(self, part: Part, bodiless: bool, readers: Readers) -> io::Result<Response<WasiBody>> {
         let (status, bytes, told) = match part {
-            Part::Whole => (StatusCode::OK, 0..self.length, None),
+            Part::Whole => (StatusCode::OK, 0..self.state.length, None),
             Part::Outside => {
-                (StatusCode::RANGE_NOT_SATISFIABLE, 0..0, Some(format!("bytes */{}", self.length)))
+                (StatusCode::RANGE_NOT_SATISFIABLE, 0..0, Some(format!("bytes */{}", self.state.length)))
             }
             Part::Bytes(bytes) => {
-                let told = format!("bytes {}-{}/{}", bytes.start, bytes.end - 1, self.length);
+                let told = format!("bytes {}-{}/{}", bytes.start, bytes.end - 1, self.state.length);
                 (StatusCode::PARTIAL_CONTENT, bytes, Some(told))
             }
         };
@@ -200,7 +208,7 @@ impl Stored {
     /// The first piece of these bytes.
     fn read(&self, bytes: &Range<u64>) -> io::Result<Bytes> {
         let mut file = open_canonical(&self.path)?;
-        if Stamp::of(&file.metadata()?) != self.stamp {
+        if State::of(&file.metadata()?) != self.state {
             return Err(io::Error::other("it has changed while it was sent"));
         }
         file.seek(SeekFrom::Start(bytes.start))?;

@@ -165,12 +165,22 @@ async fn large_files_come_whole_or_are_cut_off() {
         fs::File::options().write(true).open(&new).unwrap().set_modified(written).unwrap();
         fs::rename(new, &large).unwrap();
     };
+    let date = |time| fs::File::options().write(true).open(&large).unwrap().set_modified(time).unwrap();
+    let copy_over_it = || {
+        fs::write(&large, vec![1; bytes.len()]).unwrap();
+        date(std::time::UNIX_EPOCH);
+    };
     let overwrite = || fs::write(&large, "another").unwrap();
-    for change in [&replace_by_its_like as &dyn Fn(), &overwrite] {
+    let changes: [(_, &dyn Fn()); 3] =
+        [(written, &replace_by_its_like), (std::time::UNIX_EPOCH, &copy_over_it), (written, &overwrite)];
+    for (time, change) in changes {
+        date(time);
         // More of it than the system holds for a client who does not read.
         let mut client = Client::connect(server.addr()).await;
         client.request("GET", "/large").await;
         client.head().await.unwrap();
+        // Until the system's buffers are full, and a tick of the file system's clock.
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
         change();
         assert!(soon("the end", client.rest()).await.len() < bytes.len(), "two versions in one answer");
     }
