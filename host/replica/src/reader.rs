@@ -80,9 +80,9 @@ impl Reader {
         self.shared.is_crowded()
     }
 
-    /// Whether [`Reader::vector`] covers a batch.
+    /// Whether reads see a batch. What comes during a state transfer counts only at its end.
     pub fn has(&self, batch: numax_crdt::Dot) -> bool {
-        self.shared.advertised().covers(batch)
+        self.shared.has(batch)
     }
 }
 

@@ -75,7 +75,7 @@ impl Core {
         for (_, dot) in self.unadvertised.iter().rev() {
             vector.set(dot.origin, dot.seq - 1);
         }
-        *self.now.shared.advertised_mut() = vector;
+        self.now.shared.advertise(vector, self.incoming.as_ref().map(|_| self.now.vector.clone()));
     }
 
     /// After the log has failed under `fsync`: rolls readers back to what is durable.

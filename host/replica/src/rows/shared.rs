@@ -30,6 +30,8 @@ pub(crate) struct Shared {
     state: RwLock<State>,
     /// The version vector that peers see.
     advertised: RwLock<VersionVector>,
+    /// During a state transfer that vector is ahead of the rows. This is what they had when it began.
+    before_transfer: RwLock<Option<VersionVector>>,
     writer: Mutex<Writer>,
     /// All processes of the node edit texts as one client. A bug on purpose.
     one_client: bool,
@@ -70,6 +72,7 @@ impl Shared {
             engine: RwLock::new(engine),
             state: RwLock::new(state),
             advertised: RwLock::default(),
+            before_transfer: RwLock::default(),
             writer: Mutex::new(Writer { node: config.node, random, origin: None, places }),
             one_client: config.has_bug(Planted::NodeClient),
             visible: AtomicU64::new(0),
@@ -148,6 +151,20 @@ impl Shared {
 
     pub(crate) fn advertised_mut(&self) -> RwLockWriteGuard<'_, VersionVector> {
         self.advertised.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces the vector that peers see. During a state transfer the rows have only those of `before_transfer`.
+    pub(crate) fn advertise(&self, vector: VersionVector, before_transfer: Option<VersionVector>) {
+        let mut advertised = self.advertised_mut();
+        *self.before_transfer.write().unwrap_or_else(PoisonError::into_inner) = before_transfer;
+        *advertised = vector;
+    }
+
+    /// Whether peers and readers both see a batch.
+    pub(crate) fn has(&self, batch: numax_crdt::Dot) -> bool {
+        let advertised = self.advertised();
+        let rows = self.before_transfer.read().unwrap_or_else(PoisonError::into_inner);
+        advertised.covers(batch) && rows.as_ref().is_none_or(|rows| rows.covers(batch))
     }
 
     /// Changes with each replacement of all rows: what was read before counts no more, however its rows are numbered.

@@ -177,6 +177,18 @@ fn a_transfer_goes_on_with_another_sender_and_after_a_restart() {
 }
 
 #[test]
+fn a_reader_has_what_a_transfer_brings_only_at_its_end() {
+    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    write(&mut old, 0, 40);
+    let (&origin, seq) = old.core.rows_vector().iter().next().unwrap();
+    let (last, reader) = (numax_crdt::Dot { origin, seq }, new.core.reader());
+    while new.take_page(&mut old, 500).is_some() {
+        assert!(reader.vector().covers(last) && !reader.has(last));
+    }
+    assert!(reader.has(last));
+}
+
+#[test]
 fn writes_during_a_transfer_are_seen_at_once_and_are_there_after_it() {
     let (mut old, mut new) = (Node::new(1), Node::new(2));
     write(&mut old, 0, 40);
