@@ -28,6 +28,7 @@ pub fn main() -> ExitCode {
             return if error.use_stderr() { ExitCode::from(exit::USAGE) } else { ExitCode::SUCCESS };
         }
     };
+    numax_os::process::survive_large_files();
     allocator::fit(numax_os::memory::available());
     let result = match cli.command {
         Command::Run(args) => commands::run::run(*args),

@@ -25,6 +25,16 @@ pub fn raise_open_files() -> u64 {
     u64::MAX
 }
 
+/// Lets a write beyond the limit on the size of files (`ulimit -f`) fail, instead of ending the process: a guest can ask for one.
+#[cfg_attr(unix, expect(unsafe_code, reason = "rustix has no stable call for it"))]
+pub fn survive_large_files() {
+    #[cfg(unix)]
+    // SAFETY: no handler is installed, so no code runs because of it.
+    unsafe {
+        libc::signal(libc::SIGXFSZ, libc::SIG_IGN);
+    }
+}
+
 /// Whether a short write to standard error would return at once, as far as the system tells.
 #[must_use]
 pub fn stderr_has_room() -> bool {

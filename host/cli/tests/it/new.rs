@@ -212,7 +212,7 @@ fn without_a_network_a_project_is_made_and_its_first_build_says_what_it_lacks() 
 fn without_room_no_file_is_left_half_and_the_next_try_completes_the_project() {
     let folder = tempfile::tempdir().unwrap();
     // Writes fail as on a full disk: the file is made, and takes no byte.
-    let line = "trap '' XFSZ; ulimit -f 0; exec \"$0\" new shop --lang python";
+    let line = "ulimit -f 0; exec \"$0\" new shop --lang python";
     let full = Command::new("sh")
         .current_dir(folder.path())
         .args(["-c", line, env!("CARGO_BIN_EXE_numax")])
