@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi::WasiCtxBuilder;
-use wasmtime_wasi::p2::bindings::sockets::network::{self, ErrorCode, IpAddressFamily};
+use wasmtime_wasi::p2::bindings::sockets::network::{self, ErrorCode, IpAddressFamily, IpSocketAddress};
 use wasmtime_wasi::p2::bindings::sockets::{tcp::HostTcpSocket, udp::HostUdpSocket};
 use wasmtime_wasi::p2::bindings::sockets::{tcp_create_socket::Host as _, udp_create_socket::Host as _};
 use wasmtime_wasi::p2::{Pollable, SocketResult, TcpSocket, UdpSocket};
@@ -28,6 +28,8 @@ const REMEMBERED: usize = 256;
 
 /// The newest names of one address that count. Each is held against the whole policy, for every datagram.
 const NAMES_TRIED: usize = 16;
+
+const BINDS: &str = "listens, or binds a TCP socket or a port of its choice, which no policy can allow";
 
 /// What an instance has for its sockets.
 #[derive(Default)]
@@ -123,7 +125,7 @@ impl Filter {
             }
             SocketAddrUse::TcpBind | SocketAddrUse::UdpBind if address.port() == 0 => true,
             _ => {
-                grant.refuse("listens or binds a port of its choice, which no policy can allow");
+                grant.refuse(BINDS);
                 false
             }
         }
@@ -210,6 +212,17 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         };
         answer(d, made)
     });
+    // A port that was bound is lost to the whole machine, also for minutes after its socket is closed; one that `connect` has chosen, only
+    // for that server. The filter cannot tell them apart.
+    wrap!(
+        l,
+        "wasi:sockets/tcp",
+        "[method]tcp-socket.start-bind",
+        |d, _socket: Resource<TcpSocket>, _net: Resource<network::Network>, _at: IpSocketAddress| {
+            d.session.grant().refuse(BINDS);
+            Ok((Err::<(), _>(ErrorCode::AccessDenied),))
+        }
+    );
     wrap!(l, "wasi:sockets/tcp", "[method]tcp-socket.finish-connect", |d, socket: Resource<TcpSocket>| {
         expire(d)?;
         let handle = socket.rep();

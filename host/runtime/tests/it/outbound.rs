@@ -168,6 +168,7 @@ async fn sockets_reach_what_is_granted_and_do_not_listen() {
     ] {
         assert_eq!(does(&server, steps).await, "PermissionDenied", "{steps}");
     }
+    assert_eq!(does(&server, "port").await, r#"Err("access-denied")"#);
     logged("outbound-sockets", "network.udp = [\"127.0.0.1:9\"]");
     does(&server, "resolve unlisted.test").await;
     assert_eq!(asked("unlisted.test"), 0);

@@ -14,7 +14,8 @@ use wasip2::http::types::{
 };
 use wasip2::io::streams::StreamError;
 use wasip2::sockets::udp_create_socket::create_udp_socket;
-use wasip2::sockets::{network::IpAddressFamily, tcp_create_socket::create_tcp_socket};
+use wasip2::sockets::network::{IpAddressFamily, IpSocketAddress, Ipv4SocketAddress};
+use wasip2::sockets::{instance_network::instance_network, tcp_create_socket::create_tcp_socket};
 
 struct Outside;
 
@@ -57,6 +58,12 @@ fn step(words: &[&str]) -> io::Result<String> {
         ["aim", to] => UdpSocket::bind("0.0.0.0:0")?.connect(to)?,
         ["bind", at] => drop(UdpSocket::bind(at)?),
         ["listen", at] => drop(TcpListener::bind(at)?),
+        // Any port, before it connects.
+        ["port"] => {
+            let any = IpSocketAddress::Ipv4(Ipv4SocketAddress { port: 0, address: (0, 0, 0, 0) });
+            let tcp = create_tcp_socket(IpAddressFamily::Ipv4).expect("tcp");
+            return Ok(format!("{:?}", tcp.start_bind(&instance_network(), any).map_err(|code| code.name())));
+        }
         ["sockets"] => return Ok(all(|| create_tcp_socket(IpAddressFamily::Ipv4).ok())),
         // The largest buffer that it gets.
         ["buffers"] => {
