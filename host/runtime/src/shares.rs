@@ -357,6 +357,11 @@ impl Lent {
         Lent::nothing(self.shares.clone(), self.grant.clone())
     }
 
+    /// The error of a run for which it could not grow.
+    pub(crate) fn used_up(&self) -> RunError {
+        self.shares.used_up()
+    }
+
     /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
     pub(crate) fn resize(&mut self, bytes: u64) -> bool {
         if bytes < self.bytes {

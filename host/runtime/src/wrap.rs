@@ -5,6 +5,7 @@ use crate::session::CallMemory;
 use std::any::Any;
 use wasmtime::component::{Linker, Resource, ResourceType};
 use wasmtime::{Result, bail};
+use wasmtime_wasi::p2::DynPollable;
 
 /// The version under which wasmtime registers WASI. A name in another version would be a second interface beside the
 /// first, which nobody calls.
@@ -43,7 +44,8 @@ pub(crate) fn closes<T: Send + 'static>(
 /// Bytes that the host has copied for an argument.
 pub(crate) fn bytes_of(argument: &dyn Any) -> usize {
     let text = || argument.downcast_ref::<String>().map_or(0, String::len);
-    argument.downcast_ref::<Vec<u8>>().map_or_else(text, Vec::len)
+    let pollables = || argument.downcast_ref::<Vec<Resource<DynPollable>>>().map(|all| size_of_val(&all[..]));
+    argument.downcast_ref::<Vec<u8>>().map(Vec::len).or_else(pollables).unwrap_or_else(text)
 }
 
 /// Counts large arguments as the module's memory: their call may wait for a commit, the disk or a client, in each of its instances.

@@ -170,11 +170,11 @@ impl Draft {
 
     /// About how many bytes of memory those take, with what the turn has added.
     pub fn texts_memory(&self) -> u64 {
-        self.texts
-            .values()
-            .flat_map(|held| &held.open)
-            .map(|open| EMPTY + open.document.memory() as u64)
-            .sum()
+        /// How many times a held text's key is in memory.
+        const KEYS: u64 = 4;
+        let document =
+            |held: &HeldText| held.open.as_ref().map_or(0, |open| EMPTY + open.document.memory() as u64);
+        self.texts.iter().map(|(key, held)| KEYS * key.as_bytes().len() as u64 + document(held)).sum()
     }
 
     /// About how many bytes of memory a text may have once it is loaded and has got so many bytes of `input`. That takes a time and, for

@@ -73,16 +73,14 @@ impl Session {
 impl Host for Session {
     async fn get(&mut self, key: String, part: String) -> Answer<String> {
         is_text(&part)?;
-        self.read_doc(&key, move |d, key| d.text_read(key)).await
+        let text = self.read_doc(&key, move |d, key| d.text_read(key)).await?;
+        self.give(text)
     }
 
     async fn json(&mut self, key: String) -> Answer<String> {
         let text = self.read_doc(&key, move |d, key| d.text_read(key)).await?;
-        Ok(match text.is_empty() {
-            true => json!({}),
-            false => json!({ PART: [{ "insert": text }] }),
-        }
-        .to_string())
+        let parts = if text.is_empty() { json!({}) } else { json!({ PART: [{ "insert": text }] }) };
+        self.give(parts.to_string())
     }
 
     async fn set(&mut self, key: String, part: String, value: String) -> Answer<()> {
@@ -109,7 +107,8 @@ impl Host for Session {
     }
 
     async fn state_vector(&mut self, key: String) -> Answer<Vec<u8>> {
-        self.read_doc(&key, move |d, key| d.text_state_vector(key)).await.map(Vec::from)
+        let vector = self.read_doc(&key, move |d, key| d.text_state_vector(key)).await?;
+        self.give(vector.into())
     }
 
     async fn diff(&mut self, key: String, since: Option<Vec<u8>>) -> Answer<Vec<u8>> {
@@ -117,7 +116,8 @@ impl Host for Session {
         // A document's own vector is smaller than the document.
         fits("state vector", bytes, MAX_TEXT)?;
         let _held = self.hold_bytes(bytes)?;
-        self.step_apart(key, bytes, move |d, key| d.text_diff(key, since.as_deref())).await.map(Vec::from)
+        let update = self.step_apart(key, bytes, move |d, key| d.text_diff(key, since.as_deref())).await?;
+        self.give(update.into())
     }
 
     async fn apply_update(&mut self, key: String, update: Vec<u8>) -> Answer<()> {

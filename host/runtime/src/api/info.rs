@@ -10,7 +10,9 @@ impl Host for Session {
     }
 
     async fn grants(&mut self) -> wasmtime::Result<Vec<String>> {
-        Ok(self.grant().policy().grants())
+        let grants = self.grant().policy().grants();
+        self.must_hold_answer(grants.iter().map(|line| size_of::<String>() + line.len()).sum())?;
+        Ok(grants)
     }
 
     async fn node(&mut self) -> Answer<String> {

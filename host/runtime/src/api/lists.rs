@@ -29,7 +29,11 @@ async fn elements(session: &mut Session, key: &Key, range: &Range) -> Answer<Lis
     }
     let bound = |id: &Option<String>| id.as_deref().map(element).transpose();
     let (after, before, limit) = (bound(&range.after)?, bound(&range.before)?, page::limit(range));
-    session.step(|d| d.list_entries(key, after.as_ref(), before.as_ref(), range.backwards, limit)).await
+    let found = session
+        .step(|d| d.list_entries(key, after.as_ref(), before.as_ref(), range.backwards, limit))
+        .await?;
+    let bytes = found.items.iter().map(|(id, value)| 2 * id.bytes().len() + value.len()).sum();
+    page::hold(session, found.items.len(), bytes).map(|()| found)
 }
 
 impl Host for Session {
@@ -46,7 +50,8 @@ impl Host for Session {
 
     async fn get(&mut self, key: String, id: String) -> Answer<Option<Vec<u8>>> {
         let id = element(&id)?;
-        self.read(List, &key, |d, key| d.list_get(key, &id)).await.map(|value| value.map(Vec::from))
+        let value = self.read(List, &key, |d, key| d.list_get(key, &id)).await?;
+        page::one(self, value.map(Vec::from))
     }
 
     async fn set(&mut self, key: String, id: String, value: Vec<u8>) -> Answer<()> {

@@ -15,7 +15,8 @@ fn get(draft: &mut Draft, key: &Key) -> Result<Option<Vec<u8>>, DraftError> {
 
 impl Host for Session {
     async fn get(&mut self, key: String) -> Answer<Option<Vec<u8>>> {
-        self.read(Local, &key, get).await
+        let value = self.read(Local, &key, get).await?;
+        page::one(self, value)
     }
 
     async fn get_many(&mut self, keys: Vec<String>) -> Answer<Vec<Option<Vec<u8>>>> {

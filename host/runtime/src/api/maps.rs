@@ -17,7 +17,8 @@ fn get(draft: &mut Draft, key: &Key, field: &str) -> Result<Option<Vec<u8>>, Dra
 impl Host for Session {
     async fn get(&mut self, key: String, field: String) -> Answer<Option<Vec<u8>>> {
         fits("field", field.len(), MAX_FIELD)?;
-        self.read(Map, &key, |d, key| get(d, key, &field)).await
+        let value = self.read(Map, &key, |d, key| get(d, key, &field)).await?;
+        page::one(self, value)
     }
 
     async fn get_many(&mut self, key: String, fields: Vec<String>) -> Answer<Vec<Option<Vec<u8>>>> {

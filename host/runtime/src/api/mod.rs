@@ -50,6 +50,7 @@ pub(crate) fn add_to_linker<T: HasSession>(linker: &mut Linker<T>) -> wasmtime::
 
 impl common::Host for Session {
     fn convert_error(&mut self, error: SessionError) -> wasmtime::Result<common::Error> {
+        self.note(&error);
         Ok(match error {
             SessionError::Denied(line) => common::Error::Denied(line),
             SessionError::Invalid(what) => common::Error::Invalid(what),

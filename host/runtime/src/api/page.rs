@@ -23,6 +23,9 @@ const STEP: usize = 1000;
 /// How many times the host has the names of a range while it is read. An element of a set, and so a name, can have a megabyte.
 const COPIES: usize = 12;
 
+/// Bytes that the host has for an entry beside its name and value.
+const ENTRY: usize = 64;
+
 /// A page for a guest: entries, and where to go on.
 pub(super) type Part<T> = (Vec<T>, Option<String>);
 
@@ -37,6 +40,16 @@ pub(super) fn limit(range: &Range) -> usize {
 /// Whether a page may have an entry beside so many others, all of them with so many bytes.
 pub(super) fn fits(others: usize, bytes: usize, limit: usize) -> bool {
     others == 0 || others < limit && bytes <= MAX_BYTES
+}
+
+/// Counts a page of so many entries and bytes as the module's memory.
+pub(super) fn hold(session: &mut Session, entries: usize, bytes: usize) -> Answer<()> {
+    session.hold_answer(entries * ENTRY + bytes)
+}
+
+/// One value, or none.
+pub(super) fn one(session: &mut Session, value: Option<Vec<u8>>) -> Answer<Option<Vec<u8>>> {
+    value.map(|value| session.give(value)).transpose()
 }
 
 /// The bytes of an entry's value.
@@ -111,6 +124,7 @@ pub(super) async fn within<T: Size>(
                 return Ok((found, next));
             }
             found.push((name, value));
+            hold(session, found.len(), bytes)?;
         }
         let Some(left) = after(&rest, &stretch, page.next.as_deref()) else { break };
         rest = left;
@@ -145,6 +159,7 @@ pub(super) async fn entries<T: Size>(
     mut get: impl FnMut(&mut Draft, &Key) -> Result<Option<T>, DraftError>,
 ) -> Answer<Part<(String, T)>> {
     let (keys, next) = keys(session, kind, range).await?;
+    let _keys = session.hold_bytes(keys.iter().map(|key| ENTRY + key.len()).sum())?;
     let (mut found, mut bytes) = (Vec::<(String, T)>::new(), 0);
     for name in keys {
         let key = Session::key(&name)?;
@@ -155,6 +170,7 @@ pub(super) async fn entries<T: Size>(
             return Ok((found, next));
         }
         found.push((name, value));
+        hold(session, found.len(), bytes)?;
     }
     Ok((found, next))
 }
@@ -185,6 +201,7 @@ pub(super) async fn first<N, T: Size>(
             break;
         }
         found.push(value);
+        hold(session, found.len(), bytes)?;
     }
     Ok(found)
 }
@@ -200,7 +217,11 @@ pub(super) async fn clear(
 ) -> Answer<bool> {
     let (limit, mut removed) = (range.limit, 0);
     loop {
-        let (names, next) = within(session, &range, None, &mut read).await?;
+        let (names, next) = match within(session, &range, None, &mut read).await {
+            // A call that fails has changed nothing.
+            Err(_) if removed > 0 => return Ok(false),
+            page => page?,
+        };
         if !remove_all(session, of, &names, &mut removed, |draft, (name, ())| remove(draft, name)).await? {
             return Ok(false);
         }

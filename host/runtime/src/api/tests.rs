@@ -168,3 +168,78 @@ async fn an_edit_waits_for_few_of_a_client_with_many() {
     // The latest is in front.
     assert!(text.len() == 200 && text.find('b') > Some(150), "{text}");
 }
+
+#[tokio::test]
+async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
+    use crate::bindings::host::{lists, local, maps, registers};
+    let grants = "registers = ['k']\nmaps = ['k']\nlists = ['k']\ndocs = ['k']\nlocal = ['k']";
+    let [mut session] = sessions(empty_replica(), grants, [1]);
+    let (s, k, value) = (&mut session, || "k".to_owned(), || vec![b'x'; 500_000]);
+    let all = || Range { prefix: String::new(), after: None, before: None, backwards: false, limit: 0 };
+    registers::Host::set(s, k(), value()).await.unwrap();
+    local::Host::set(s, k(), value()).await.unwrap();
+    maps::Host::set(s, k(), k(), value()).await.unwrap();
+    let id = lists::Host::insert(s, k(), lists::Place::Last, value()).await.unwrap();
+    docs::Host::set(s, k(), "text".to_owned(), "x".repeat(500_000)).await.unwrap();
+    s.commit().await.unwrap();
+    let grant = s.grant().clone();
+    let held = || grant.counters().memory;
+    macro_rules! counted {
+        ($($call:expr),* $(,)?) => {$(
+            $call.await.unwrap();
+            let with = held();
+            s.hold_answer(0).unwrap();
+            assert!(with - held() > 400_000, stringify!($call));
+        )*};
+    }
+    counted!(
+        registers::Host::get(s, k()),
+        registers::Host::get_many(s, vec![k()]),
+        registers::Host::entries(s, all()),
+        local::Host::get(s, k()),
+        maps::Host::get(s, k(), k()),
+        maps::Host::entries(s, k(), all()),
+        lists::Host::get(s, k(), id),
+        lists::Host::entries(s, k(), all()),
+        docs::Host::get(s, k(), "text".to_owned()),
+        docs::Host::json(s, k()),
+        docs::Host::diff(s, k(), None),
+    );
+    registers::Host::get(s, k()).await.unwrap();
+    s.commit().await.unwrap();
+    assert_eq!(held(), 0);
+}
+
+#[tokio::test]
+async fn messages_count_as_memory_until_they_have_left() {
+    let [mut session] = sessions(empty_replica(), "messaging.publish = ['t']\npn-counters = ['k']", [1]);
+    for _ in 0..1000 {
+        session.publish("t".to_owned(), vec![0; 1000].into()).await.unwrap();
+    }
+    // So its commit has to wait.
+    session.increment("k".to_owned(), 1).await.unwrap();
+    let grant = session.grant().clone();
+    let mut commit = pin!(session.commit());
+    let waits = std::future::poll_fn(|cx| {
+        let poll = commit.as_mut().poll(cx);
+        assert_eq!(grant.counters().memory > 1_000_000, poll.is_pending());
+        poll
+    });
+    waits.await.unwrap();
+}
+
+#[tokio::test]
+async fn the_names_of_locks_and_held_documents_count_as_memory_until_the_turn_ends() {
+    let [mut session] = sessions(empty_replica(), "docs = ['*']", [1]);
+    let names = || (0..100).map(|number| format!("{number:8000}").replace(' ', "k"));
+    for name in names() {
+        session.lock(name).await.unwrap();
+    }
+    assert!(session.grant().counters().memory > 2_000_000);
+    session.commit().await.unwrap();
+    assert_eq!(session.grant().counters().memory, 0);
+    for name in names() {
+        docs::Host::clear(&mut session, name).await.unwrap();
+    }
+    assert!(session.grant().counters().memory > 2_000_000);
+}

@@ -123,9 +123,10 @@ impl Site {
         let body = request.extensions_mut().remove();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
         idle.slot.store.data_mut().memory.set_caller(None);
+        let was_unavailable = idle.slot.store.data_mut().session.take_unavailable();
         let ended = call.map_err(|e| match classify(e, &self.module) {
             // Most guests have no better answer to a failing datastore than to stop.
-            RunError::Trap(trap) if idle.slot.store.data().session.storage_failed() => {
+            RunError::Trap(trap) if was_unavailable => {
                 RunError::Unavailable(format!("a call was `unavailable`, and then the guest trapped: {trap}"))
             }
             RunError::Trap(trap) => {

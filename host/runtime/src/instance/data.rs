@@ -1,5 +1,6 @@
 //! What a store holds beside the component.
 
+use super::handles::Handles;
 use super::memory::MemoryLimit;
 use crate::api::HasSession;
 use crate::deterministic::Deterministic;
@@ -15,12 +16,10 @@ use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtx, WasiHttpCtxView, WasiHttpView};
 
-/// Host objects (streams, bodies, handles) of one instance. A guest that leaks them hits this, not the node's memory.
-pub(crate) const MAX_HANDLES: usize = 20_000;
-
 /// The data of a store.
 pub(crate) struct Data {
     pub(crate) table: ResourceTable,
+    pub(crate) handles: Handles,
     pub(crate) wasi: WasiCtx,
     /// Only a core module has it.
     pub(crate) legacy: Option<Box<crate::legacy::State>>,

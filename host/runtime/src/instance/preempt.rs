@@ -1,6 +1,6 @@
 //! Interrupts a guest at its calls of the host. wasmtime looks at the epoch only where a function or a loop of the guest
 //! begins, so thousands of costly calls in a row, without either, would hold their thread to the end. A guest that stalls waits
-//! here whenever it is to go on.
+//! here whenever it is to go on. And here it pays for the handles that a call has made.
 
 use super::data::Data;
 use std::future::poll_fn;
@@ -21,6 +21,11 @@ impl CallHookHandler<Data> for Preempt {
         'hook: 'future,
         'store: 'future,
     {
+        if let (CallHook::ReturningFromHost, Data { handles, table, memory, .. }) = (event, store.data_mut())
+            && let Err(error) = handles.pay(table, memory)
+        {
+            return Box::pin(std::future::ready(Err(error.into())));
+        }
         let waits = match event {
             CallHook::CallingHost => store.data().cpu.is_overdue(),
             CallHook::CallingWasm | CallHook::ReturningFromHost => store.data().cpu.lacks_slice(),

@@ -5,7 +5,7 @@ use super::{Runtime, too_many_instances};
 use crate::cpu::CpuMeter;
 use crate::deterministic::FUEL_PER_MS;
 use crate::error::RunError;
-use crate::instance::{Data, MAX_HANDLES, MemoryLimit, Outputs, Preempt};
+use crate::instance::{Data, Handles, MAX_HANDLES, MemoryLimit, Outputs, Preempt};
 use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
 use crate::session::{Quota, Session};
@@ -49,6 +49,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     memory.grow(module.overhead())?;
     let data = Data {
         table,
+        handles: Handles::default(),
         wasi: context,
         http: wasi::heads::context(),
         hooks: Hooks { gate: session.gate().clone(), network },

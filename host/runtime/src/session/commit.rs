@@ -1,6 +1,6 @@
 //! How a turn's batch gets to the committer.
 
-use super::{Session, SessionError};
+use super::{SMALL_BATCH, Session, SessionError};
 use crate::cpu::Size;
 use crate::error::RunError;
 use crate::grant::Holder;
@@ -34,7 +34,11 @@ impl Session {
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
         let charged = std::mem::take(self.charged.get_mut());
-        let Some(open) = &mut self.open else { return Ok(()) };
+        self.answer.0.resize(0);
+        let Some(open) = &mut self.open else {
+            self.keep_outbox_memory();
+            return Ok(());
+        };
         // It has written or read what a failed sync has lost.
         if self.gate.failed() {
             return Err(self.stopped("the log failed before what it had written or seen was safe"));
@@ -46,7 +50,7 @@ impl Session {
         if open.draft.is_empty() {
             // It may hold documents all the same, and pages that it has read.
             open.draft.rollback();
-            self.memory.resize(0);
+            self.keep_outbox_memory();
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
@@ -80,7 +84,7 @@ impl Session {
         let room = self.room_to_commit(stored.max(batch.bytes()), weight, added_at).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
-        self.memory.resize(0);
+        self.keep_outbox_memory();
         let Some(open) = &self.open else { return Ok(()) };
         let committed = open.replica.commit_holding(batch, (held, room)).await;
         match committed {
@@ -94,6 +98,13 @@ impl Session {
             }
             Err(e) => Err(self.stopped(&e.to_string())),
         }
+    }
+
+    /// Gives back the memory of the batch and the locks.
+    fn keep_outbox_memory(&mut self) {
+        let bytes = self.outbox_memory();
+        // The count lags by one message, for which there may be no room. Then it stays as it is.
+        self.memory.resize((bytes - bytes % SMALL_BATCH) as u64);
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it

@@ -84,6 +84,8 @@ pub struct Session {
     open: Option<Open>,
     /// The batch counts as the module's memory.
     memory: Lent,
+    /// So does the last [answer](Session::hold_answer).
+    answer: CallMemory,
     /// What the turn has published.
     outbox: Vec<Message>,
     cpu: Arc<CpuMeter>,
@@ -93,8 +95,8 @@ pub struct Session {
     locks: BTreeMap<String, Lock>,
     /// There while `lifecycle.init` runs.
     registrations: Option<Registrations>,
-    /// Storage has failed under a call: what the guest does now is not its fault.
-    storage_failed: bool,
+    /// A call has answered `unavailable`: what the guest does now is not its fault.
+    was_unavailable: bool,
     lost: Option<Lost>,
     /// Bytes that the turn's writes have been charged. What they take in the log is known only at its commit.
     charged: AtomicUsize,
@@ -124,8 +126,10 @@ impl Session {
         cpu: Arc<CpuMeter>,
     ) -> Session {
         let (gate, writer) = (Gate::new(), next_writer());
+        let memory = Lent::nothing(shares, grant.clone());
         Session {
-            memory: Lent::nothing(shares, grant.clone()),
+            answer: CallMemory(memory.another()),
+            memory,
             grant,
             backend,
             cpu,
@@ -136,7 +140,7 @@ impl Session {
             holder: None,
             locks: BTreeMap::new(),
             registrations: None,
-            storage_failed: false,
+            was_unavailable: false,
             lost: None,
             charged: 0.into(),
         }
@@ -180,9 +184,14 @@ impl Session {
         !self.locks.is_empty()
     }
 
-    /// Whether storage has failed under a call of this session.
-    pub fn storage_failed(&self) -> bool {
-        self.storage_failed
+    /// The guest gets this error.
+    pub(crate) fn note(&mut self, error: &SessionError) {
+        self.was_unavailable |= matches!(error, SessionError::Unavailable(_));
+    }
+
+    /// Whether the node has failed a call since this was last asked.
+    pub(crate) fn take_unavailable(&mut self) -> bool {
+        std::mem::take(&mut self.was_unavailable)
     }
 
     async fn open(&mut self) -> Result<&mut Open, SessionError> {
@@ -190,7 +199,7 @@ impl Session {
             let replica = match self.backend.replica().await {
                 Ok(replica) => replica,
                 Err(e) => {
-                    self.storage_failed = true;
+                    self.was_unavailable = true;
                     return Err(SessionError::Unavailable(e));
                 }
             };
@@ -205,13 +214,15 @@ impl Session {
     /// Waits until no other turn of this module on this node holds the lock of this name, and holds it until this one ends.
     ///
     /// # Errors
-    /// When it takes too long, and when it would never come.
+    /// When it takes too long, when it would never come, and when the module has no memory for its name.
     pub async fn lock(&mut self, name: String) -> Result<(), SessionError> {
         fits("name", name.len(), numax_crdt::limits::MAX_KEY)?;
         if !self.locks.contains_key(&name) {
             if self.locks.len() >= MAX_LOCKS {
                 return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
             }
+            // Before the wait, so the count lags by this name.
+            self.count_memory()?;
             let taking = async {
                 self.admit(&name).await;
                 self.grant.locks().take(self.writer, name.clone()).await
@@ -418,8 +429,7 @@ impl Session {
             // Other sessions' rows are visible before they are safe.
             self.gate.reach(open.reader.seen(mark));
         }
-        self.storage_failed |= matches!(result, Err(SessionError::Unavailable(_)));
-        result
+        result.inspect_err(|error| self.note(error))
     }
 
     /// Lets others go first if the guest has let a tick pass.
@@ -441,10 +451,12 @@ impl Session {
         RunError::CpuQuota { quota }
     }
 
-    /// Counts what the turn has loaded, written and published as the module's memory.
+    /// Counts what the turn has loaded, written, locked and published as the module's memory.
     fn count_memory(&mut self) -> Result<(), SessionError> {
         let rows = self.open.as_ref().map_or(0, |open| open.draft.memory());
-        let bytes = rows + self.outbox_bytes();
+        // The lock has its name too, and so has the module's table of them.
+        let locks: usize = self.locks.keys().map(|name| 3 * name.len()).sum();
+        let bytes = rows + locks + self.outbox_memory();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
         if !self.memory.resize(texts + (bytes - bytes % SMALL_BATCH) as u64) {
             return Err(no_memory());
@@ -475,9 +487,28 @@ impl Session {
         held.resize(bytes).map(|()| Some(held))
     }
 
-    /// The same for an answer that grows while its call waits.
+    /// The same for what grows while its call waits.
     pub(crate) fn hold(&self) -> CallMemory {
         CallMemory(self.memory.another())
+    }
+
+    /// Counts an answer of so many bytes as the module's memory, until the next one or the turn's end. The host still has it while the
+    /// guest's allocator makes room for it, and that can compute or wait, in each instance of the module.
+    ///
+    /// # Errors
+    /// If the module has no room for it.
+    pub(crate) fn hold_answer(&mut self, bytes: usize) -> Result<(), SessionError> {
+        self.answer.resize(bytes)
+    }
+
+    /// The same for a call that has no error to answer with: its guest ends.
+    pub(crate) fn must_hold_answer(&mut self, bytes: usize) -> Result<(), RunError> {
+        self.hold_answer(bytes).map_err(|_| self.memory.used_up())
+    }
+
+    /// The same for an answer that is these bytes.
+    pub(crate) fn give<T: AsRef<[u8]>>(&mut self, answer: T) -> Result<T, SessionError> {
+        self.hold_answer(answer.as_ref().len()).map(|()| answer)
     }
 
     /// Finds out whether the turn may add to a batch of so many bytes.

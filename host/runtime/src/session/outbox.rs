@@ -15,7 +15,7 @@ const MAX_PAYLOAD: usize = 64 * 1024;
 const MAX_MESSAGES: usize = 1_000;
 const MAX_BYTES: usize = 1 << 20;
 
-/// What a message costs on a link beside its topic and payload.
+/// What a message costs on a link, and in memory, beside its topic and payload.
 const OVERHEAD: usize = 128;
 
 /// Reads topics as a guest names them.
@@ -62,15 +62,22 @@ impl Session {
         self.outbox.len() >= MAX_MESSAGES || self.outbox_bytes() + MAX_PAYLOAD > MAX_BYTES
     }
 
-    pub(super) fn outbox_bytes(&self) -> usize {
+    fn outbox_bytes(&self) -> usize {
         self.outbox.iter().map(|message| message.payload.len()).sum()
+    }
+
+    /// Bytes that the host holds for the messages.
+    pub(super) fn outbox_memory(&self) -> usize {
+        self.outbox.iter().map(|message| OVERHEAD + message.topic.len() + message.payload.len()).sum()
     }
 
     /// Lets the messages of a committed turn out, once all that it wrote or saw is durable. The guest waits for that, which
     /// keeps its messages in order and their number bounded.
     pub(super) async fn send_outbox(&mut self) {
         let messages = std::mem::take(&mut self.outbox);
-        self.memory.resize(0);
+        // They count until they have left, also if this call is given up.
+        let nothing = self.memory.another();
+        let _memory = std::mem::replace(&mut self.memory, nothing);
         if self.gate.wait(self.gate.tag()).await {
             for message in messages {
                 if self.backend.bus().is_clustered() {

@@ -66,6 +66,8 @@ async fn may_write(data: &mut Data, stream: &Output) -> StreamResult<Option<Owne
 
 /// Waits for one of these, and meanwhile ends attempts to connect that take too long.
 async fn poll(data: &mut Data, list: Vec<Resource<DynPollable>>) -> Result<Vec<u32>> {
+    // What is made of the list while it waits, and then the answer.
+    data.session.must_hold_answer(2 * size_of_val(&list[..]))?;
     while let Some(end) = data.sockets.deadline() {
         let list = list.iter().map(|pollable| Resource::new_borrow(pollable.rep())).collect();
         match tokio::time::timeout_at(end, PollHost::poll(&mut data.table, list)).await {

@@ -10,15 +10,28 @@ use wasmtime::{Result, StoreContextMut};
 use wasmtime_wasi::WasiView;
 use wasmtime_wasi::clocks::WasiClocksView;
 use wasmtime_wasi::p2::bindings::clocks::monotonic_clock;
-use wasmtime_wasi::p2::bindings::random::random;
+use wasmtime_wasi::p2::bindings::random::{insecure, random};
 use wasmtime_wasi::p2::{DynPollable, subscribe};
 
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     l.allow_shadowing(true);
     randomness(l)?;
+    insecure_bytes(l)?;
     waiting(l)?;
     l.allow_shadowing(false);
     Ok(())
+}
+
+/// They need no grant, but memory like the others.
+fn insecure_bytes(l: &mut Linker<Data>) -> Result<()> {
+    let (interface, name) = (format!("wasi:random/insecure@{WASI}"), "get-insecure-random-bytes");
+    must_exist(l, &interface, name)?;
+    l.instance(&interface)?.func_wrap(name, |mut cx: StoreContextMut<'_, Data>, (len,): (u64,)| {
+        let d = cx.data_mut();
+        let bytes = insecure::Host::get_insecure_random_bytes(d.ctx().ctx.random(), len)?;
+        d.session.must_hold_answer(bytes.len())?;
+        Ok((bytes,))
+    })
 }
 
 /// The secure generator has no error to answer with, and any number in its place would be taken for a secret.
@@ -30,7 +43,9 @@ fn randomness(l: &mut Linker<Data>) -> Result<()> {
     l.func_wrap("get-random-bytes", |mut cx: StoreContextMut<'_, Data>, (len,): (u64,)| {
         let d = cx.data_mut();
         d.session.require(Capability::Random)?;
-        Ok((random::Host::get_random_bytes(d.ctx().ctx.random(), len)?,))
+        let bytes = random::Host::get_random_bytes(d.ctx().ctx.random(), len)?;
+        d.session.must_hold_answer(bytes.len())?;
+        Ok((bytes,))
     })?;
     l.func_wrap("get-random-u64", |mut cx: StoreContextMut<'_, Data>, (): ()| {
         let d = cx.data_mut();

@@ -44,6 +44,7 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         "[method]fields.append",
         "[method]future-incoming-response.get",
         "[method]future-trailers.get",
+        "[method]incoming-response.consume",
         "[method]outgoing-request.set-method",
         "[method]outgoing-request.set-authority",
     ] {
@@ -158,6 +159,17 @@ fn arrivals(l: &mut Linker<Data>, interface: &str) -> Result<()> {
             Ok((match types::HostFutureIncomingResponse::get(&mut d.http(), future)? {
                 Some(Ok(Ok(answer))) => Some(Ok(Ok(counted(d, answer)?))),
                 other => other,
+            },))
+        },
+    )?;
+    // A body that has been read holds its trailers, and so does the future that takes its place.
+    l.func_wrap(
+        "[method]incoming-response.consume",
+        |mut cx: StoreContextMut<'_, Data>, (answer,): (Resource<types::IncomingResponse>,)| {
+            let d = cx.data_mut();
+            Ok((match types::HostIncomingResponse::consume(&mut d.http(), answer)? {
+                Ok(body) => Ok(counted(d, body)?),
+                Err(()) => Err(()),
             },))
         },
     )?;

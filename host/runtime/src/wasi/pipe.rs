@@ -58,7 +58,7 @@ impl Pollable for Pipe {
 
 impl OutputStream for Pipe {
     fn write(&mut self, bytes: Bytes) -> StreamResult<()> {
-        if !self.room()? {
+        if !self.room()? || bytes.len() > PERMIT {
             return Err(StreamError::trap("a write that was not permitted"));
         }
         self.0.send_item(bytes).map_err(|_| StreamError::Closed)

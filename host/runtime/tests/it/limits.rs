@@ -282,7 +282,7 @@ async fn what_the_host_holds_for_a_guest_counts_as_memory() {
     let engine = engine_with(|config| config.max_memory = 64 << 20);
     let module = load_with(&engine, Guest::Web, "limits-hoard", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    for path in ["/hoard", "/hoard-headers", "/hoard-views"] {
+    for path in ["/hoard", "/hoard-headers", "/hoard-views", "/hoard-bodies"] {
         assert_eq!(get(server.addr(), path).await.status(), 503, "{path}");
         assert_eq!(get(server.addr(), "/instance").await.status(), 200);
     }

@@ -366,10 +366,41 @@ async fn the_names_of_a_range_count_as_memory_with_their_copies() {
     let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 44 << 20));
     let module = load_with(&engine, Guest::Families, "quotas-range", FAMILIES, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
-    for (bytes, fails) in [(10, None), (1 << 20, Some("quota")), ((1 << 20) + 1, Some("invalid"))] {
+    for (bytes, fails) in [(10, None), (1 << 20, Some("unavailable")), ((1 << 20) + 1, Some("invalid"))] {
         let name = "x".repeat(bytes);
         let range = serde_json::json!({"prefix": name, "after": name, "before": name});
         let answers = tell(&server, serde_json::json!([["maps.entries", "m", range]])).await;
         assert_eq!(answers[0]["fails"].as_str(), fails);
+    }
+}
+
+#[tokio::test]
+async fn an_answer_counts_as_memory_while_the_guest_makes_room_for_it() {
+    let text = r#"(component
+        (import "wasi:random/insecure@0.2.0" (instance $random
+            (export "get-insecure-random-bytes" (func (param "len" u64) (result (list u8))))))
+        (core module $libc (memory (export "memory") 1)
+            (func (export "realloc") (param i32 i32 i32 i32) (result i32) (loop (br 0)) i32.const 0))
+        (core instance $libc (instantiate $libc))
+        (alias core export $libc "memory" (core memory $bytes))
+        (alias core export $libc "realloc" (core func $realloc))
+        (core func $get (canon lower (func $random "get-insecure-random-bytes") (memory $bytes) (realloc $realloc)))
+        (core module $main
+            (import "" "get" (func $get (param i64 i32)))
+            (func (export "run") (result i32) (call $get (i64.const 0x100000) (i32.const 0)) i32.const 0))
+        (core instance $main (instantiate $main (with "" (instance (export "get" (func $get))))))
+        (func $run (result (result)) (canon lift (core func $main "run")))
+        (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#;
+    let (node, engine) = (Node::new(), new_engine(10));
+    let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy(""), ModuleOptions::default());
+    let (module, runtime) = (artifact.unwrap().load(&engine).unwrap(), Runtime::new(engine, node.backend()));
+    let counted = async {
+        while standing(&module, Quota::NodeMemory).used < Some(2) {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::select! {
+        ended = async { tokio::join!(runtime.run_command(&module), runtime.run_command(&module)) } => panic!("{ended:?}"),
+        () = soon("two answers", counted) => {}
     }
 }

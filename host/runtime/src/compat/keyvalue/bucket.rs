@@ -93,7 +93,7 @@ impl Bucket {
     }
 
     pub(super) async fn get(&self, session: &mut Session, key: &str) -> Answer<Option<Vec<u8>>> {
-        Ok(self.entry(session, key).await?.map(|entry| entry.value))
+        Ok(self.entry(session, key).await?.map(|entry| session.give(entry.value)).transpose()?)
     }
 
     pub(super) async fn get_many(
@@ -102,12 +102,12 @@ impl Bucket {
         keys: Vec<String>,
     ) -> Answer<Vec<(String, Option<Vec<u8>>)>> {
         let _keys = session.hold_list(keys.iter().map(String::len))?;
-        let (mut found, mut bytes, mut held) = (Vec::new(), 0, session.hold());
+        let (mut found, mut bytes) = (Vec::new(), 0);
         for key in keys {
-            let value = self.get(session, &key).await?;
+            let value = self.entry(session, &key).await?.map(|entry| entry.value);
             bytes += size_of::<(String, Vec<u8>)>() + key.len() + value.as_ref().map_or(0, Vec::len);
             fits("answer", bytes, MAX_ANSWER)?;
-            held.resize(bytes)?;
+            session.hold_answer(bytes)?;
             found.push((key, value));
         }
         Ok(found)
@@ -143,6 +143,7 @@ impl Bucket {
         self.access(session, after.as_deref().unwrap_or_default(), Cost::Free)?;
         let rest = after.map_or_else(Range::default, |after| Range::default().behind(&Bytes::from(after)));
         let page = session.step(|d| d.as_system(|d| d.map_entries(&self.map, &rest, PAGE))).await?;
+        session.hold_answer(page.items.iter().map(|(key, _)| size_of::<String>() + key.len()).sum())?;
         let text = |key: Bytes| String::from_utf8(key.into()).ok();
         Ok((page.items.into_iter().filter_map(|(key, _)| text(key)).collect(), page.next.and_then(text)))
     }
@@ -156,6 +157,8 @@ impl Bucket {
             held.resize(bytes)?;
             all.extend(keys);
             if next.is_none() {
+                drop(held);
+                session.hold_answer(bytes)?;
                 return Ok(all);
             }
             after = next;

@@ -182,8 +182,9 @@ fn draft2(linker: &mut Linker<Data>) -> Result<()> {
         let cas = Cas::new(d, b, key).await?;
         Ok(d.table.push(cas)?)
     });
-    l.func_wrap("[method]cas.current", |cx, (cas,): (Resource<Cas>,)| {
-        Ok((Ok::<_, Error>(cx.data().table.get(&cas)?.current()),))
+    l.func_wrap("[method]cas.current", |mut cx, (cas,): (Resource<Cas>,)| {
+        let value = cx.data().table.get(&cas)?.current();
+        Ok((value.map(|value| cx.data_mut().session.give(value)).transpose().map_err(Error::from),))
     })?;
     l.func_wrap_async("swap", |mut cx, (cas, value): (Resource<Cas>, Vec<u8>)| {
         Box::new(async move {

@@ -74,6 +74,11 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 let all: Vec<_> = (0..1000).map(|_| OutgoingResponse::new(full()).headers()).collect();
                 answer(out, 200, &all.len().to_string());
             }
+            "/hoard-bodies" => {
+                let body = |_| OutgoingResponse::new(Fields::new()).body().expect("a body");
+                let all: Vec<_> = (0..19_000).map(body).collect();
+                answer(out, 200, &all.len().to_string());
+            }
             path if path.starts_with("/events") => events("text/event-stream", out),
             "/stall" | "/stall/1" | "/stall/2" | "/stall/3" => events("text/plain", out),
             "/leak" => loop {
