@@ -12,9 +12,9 @@ use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::sync::Mutex;
 
 use crate::commands::Running;
+use crate::recent::Recent;
 use crate::serve::Body;
 
 /// Answers whoever shows the token.
@@ -31,22 +31,23 @@ pub(crate) async fn with_token(
     answer.unwrap_or_else(|problem| refusal(&problem))
 }
 
-/// Answers anybody whether the node is well, and its metrics. Those are work: they are made in `turns`, and everybody else goes
-/// first in between.
+/// Answers anybody whether the node is well, and its metrics.
 pub(crate) async fn observed(
     node: Arc<dyn RuntimeIntrospection>,
-    turns: Arc<Mutex<()>>,
+    recent: Arc<Recent>,
     request: Request<Incoming>,
 ) -> Response<Body> {
     let path = request.uri().path();
-    let name = path.trim_start_matches('/');
-    let turn = if name == "metrics" { Some(turns.lock().await) } else { None };
-    if turn.is_some() {
-        tokio::task::yield_now().await;
+    match path.trim_start_matches('/') {
+        "metrics" => metrics(recent.get(|| prometheus(&*node))),
+        name => health(&*node, name, &Answer::to(&request))
+            .unwrap_or_else(|| Err(absent(path)))
+            .unwrap_or_else(|problem| refusal(&problem)),
     }
-    health(&*node, name, &Answer::to(&request))
-        .unwrap_or_else(|| Err(absent(path)))
-        .unwrap_or_else(|problem| refusal(&problem))
+}
+
+fn metrics(text: impl Into<Bytes>) -> Response<Body> {
+    response(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", text)
 }
 
 fn absent(path: &str) -> Problem {
@@ -63,10 +64,6 @@ fn health(
         // Only a new start helps there.
         "health" => |state| state != NodeState::ReadOnly,
         "ready" => |state| state == NodeState::Ready,
-        "metrics" => {
-            let kind = "text/plain; version=0.0.4; charset=utf-8";
-            return Some(Ok(response(StatusCode::OK, kind, prometheus(node))));
-        }
         _ => return None,
     };
     // Not its troubles: anybody may ask, and they quote paths, addresses and the errors of guests.
@@ -135,6 +132,7 @@ async fn answer(
             | ["peers" | "modules" | "keys", _]
             | ["modules", _, "reload"],
         ) => Err(Problem { status: 405, detail: format!("{path} takes no {method}") }),
+        (&Method::GET, ["metrics"]) => Ok(metrics(prometheus(&*node))),
         (&Method::GET, [name]) => health(&*node, name, &answer).unwrap_or_else(|| Err(absent(path))),
         _ => Err(absent(path)),
     }
@@ -184,8 +182,8 @@ fn refusal(problem: &Problem) -> Response<Body> {
     response(status, "application/problem+json", body.to_string())
 }
 
-fn response(status: StatusCode, kind: &'static str, text: String) -> Response<Body> {
-    let mut response = Response::new(Full::new(Bytes::from(text)).boxed_unsync());
+fn response(status: StatusCode, kind: &'static str, text: impl Into<Bytes>) -> Response<Body> {
+    let mut response = Response::new(Full::new(text.into()).boxed_unsync());
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response

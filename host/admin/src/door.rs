@@ -71,8 +71,8 @@ impl Observed {
     pub async fn listen(at: SocketAddr, node: Arc<dyn RuntimeIntrospection>) -> io::Result<Self> {
         let listener = TcpListener::bind(at).await?;
         let address = listener.local_addr()?;
-        let turns = Arc::default();
-        let answer = move |request| api::observed(node.clone(), Arc::clone(&turns), request);
+        let recent = Arc::default();
+        let answer = move |request| api::observed(node.clone(), Arc::clone(&recent), request);
         let _port = OwnPort::new(Protocol::Tcp, address);
         Ok(Self {
             address,

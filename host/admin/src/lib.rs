@@ -12,6 +12,7 @@ mod client;
 mod commands;
 mod door;
 mod key;
+mod recent;
 mod serve;
 
 pub use client::{Client, ClientError};
