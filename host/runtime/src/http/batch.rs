@@ -2,7 +2,7 @@
 //!
 //! An answer names the last batch that its guest wrote before it, in a header and a cookie. A request that names a batch
 //! waits until this node has it. One name is enough, because batches are applied in causal order. The wait is short and takes
-//! no instance, so a forged name costs nobody but its sender.
+//! no instance, so a forged name costs little but its connection.
 
 use crate::backend::Backend;
 use http::header::{COOKIE, SET_COOKIE};
@@ -58,18 +58,48 @@ pub(super) fn named(headers: &HeaderMap) -> Option<Dot> {
 
 /// Waits until this node has a batch. False if it does not come in time.
 pub(super) async fn arrives(backend: &dyn Backend, batch: Dot) -> bool {
-    // The guest is told why there is no datastore.
-    let Ok(replica) = backend.replica().await else { return false };
-    // Readers see what was written here before other nodes are told of it.
-    if replica.origin() == Some(batch.origin) {
-        return true;
-    }
     let arrival = async {
-        let mut pause = Duration::from_millis(1);
-        while !replica.reader().has(batch) {
+        // A new node has its datastore only when it has caught up. The guest is told why there is none.
+        let Ok(replica) = backend.replica().await else { return false };
+        // Readers see what was written here before other nodes are told of it.
+        let (is_own, mut pause) = (replica.origin() == Some(batch.origin), Duration::from_millis(1));
+        while !is_own && !replica.reader().has(batch) {
             tokio::time::sleep(pause).await;
             pause = PAUSE.min(pause * 2);
         }
+        true
     };
-    tokio::time::timeout(PATIENCE, arrival).await.is_ok()
+    tokio::time::timeout(PATIENCE, arrival).await.unwrap_or(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use numax_crdt::NodeId;
+
+    #[tokio::test]
+    async fn a_request_does_not_wait_long_for_a_node_that_catches_up() {
+        struct CatchingUp(crate::Bus);
+
+        #[async_trait::async_trait]
+        impl Backend for CatchingUp {
+            async fn replica(&self) -> Result<numax_replica::Replica, String> {
+                std::future::pending().await
+            }
+
+            async fn node_id(&self) -> Result<NodeId, String> {
+                std::future::pending().await
+            }
+
+            fn bus(&self) -> &crate::Bus {
+                &self.0
+            }
+        }
+
+        let (node, batch) = (
+            CatchingUp(crate::Bus::default()),
+            Dot { origin: Origin { node: NodeId([1; 32]), start: 1 }, seq: 1 },
+        );
+        assert_eq!(tokio::time::timeout(10 * PATIENCE, arrives(&node, batch)).await, Ok(false));
+    }
 }
