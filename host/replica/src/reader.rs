@@ -80,7 +80,7 @@ impl Reader {
         self.shared.is_crowded()
     }
 
-    /// Whether reads see a batch. What comes during a state transfer counts only at its end.
+    /// Whether reads see a batch. What a state transfer brings counts only at its end.
     pub fn has(&self, batch: numax_crdt::Dot) -> bool {
         self.shared.has(batch)
     }

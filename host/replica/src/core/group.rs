@@ -298,6 +298,7 @@ impl Core {
         self.now.publish(end);
         if let Some(incoming) = &mut self.incoming {
             incoming.rows.publish(end);
+            self.now.shared.set_rows_in_transfer(Some(self.now.vector.clone()));
         }
         self.log.reader().add(group.places);
         for batch in &group.applied {

@@ -30,8 +30,8 @@ pub(crate) struct Shared {
     state: RwLock<State>,
     /// The version vector that peers see.
     advertised: RwLock<VersionVector>,
-    /// During a state transfer that vector is ahead of the rows. This is what they had when it began.
-    before_transfer: RwLock<Option<VersionVector>>,
+    /// During a state transfer that vector is ahead of the rows. This is what they have.
+    rows_in_transfer: RwLock<Option<VersionVector>>,
     writer: Mutex<Writer>,
     /// All processes of the node edit texts as one client. A bug on purpose.
     one_client: bool,
@@ -72,7 +72,7 @@ impl Shared {
             engine: RwLock::new(engine),
             state: RwLock::new(state),
             advertised: RwLock::default(),
-            before_transfer: RwLock::default(),
+            rows_in_transfer: RwLock::default(),
             writer: Mutex::new(Writer { node: config.node, random, origin: None, places }),
             one_client: config.has_bug(Planted::NodeClient),
             visible: AtomicU64::new(0),
@@ -153,17 +153,22 @@ impl Shared {
         self.advertised.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Replaces the vector that peers see. During a state transfer the rows have only those of `before_transfer`.
-    pub(crate) fn advertise(&self, vector: VersionVector, before_transfer: Option<VersionVector>) {
+    /// Replaces the vector that peers see. During a state transfer the rows have only those of `rows_in_transfer`.
+    pub(crate) fn advertise(&self, vector: VersionVector, rows_in_transfer: Option<VersionVector>) {
         let mut advertised = self.advertised_mut();
-        *self.before_transfer.write().unwrap_or_else(PoisonError::into_inner) = before_transfer;
+        self.set_rows_in_transfer(rows_in_transfer);
         *advertised = vector;
+    }
+
+    /// The rows have got batches during a state transfer.
+    pub(crate) fn set_rows_in_transfer(&self, rows: Option<VersionVector>) {
+        *self.rows_in_transfer.write().unwrap_or_else(PoisonError::into_inner) = rows;
     }
 
     /// Whether peers and readers both see a batch.
     pub(crate) fn has(&self, batch: numax_crdt::Dot) -> bool {
         let advertised = self.advertised();
-        let rows = self.before_transfer.read().unwrap_or_else(PoisonError::into_inner);
+        let rows = self.rows_in_transfer.read().unwrap_or_else(PoisonError::into_inner);
         advertised.covers(batch) && rows.as_ref().is_none_or(|rows| rows.covers(batch))
     }
 

@@ -184,6 +184,10 @@ fn a_reader_has_what_a_transfer_brings_only_at_its_end() {
     let (last, reader) = (numax_crdt::Dot { origin, seq }, new.core.reader());
     while new.take_page(&mut old, 500).is_some() {
         assert!(reader.vector().covers(last) && !reader.has(last));
+        new.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+        new.core.sync().unwrap();
+        let (&origin, seq) = new.core.rows_vector().iter().next().unwrap();
+        assert!(reader.has(numax_crdt::Dot { origin, seq }), "what the rows get meanwhile is there");
     }
     assert!(reader.has(last));
 }
