@@ -79,7 +79,11 @@ impl Host for Session {
         let key = self.writable(List, &key, 0)?;
         let (limit, mut removed) = (within.limit, 0);
         loop {
-            let ListPage { items, next } = elements(self, &key, &within).await?;
+            let ListPage { items, next } = match elements(self, &key, &within).await {
+                // A call that fails has changed nothing.
+                Err(_) if removed > 0 => return Ok(false),
+                page => page?,
+            };
             let remove = |d: &mut Draft, (id, _): &(Position, Bytes)| d.list_remove(&key, id);
             if !page::remove_all(self, (List.into(), key.as_bytes().into()), &items, &mut removed, remove)
                 .await?

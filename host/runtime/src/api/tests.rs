@@ -206,6 +206,10 @@ async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
         docs::Host::diff(s, k(), None),
     );
     registers::Host::get(s, k()).await.unwrap();
+    let (with, error) = (held(), crate::session::SessionError::Invalid(String::new()));
+    crate::bindings::host::common::Host::convert_error(s, error).unwrap();
+    assert!(with - held() > 400_000, "a call that fails has no answer");
+    registers::Host::get(s, k()).await.unwrap();
     s.commit().await.unwrap();
     assert_eq!(held(), 0);
 }

@@ -125,12 +125,15 @@ impl Site {
         idle.slot.store.data_mut().memory.set_caller(None);
         let was_unavailable = idle.slot.store.data_mut().session.take_unavailable();
         let ended = call.map_err(|e| match classify(e, &self.module) {
-            // Most guests have no better answer to a failing datastore than to stop.
-            RunError::Trap(trap) if was_unavailable => {
-                RunError::Unavailable(format!("a call was `unavailable`, and then the guest trapped: {trap}"))
-            }
             RunError::Trap(trap) => {
-                RunError::Trap(with_last_words(trap, &idle.slot.store.data().errors.take_said()))
+                let trap = with_last_words(trap, &idle.slot.store.data().errors.take_said());
+                match was_unavailable {
+                    // Most guests have no better answer to a failing datastore than to stop.
+                    true => RunError::Unavailable(format!(
+                        "a call was `unavailable`, and then the guest trapped: {trap}"
+                    )),
+                    false => RunError::Trap(trap),
+                }
             }
             e => e,
         });

@@ -2,7 +2,7 @@
 
 use crate::error::RunError;
 use crate::instance::Data;
-use crate::session::{Session, SessionError, fits};
+use crate::session::{CallMemory, Session, SessionError, fits};
 use bytes::Bytes;
 use numax_crdt::limits::{MAX_KEY, MAX_VALUE, RESERVED_PREFIX};
 use std::ops::Range;
@@ -171,12 +171,13 @@ pub(super) struct Listing {
     out: Span,
     count: u32,
     items: Vec<u8>,
+    memory: CallMemory,
 }
 
 impl Listing {
-    pub(super) fn new(out: Span) -> Answer<Listing> {
+    pub(super) fn new(out: Span, session: &Session) -> Answer<Listing> {
         out.check_capacity()?;
-        Ok(Listing { out, count: 0, items: Vec::new() })
+        Ok(Listing { out, count: 0, items: Vec::new(), memory: session.hold() })
     }
 
     pub(super) fn count(&self) -> u32 {
@@ -193,6 +194,7 @@ impl Listing {
     pub(super) fn extend(&mut self, parts: &[&[u8]]) -> Answer<()> {
         let more: usize = parts.iter().map(|part| size_of::<u32>() + part.len()).sum();
         self.out.holds(size_of::<u32>() + self.items.len() + more)?;
+        self.memory.resize(self.items.len() + more)?;
         // The parts fit the buffer, so their lengths fit 32 bits.
         self.items.extend(parts.iter().flat_map(|part| (part.len() as u32).to_le_bytes()));
         parts.iter().for_each(|part| self.items.extend_from_slice(part));

@@ -34,7 +34,7 @@ async fn list<T>(
     read: impl Fn(&mut Draft, &Key, &Range, usize) -> Result<Page<T>, DraftError>,
     encode: fn(&mut Listing, T) -> Answer<()>,
 ) -> Answer {
-    let (mut listing, mut rest) = (Listing::new(out)?, Range::default());
+    let (mut listing, mut rest) = (Listing::new(out, &c.data.session)?, Range::default());
     let key = c.data.session.readable(kind, c.memory.key(key)?)?;
     loop {
         let page = c.data.session.step(|d| read(d, &key, &rest, STEP)).await?;

@@ -93,7 +93,7 @@ impl Scan {
     }
 
     async fn run(mut self, mut c: Call<'_>, out: Span) -> Answer {
-        let (mut listing, mut rest) = (Listing::new(out)?, self.range(&c)?);
+        let (mut listing, mut rest) = (Listing::new(out, &c.data.session)?, self.range(&c)?);
         let grant = c.data.session.grant().clone();
         let access = grant.policy().access(Local);
         while let Some(stretch) = stretch(&access.read, &rest) {

@@ -82,7 +82,7 @@ pub(super) async fn crdt_rga_delete(c: Call<'_>, key: Span, id: Span) -> Answer 
 }
 
 pub(super) async fn crdt_rga_values(mut c: Call<'_>, key: Span, out: Span) -> Answer {
-    let (mut listing, mut after) = (Listing::new(out)?, None);
+    let (mut listing, mut after) = (Listing::new(out, &c.data.session)?, None);
     let key = c.data.session.readable(List, c.memory.key(key)?)?;
     loop {
         let page = c.data.session.step(|d| d.list_entries(&key, after.as_ref(), None, false, STEP)).await?;

@@ -141,7 +141,7 @@ pub(super) async fn net_node_id(mut c: Call<'_>, out: Span) -> Answer {
 }
 
 pub(super) async fn net_peers(mut c: Call<'_>, out: Span) -> Answer {
-    let mut listing = Listing::new(out)?;
+    let mut listing = Listing::new(out, &c.data.session)?;
     c.data.session.authorise(Capability::Cluster, "", Cost::Free)?;
     let mut peers = c.data.session.backend().peers();
     peers.retain(|peer| matches!(peer.state, PeerState::Alive | PeerState::Suspect));

@@ -184,8 +184,9 @@ impl Session {
         !self.locks.is_empty()
     }
 
-    /// The guest gets this error.
+    /// The guest gets this error, and nothing of what its call has collected.
     pub(crate) fn note(&mut self, error: &SessionError) {
+        self.answer.0.resize(0);
         self.was_unavailable |= matches!(error, SessionError::Unavailable(_));
     }
 

@@ -1,4 +1,4 @@
-//! Heads of requests and answers while a guest builds them: they are the host's memory, so they count as the module's.
+//! Heads and trailers of requests and answers while a guest builds or keeps them: they are the host's memory, so they count as the module's.
 //!
 //! Each set of headers has a place in the instance's table, and what it becomes a part of takes the same place. So every
 //! place is paid for once, by the first set that has it, and nothing has to be noted when one goes.

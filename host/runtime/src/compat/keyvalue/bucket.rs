@@ -140,28 +140,39 @@ impl Bucket {
         session: &mut Session,
         after: Option<String>,
     ) -> Answer<(Vec<String>, Option<String>)> {
+        let (keys, next) = self.page(session, after).await?;
+        session.hold_answer(memory_of(&keys))?;
+        Ok((keys, next))
+    }
+
+    async fn page(
+        &self,
+        session: &mut Session,
+        after: Option<String>,
+    ) -> Answer<(Vec<String>, Option<String>)> {
         self.access(session, after.as_deref().unwrap_or_default(), Cost::Free)?;
         let rest = after.map_or_else(Range::default, |after| Range::default().behind(&Bytes::from(after)));
         let page = session.step(|d| d.as_system(|d| d.map_entries(&self.map, &rest, PAGE))).await?;
-        session.hold_answer(page.items.iter().map(|(key, _)| size_of::<String>() + key.len()).sum())?;
         let text = |key: Bytes| String::from_utf8(key.into()).ok();
         Ok((page.items.into_iter().filter_map(|(key, _)| text(key)).collect(), page.next.and_then(text)))
     }
 
     pub(super) async fn all_keys(&self, session: &mut Session) -> Answer<Vec<String>> {
-        let (mut all, mut after, mut bytes, mut held) = (Vec::new(), None, 0, session.hold());
+        let (mut all, mut after, mut bytes) = (Vec::new(), None, 0);
         loop {
-            let (keys, next) = self.keys(session, after).await?;
-            bytes += keys.iter().map(|key| size_of::<String>() + key.len()).sum::<usize>();
+            let (keys, next) = self.page(session, after).await?;
+            bytes += memory_of(&keys);
             fits("list of all keys", bytes, MAX_ANSWER)?;
-            held.resize(bytes)?;
+            session.hold_answer(bytes)?;
             all.extend(keys);
             if next.is_none() {
-                drop(held);
-                session.hold_answer(bytes)?;
                 return Ok(all);
             }
             after = next;
         }
     }
+}
+
+fn memory_of(keys: &[String]) -> usize {
+    keys.iter().map(|key| size_of::<String>() + key.len()).sum()
 }

@@ -72,10 +72,13 @@ impl From<SessionError> for SpinError {
 }
 
 /// Separates what the guest is told from what stops it.
-fn told<T, E: From<SessionError>>(answer: Answer<T>) -> Result<Result<T, E>> {
+fn told<T, E: From<SessionError>>(answer: Answer<T>, data: &mut Data) -> Result<Result<T, E>> {
     match answer {
         Ok(value) => Ok(Ok(value)),
-        Err(Failure::Guest(error)) => Ok(Err(error.into())),
+        Err(Failure::Guest(error)) => {
+            data.session.note(&error);
+            Ok(Err(error.into()))
+        }
         Err(Failure::Fatal(error)) => Err(error),
     }
 }
@@ -91,7 +94,7 @@ macro_rules! on_bucket {
                     let _held = $data.session.hold_bytes(0 $(+ crate::wrap::bytes_of(&$arg))*)?;
                     $body
                 };
-                Ok((told::<_, $error>(answer.await)?,))
+                Ok((told::<_, $error>(answer.await, $data)?,))
             })
         })?
     };
@@ -120,7 +123,7 @@ fn store<E: From<SessionError> + Lower + 'static>(
     on_bucket!(l, &method("set"), E, |d, b, key: String, value: Vec<u8>| b.set(d, &key, &value).await);
     on_bucket!(l, &method("delete"), E, |d, b, key: String| b.delete(&mut d.session, &key).await);
     on_bucket!(l, &method("exists"), E, |d, b, key: String| {
-        Ok(b.get(&mut d.session, &key).await?.is_some())
+        Ok(b.entry(&mut d.session, &key).await?.is_some())
     });
     Ok(())
 }
@@ -184,12 +187,13 @@ fn draft2(linker: &mut Linker<Data>) -> Result<()> {
     });
     l.func_wrap("[method]cas.current", |mut cx, (cas,): (Resource<Cas>,)| {
         let value = cx.data().table.get(&cas)?.current();
-        Ok((value.map(|value| cx.data_mut().session.give(value)).transpose().map_err(Error::from),))
+        let given = value.map(|value| cx.data_mut().session.give(value)).transpose();
+        Ok((told::<_, Error>(given.map_err(Failure::Guest), cx.data_mut())?,))
     })?;
     l.func_wrap_async("swap", |mut cx, (cas, value): (Resource<Cas>, Vec<u8>)| {
         Box::new(async move {
             let data = cx.data_mut();
-            Ok((match told(data.table.delete(cas)?.swap(data, &value).await)? {
+            Ok((match told(data.table.delete(cas)?.swap(data, &value).await, data)? {
                 Ok(None) => Ok(()),
                 Ok(Some(again)) => Err(CasError::Failed(data.table.push(again)?)),
                 Err(error) => Err(CasError::Store(error)),
