@@ -345,16 +345,23 @@ pub(crate) struct Lent {
     shares: Arc<Shares>,
     grant: Arc<ModuleGrant>,
     bytes: u64,
+    /// Bytes that it holds without counting them.
+    free: u64,
 }
 
 impl Lent {
     pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> Lent {
-        Lent { shares, grant, bytes: 0 }
+        Lent { shares, grant, bytes: 0, free: 0 }
     }
 
     /// Nothing yet, for the same module.
     pub(crate) fn another(&self) -> Lent {
-        Lent::nothing(self.shares.clone(), self.grant.clone())
+        self.another_with(self.free)
+    }
+
+    /// The same, with so many bytes for free.
+    pub(crate) fn another_with(&self, free: u64) -> Lent {
+        Lent { shares: self.shares.clone(), grant: self.grant.clone(), bytes: 0, free }
     }
 
     /// The error of a run for which it could not grow.
@@ -364,6 +371,7 @@ impl Lent {
 
     /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
     pub(crate) fn resize(&mut self, bytes: u64) -> bool {
+        let bytes = bytes.saturating_sub(self.free);
         if bytes < self.bytes {
             self.shares.give_back_memory(&self.grant, self.bytes - bytes);
         } else if bytes > self.bytes && !self.shares.take_memory(&self.grant, bytes - self.bytes) {

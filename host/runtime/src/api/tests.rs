@@ -247,3 +247,18 @@ async fn the_names_of_locks_and_held_documents_count_as_memory_until_the_turn_en
     }
     assert!(session.grant().counters().memory > 2_000_000);
 }
+
+#[tokio::test]
+async fn handlers_read_and_write_although_requests_hold_all_memory() {
+    use crate::bindings::host::registers;
+    let [mut request, mut handlers] = sessions(empty_replica(), "registers = ['k']", [1, 2]);
+    handlers.make_resident();
+    let (mut all, mut bytes) = (request.hold(), 0);
+    while all.resize(bytes).is_ok() {
+        bytes += 64 << 10;
+    }
+    registers::Host::set(&mut handlers, "k".to_owned(), vec![0; 1_000_000]).await.unwrap();
+    handlers.commit().await.unwrap();
+    registers::Host::get(&mut handlers, "k".to_owned()).await.unwrap();
+    registers::Host::get(&mut request, "k".to_owned()).await.unwrap_err();
+}

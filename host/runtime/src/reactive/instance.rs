@@ -106,6 +106,11 @@ impl Instance {
         self.slot.store.data().session.writer()
     }
 
+    /// Whether the node has failed one of its calls since this was last asked.
+    pub(super) fn take_unavailable(&mut self) -> bool {
+        self.slot.store.data_mut().session.take_unavailable()
+    }
+
     /// Runs `init`, if there is one, and returns what the module wants to hear of.
     pub(super) async fn init(&mut self) -> Result<Registrations, RunError> {
         let mut wanted = Registrations::default();

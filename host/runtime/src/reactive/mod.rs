@@ -41,6 +41,11 @@ const CHANGES_PER_CALL: usize = 256;
 /// others for ever.
 const MAX_ATTEMPTS: u32 = 3;
 
+/// Failures on the same changes that do not count because a call was `unavailable`, and the pause after the first; it doubles. They are
+/// few, since a handler can also bring that answer about by itself.
+const MAX_EXCUSES: u32 = 8;
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+
 /// The place of a module's long-lived instance, with everything that outlives it: one version follows the other here.
 pub struct Reactive {
     runtime: Runtime,
@@ -60,6 +65,10 @@ pub struct Reactive {
     missed: Option<Missed>,
     /// Instances that have failed on the next changes.
     attempts: u32,
+    /// Failures on them that did not count.
+    excuses: u32,
+    /// No changes are delivered before.
+    paused: Option<tokio::time::Instant>,
     /// Changes on which an instance has failed: they are delivered one by one, to find the one.
     suspects: usize,
 }
@@ -121,6 +130,8 @@ impl Reactive {
             current: None,
             missed: None,
             attempts: 0,
+            excuses: 0,
+            paused: None,
             suspects: 0,
         }
     }
@@ -170,7 +181,7 @@ impl Reactive {
         if let Some(old) = std::mem::replace(&mut self.current, next) {
             self.current.iter_mut().for_each(|next| next.schedule.follow(&old.schedule));
             // Whoever comes now may do better, and watch something else.
-            self.attempts = 0;
+            (self.attempts, self.excuses, self.paused) = (0, 0, None);
             self.missed = self.missed.take().map(|_| self.every());
             let module = old.instance.module().clone();
             let ended = timeout(self.grace, old.instance.shutdown()).await;
@@ -224,10 +235,15 @@ impl Reactive {
     async fn next_event(&mut self, current: &mut Prepared) -> Event {
         let many = if self.suspects > 0 { 1 } else { CHANGES_PER_CALL };
         let Prepared { schedule, peers, .. } = current;
+        let pause = async || {
+            if let Some(end) = self.paused {
+                tokio::time::sleep_until(end).await;
+            }
+        };
         tokio::select! {
             Some(timer) = next_timer(schedule, &**self.runtime.backend()) => Event::Timer(timer),
-            mail = self.mailbox.take(many), if self.feed.is_some() => Event::Mail(mail),
-            () = std::future::ready(()), if self.missed.is_some() && self.suspects == 0 => Event::Missed,
+            mail = async { pause().await; self.mailbox.take(many).await }, if self.feed.is_some() => Event::Mail(mail),
+            () = pause(), if self.missed.is_some() && self.suspects == 0 => Event::Missed,
             (message, dropped) = self.inbox.take() => Event::Message(message, dropped),
             Some(peer) = async { peers.as_mut()?.next().await } => Event::Peer(peer),
         }
@@ -268,13 +284,22 @@ impl Reactive {
         // Some came before it was known what the module watches.
         letters.retain(|letter| self.watches.wants(letter));
         self.in_call = letters;
+        // What an earlier call has met excuses nothing.
+        instance.take_unavailable();
         let result = if self.in_call.is_empty() { Ok(true) } else { instance.on_change(&self.in_call).await };
         let letters = std::mem::take(&mut self.in_call);
+        let is_excused = instance.take_unavailable() && self.excuses < MAX_EXCUSES;
         let module = instance.module().name();
         match (&result, letters.as_slice()) {
             (Ok(true), _) => {}
             // The node's fault, which says nothing against these changes.
             (Err(RunError::Commit(_) | RunError::Busy(_) | RunError::Unavailable(_)), _) => {
+                self.mailbox.put_back(letters);
+                return result.map(drop);
+            }
+            _ if is_excused => {
+                self.paused = Some(tokio::time::Instant::now() + FIRST_PAUSE * 2_u32.pow(self.excuses));
+                self.excuses += 1;
                 self.mailbox.put_back(letters);
                 return result.map(drop);
             }
@@ -292,7 +317,7 @@ impl Reactive {
                 return result.map(drop);
             }
         }
-        self.attempts = 0;
+        (self.attempts, self.excuses, self.paused) = (0, 0, None);
         self.suspects = self.suspects.saturating_sub(taken);
         result.map(drop)
     }

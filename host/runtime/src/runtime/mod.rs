@@ -77,6 +77,7 @@ impl Runtime {
     /// The same for the one that has its timers and handlers.
     pub(crate) fn resident_slot(&self, module: &Module) -> Result<Slot, RunError> {
         let mut slot = self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log)?;
+        slot.store.data_mut().session.make_resident();
         slot.store.data_mut().memory.set_caller(Some(Resident::of(self.shares().clone())));
         Ok(slot)
     }

@@ -41,6 +41,10 @@ const MAX_LOCKS: usize = 100;
 /// Bytes in which a batch is counted as memory, so that the usual turn need not ask for any.
 const SMALL_BATCH: usize = 64 << 10;
 
+/// Bytes of its turn, of arguments and of an answer that the instance with a module's handlers has beside the module's share: room
+/// for the largest value or page. There is only one such instance, and requests must not be able to fail its calls.
+const RESIDENT: u64 = 2 << 20;
+
 /// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.
 const KEPT_PAGES: usize = 256 << 10;
 
@@ -144,6 +148,12 @@ impl Session {
             lost: None,
             charged: 0.into(),
         }
+    }
+
+    /// It is that of the instance with the module's handlers, and has not done anything yet.
+    pub(crate) fn make_resident(&mut self) {
+        self.memory = self.memory.another_with(RESIDENT);
+        self.answer = self.hold();
     }
 
     /// What this session's module is granted.

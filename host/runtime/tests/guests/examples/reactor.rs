@@ -88,6 +88,10 @@ fn tick(name: &str, now_ms: u64) -> Result {
     if std::env::var("FAIL_TICKS").is_ok() { Err(Error::Invalid("as asked".into())) } else { Ok(()) }
 }
 
+thread_local! {
+    static FAILURES: Cell<u32> = const { Cell::new(0) };
+}
+
 fn change(change: &Change) -> Result {
     let Change { family, key, removed, remote, .. } = change;
     let from = if *remote { "remote" } else { "local" };
@@ -97,6 +101,10 @@ fn change(change: &Change) -> Result {
         "w:ping" => Counter("w:pong").increment(1)?,
         "w:trap" => panic!("as asked"),
         "w:fail" => Err(Error::Invalid("as asked".into()))?,
+        "w:unavailable" if FAILURES.replace(FAILURES.get() + 1) < 4 => {
+            // A call that the node cannot serve.
+            numax::bindings::imports::numax::runtime::live::follow("counters", "w:*", false)?;
+        }
         "w:trap-once" if !local::contains("trapped")? => {
             local::set("trapped", "yes")?;
             // Its note and this mark have to be committed before the trap.
