@@ -14,7 +14,6 @@ mod connections;
 mod files;
 mod frames;
 mod heavy;
-mod hpack;
 mod http2;
 mod kept;
 mod paced;

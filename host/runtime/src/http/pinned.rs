@@ -1,13 +1,13 @@
 //! Memory that the table of headers of an HTTP/2 connection may keep alive.
 //!
 //! h2 stores the pseudo-headers in that table as slices of the buffers they came in, so 4 KiB of entries can hold megabytes, also
-//! on an idle connection. So the server asks for a table of no size, but h2 lets a client ignore that. Until a client has emptied its
-//! table, frames are counted on their way in, each head that may leave an entry as if it had. A connection whose count outgrows its room is asked to end.
+//! on an idle connection. So the server asks for a table of no size. h2 waits for the client to empty the table in its next head,
+//! and HAProxy, which fills the table and never reads it, does not: so that order is put into the head on its way in. Until then frames are
+//! counted, each head as if it left an entry. A connection whose count outgrows its room is asked to end.
 
 use super::frames::{
-    ACK, CONTINUATION, END_HEADERS, Frame, HEADER, HEADERS, PADDED, PRIORITY, PUSH_PROMISE, SETTINGS,
+    ACK, CONTINUATION, Frame, HEADER, HEADERS, LARGEST, PADDED, PRIORITY, PUSH_PROMISE, SETTINGS,
 };
-use super::hpack::may_add_pseudo_header;
 use super::spare::{Borrowed, STEP, Spare};
 
 /// Bytes that a connection has by itself, and the step in which it borrows more: hundreds of a browser's requests.
@@ -23,7 +23,7 @@ const BUFFER: usize = 32 << 10;
 const MOST: usize = 128 * ROOM;
 
 /// At the beginning of a head: the table has the size 0 (RFC 7541, 6.3).
-const NO_TABLE: u8 = 0x20;
+pub(super) const NO_TABLE: u8 = 0x20;
 
 /// The count of one connection.
 #[derive(Default)]
@@ -48,16 +48,26 @@ pub(super) enum Fit {
 }
 
 impl Pinned {
-    /// Counts a frame, behind whose beginning `rest` has arrived.
-    pub(super) fn count(&mut self, frame: &Frame<'_>, rest: &[u8], spare: &Spare) -> Fit {
+    /// After how many bytes of a frame to put [`NO_TABLE`], if it is the first that can empty the table. Nothing is counted from then on.
+    pub(super) fn empty_with(&mut self, head: &Frame<'_>) -> Option<usize> {
+        if head.kind != HEADERS || !self.agreed || self.emptied || head.length >= LARGEST {
+            return None;
+        }
+        let after = match (head.flags & (PADDED | PRIORITY), head.stream, head.first) {
+            (0, ..) => 0,
+            // h2 does not decode the head of a stream that depends on itself. The first bit is no part of either number.
+            (PRIORITY, [a, b, c, d], &[e, f, g, h, _]) if [a << 1, b, c, d] != [e << 1, f, g, h] => 5,
+            _ => return None,
+        };
+        *self = Pinned { emptied: true, ..Pinned::default() };
+        Some(after)
+    }
+
+    pub(super) fn count(&mut self, frame: &Frame<'_>, spare: &Spare) -> Fit {
         let bytes = HEADER + frame.length;
         match frame.kind {
             _ if self.emptied => {}
-            HEADERS if self.agreed && empties_table(frame) => {
-                *self = Pinned { emptied: true, ..Pinned::default() }
-            }
-            // Buffers grow by doubling. Java's client keeps no table, and never says so again.
-            HEADERS if adds_nothing(frame, rest) => self.between = BUFFER.min(self.between + 2 * bytes),
+            // Buffers grow by doubling.
             HEADERS | PUSH_PROMISE | CONTINUATION => return self.head(2 * bytes, spare),
             kind => {
                 self.between = BUFFER.min(self.between + bytes);
@@ -80,24 +90,6 @@ impl Pinned {
     }
 }
 
-fn empties_table(head: &Frame<'_>) -> bool {
-    match (head.flags & (PADDED | PRIORITY), head.stream, head.first) {
-        (0, _, [NO_TABLE, ..]) => true,
-        // h2 does not decode the head of a stream that depends on itself. The first bit is no part of either number.
-        (PRIORITY, [a, b, c, d], &[e, f, g, h, _, NO_TABLE]) => [a << 1, b, c, d] != [e << 1, f, g, h],
-        _ => false,
-    }
-}
-
-/// Whether a frame is a whole head that has arrived, and one that puts no pseudo-header into the table.
-fn adds_nothing(head: &Frame<'_>, rest: &[u8]) -> bool {
-    let Some(rest) = rest.get(..head.length - head.first.len()) else { return false };
-    let payload = [head.first, rest].concat();
-    let block = payload.get(if head.flags & PRIORITY == 0 { 0 } else { 5 }..);
-    head.flags & (END_HEADERS | PADDED) == END_HEADERS
-        && block.is_some_and(|block| !may_add_pseudo_header(block))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,8 +98,11 @@ mod tests {
     use crate::http::received::tests::frame;
     use crate::http::spare::RESERVE;
     use std::io::Result;
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
     use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
     use tokio::sync::Semaphore;
+    use tokio::task::unconstrained;
 
     fn spare(all: usize, client: usize) -> Spare {
         Spare { all: Semaphore::new(all).into(), ..Spare::of(client) }
@@ -147,10 +142,11 @@ mod tests {
             frame(HEADERS, 5 | flags, 1, &[first, &[0x82, 0x86, 0x84, 1, 1, b'x']].concat())
         };
         let cheats = [
+            Vec::new(),
             ack.clone(),
             // The table is made large again before the client agrees.
             [head(0, &[NO_TABLE, 0x3f, 0xe1, 0x1f]), ack.clone()].concat(),
-            [ack.clone(), head(PRIORITY, &[0x80, 0, 0, 1, 0, NO_TABLE])].concat(),
+            [ack.clone(), head(PRIORITY, &[0x80, 0, 0, 1, 0])].concat(),
         ];
         for before in &cheats {
             let portions = Portions::default();
@@ -159,11 +155,11 @@ mod tests {
                 tokio::io::join(Portioned::new(input, &portions, spare(0, 0)), output)
             });
             let plain = peak(before, |stream| stream);
-            assert!(ours < 500_000, "{ours} bytes");
+            // Only a client that never agrees is asked to end.
+            assert_eq!(portions.is_full(), before.is_empty());
+            assert!(ours < if before.is_empty() { 500_000 } else { 200_000 }, "{ours} bytes");
             assert!(plain > 700_000, "h2 holds only {plain} bytes by itself: counting may be needless now");
         }
-        let emptied = peak(&[ack, head(0, &[NO_TABLE])].concat(), |stream| stream);
-        assert!(emptied < 200_000, "{emptied} bytes");
     }
 
     /// A connection whose bytes arrive in pieces of one size.
@@ -181,14 +177,18 @@ mod tests {
             client
         }
 
-        /// Whether it is asked to end.
-        async fn send(&mut self, bytes: &[u8], pieces: usize) -> Result<bool> {
+        /// What h2 gets of it.
+        async fn send(&mut self, bytes: &[u8], pieces: usize) -> Result<Vec<u8>> {
+            let (mut got, mut room) = (Vec::new(), vec![0; pieces]);
             for piece in bytes.chunks(pieces) {
                 self.portions.begin();
                 self.output.write_all(piece).await?;
-                self.input.read_exact(&mut vec![0; piece.len()]).await?;
+                let cx = &mut Context::from_waker(Waker::noop());
+                while let Poll::Ready(length) = pin!(unconstrained(self.input.read(&mut room))).poll(cx)? {
+                    got.extend(&room[..length]);
+                }
             }
-            Ok(self.portions.is_full())
+            Ok(got)
         }
     }
 
@@ -197,7 +197,8 @@ mod tests {
         let (spare, portions) = (spare(9, 1), Portions::default());
         let mut client = Client::new(&portions, spare.clone()).await;
         for (heads, full) in [(256, false), (1, true), (255, true)] {
-            assert_eq!(client.send(&frame(HEADERS, 5, 1, &[1; 503]).repeat(heads), 7).await.unwrap(), full);
+            client.send(&frame(HEADERS, 5, 1, &[1; 503]).repeat(heads), 7).await.unwrap();
+            assert_eq!(portions.is_full(), full);
         }
         client.send(&frame(PUSH_PROMISE, 4, 1, &[1; 503]), 512).await.unwrap_err();
         drop(client);
@@ -205,26 +206,29 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_has_emptied_its_table_needs_no_room_and_gives_back_what_it_had() {
-        for (flags, first) in
-            [(4, &[NO_TABLE, 0x83][..]), (4 | PRIORITY, &[0x80, 0, 0, 0, 0xdb, NO_TABLE, 0x83])]
-        {
-            let (spare, portions) = (spare(1, 1), Portions::default());
-            let mut client = Client::new(&portions, spare.clone()).await;
-            let upload =
-                [frame(HEADERS, 4, 1, &[0x83, 0x44, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
-            client.send(&upload.repeat(10), upload.len()).await.unwrap();
-            assert_eq!(spare.all.available_permits(), 0);
-            let later = [frame(SETTINGS, ACK, 0, &[]), frame(HEADERS, flags, 3, first), upload.repeat(100)];
-            assert!(!client.send(&later.concat(), 7).await.unwrap() && spare.all.available_permits() == 1);
-        }
-    }
+    async fn the_first_head_that_can_empties_the_table_and_gives_back_its_room() {
+        let upload = [frame(HEADERS, 4, 1, &[0x83, 0x44, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
+        let unfit = [
+            frame(SETTINGS, ACK, 0, &[]),
+            frame(HEADERS, 4, 1, &[0x83; LARGEST]),
+            frame(HEADERS, 4 | PADDED, 1, &[1]),
+            frame(HEADERS, 4 | PRIORITY, 1, &[0; 4]),
+        ];
+        let before = [upload.repeat(10), unfit.concat()].concat();
+        for (flags, priority) in [(4, &[][..]), (4 | PRIORITY, &[0x80, 0, 0, 0, 0xdb])] {
+            for (length, pieces) in [(0, 7), (1, 1), (255, 7), (LARGEST - 6, 9000)] {
+                let (spare, portions) = (spare(1, 1), Portions::default());
+                let mut client = Client::new(&portions, spare.clone()).await;
+                assert!(client.send(&before, 9000).await.unwrap() == before);
+                assert_eq!(spare.all.available_permits(), 0);
 
-    #[tokio::test]
-    async fn uploads_of_a_client_that_never_uses_its_table_need_no_room() {
-        let portions = Portions::default();
-        let upload = [frame(HEADERS, 4, 1, &[0x83, 0x04, 1, b'/']), frame(0, 1, 1, &[0; 16_000])].concat();
-        let mut client = Client::new(&portions, spare(0, 0)).await;
-        assert!(!client.send(&upload.repeat(1000), upload.len()).await.unwrap());
+                let block = Vec::from_iter((0..=255).cycle().take(length));
+                let head = |order: &[u8]| frame(HEADERS, flags, 3, &[priority, order, &block].concat());
+                assert_eq!(client.send(&head(&[]), pieces).await.unwrap(), head(&[NO_TABLE]));
+                let later = upload.repeat(100);
+                assert!(client.send(&later, 9000).await.unwrap() == later);
+                assert!(!portions.is_full() && spare.all.available_permits() == 1);
+            }
+        }
     }
 }

@@ -4,8 +4,8 @@
 //! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
 //! Other frames that cost h2 far more than their bytes are counted on the same way.
 
-use super::frames::{DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, PUSH_PROMISE, SETTINGS};
-use super::pinned::{Fit, Pinned};
+use super::frames::{DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, SETTINGS};
+use super::pinned::{Fit, NO_TABLE, Pinned};
 use super::spare::{Borrowed, Spare};
 use std::io::{Error, Result};
 use std::pin::Pin;
@@ -16,9 +16,6 @@ use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
 
 /// Frames of bodies that h2 gets in one poll of its task.
 const FRAMES: usize = 128;
-
-/// Bytes that are read at once: the largest frame.
-const BUFFER: usize = 16 << 10;
 
 /// Frames for which h2 walks all streams of their connection: so many may come at once, and then one in so much time. Clients that tune
 /// their window send fewer.
@@ -78,13 +75,13 @@ impl<'a, R: AsyncRead> Portioned<'a, R> {
             head: None,
             ends_head: true,
         };
-        Portioned { input: BufReader::with_capacity(BUFFER, input), frames: Frames::new(), costs }
+        Portioned { input: BufReader::with_capacity(LARGEST, input), frames: Frames::new(), costs }
     }
 }
 
 impl Costs<'_> {
-    /// Counts a frame, behind whose beginning `rest` has arrived. An error ends the connection.
-    fn count(&mut self, frame: &Frame<'_>, rest: &[u8]) -> Result<()> {
+    /// An error ends the connection.
+    fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
         self.ends_head = frame.flags & END_HEADERS != 0;
         match frame.kind {
             DATA => _ = self.portions.frames.fetch_add(1, Relaxed),
@@ -101,7 +98,7 @@ impl Costs<'_> {
             }
             _ => {}
         }
-        match self.pinned.count(frame, rest, &self.spare) {
+        match self.pinned.count(frame, &self.spare) {
             Fit::Within => {}
             Fit::Full => self.portions.full.store(true, Relaxed),
             Fit::Beyond => return Err(Error::other("the client's heads take too much memory")),
@@ -113,24 +110,34 @@ impl Costs<'_> {
 impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
         let Portioned { input, frames, costs } = self.get_mut();
-        if costs.portions.is_over() {
-            cx.waker().wake_by_ref();
-            return Poll::Pending;
-        }
-        let there = ready!(Pin::new(&mut *input).poll_fill_buf(cx))?;
-        let most = there.len().min(buf.remaining());
-        let mut left = &there[..most];
-        while !costs.portions.is_over() && frames.finish(&mut left) {
-            if costs.ends_head {
-                costs.head = None;
+        let room = buf.remaining();
+        loop {
+            if costs.portions.is_over() {
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
             }
-            let Some(frame) = frames.begin(&mut left) else { break };
-            costs.count(&frame, &there[most - left.len()..])?;
+            let mut left = input.buffer();
+            while !costs.portions.is_over() && frames.finish(&mut left, buf) {
+                if costs.ends_head {
+                    costs.head = None;
+                }
+                let Some(frame) = frames.begin(&mut left) else { break };
+                let emptying = costs.pinned.empty_with(&frame);
+                costs.count(&frame)?;
+                if let Some(after) = emptying {
+                    frames.insert(after, NO_TABLE);
+                }
+            }
+            let taken = input.buffer().len() - left.len();
+            Pin::new(&mut *input).consume(taken);
+            if buf.remaining() < room || room == 0 {
+                return Poll::Ready(Ok(()));
+            }
+            // A frame that is held back must still arrive if the input ends behind it.
+            if !costs.portions.is_over() && ready!(Pin::new(&mut *input).poll_fill_buf(cx))?.is_empty() {
+                return Poll::Ready(Ok(()));
+            }
         }
-        let taken = most - left.len();
-        buf.put_slice(&there[..taken]);
-        Pin::new(input).consume(taken);
-        Poll::Ready(Ok(()))
     }
 }
 
