@@ -190,7 +190,7 @@ pub mod exports {
                 }
                 pub trait Guest {
                     /// Changes in the order in which they were applied. Several of one value may come as one, the last. After an error they come
-                    /// again, three times in all.
+                    /// again, three times in all; up to eight more if a call of theirs was `unavailable`.
                     #[allow(async_fn_in_trait)]
                     fn on_change(
                         changes: _rt::Vec<Change>,

@@ -12929,7 +12929,7 @@ pub mod numax {
             }
         }
         /// Hashes of passwords that are slow on purpose: Argon2id. It needs no grant and ends no turn. A call takes some tens of
-        /// milliseconds, which count as the module's CPU time, and 19 MiB of its share of the node's memory: `quota` without them.
+        /// milliseconds, which count as the module's CPU time, and 19 MiB of its share of the node's memory: `unavailable` without them.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod passwords {
             #[used]

@@ -6,6 +6,7 @@ use crate::bindings::host::common::{Error, Host as _};
 use crate::cpu::Size;
 use crate::grant::{SessionError, fits};
 use crate::instance::Data;
+use crate::session::no_memory;
 use argon2::password_hash::Error::PasswordInvalid;
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
 use wasmtime::StoreContextMut;
@@ -83,7 +84,7 @@ async fn compute<T: Send + 'static>(
 ) -> Answer<T> {
     let bytes = u64::from(kib) << 10;
     loop {
-        let mut memory = data.memory.lend(0).map_err(|error| SessionError::Quota(error.to_string()))?;
+        let mut memory = data.memory.lend(0).map_err(|_| no_memory())?;
         let done = data
             .cpu
             .offload(Size::Small, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
@@ -93,7 +94,7 @@ async fn compute<T: Send + 'static>(
             Err(work) => work,
         };
         if !data.memory.wait_for(bytes).await {
-            return Err(SessionError::Quota("the module's share of the node's memory; try again".to_owned()));
+            return Err(no_memory());
         }
     }
 }

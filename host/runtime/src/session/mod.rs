@@ -64,7 +64,7 @@ fn next_writer() -> WriterId {
 }
 
 /// Not `quota`: no policy sets this limit, and reads meet it too.
-fn no_memory() -> SessionError {
+pub(crate) fn no_memory() -> SessionError {
     SessionError::Unavailable("the module's share of the node's memory is used up; try again".to_owned())
 }
 
