@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_rustls::TlsAcceptor;
+use x509_parser::time::ASN1Time;
 
 /// How often the files are read. Their content is compared: tools that renew them swap links and keep times.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -51,6 +52,12 @@ impl TlsFiles {
     }
 }
 
+/// When the server's own certificate ends.
+fn end(content: &Content) -> Option<ASN1Time> {
+    let first = CertificateDer::from_pem_slice(&content.as_ref().ok()?[0]).ok()?;
+    Some(x509_parser::parse_x509_certificate(&first).ok()?.1.validity().not_after)
+}
+
 /// The certificate that new connections get.
 pub(super) struct Certificate {
     files: TlsFiles,
@@ -71,15 +78,20 @@ impl Certificate {
 
     /// Follows the files for as long as it is polled.
     pub(super) async fn renew(self: Arc<Self>) {
-        let mut last = self.first.clone();
+        let (mut last, mut ends) = (self.first.clone(), end(&self.first));
+        let file = self.files.cert.display();
         loop {
+            if let Some(ended) = ends.take_if(|ends| *ends < ASN1Time::now()) {
+                tracing::warn!(%file, %ended, "the certificate of HTTPS has expired, and clients refuse it: renew it");
+            }
             tokio::time::sleep(PERIOD).await;
             let content = self.files.read().await;
             if content != last {
                 match self.files.parse(&content) {
                     Ok(config) => {
                         self.config.store(config);
-                        tracing::info!(file = %self.files.cert.display(), "HTTPS has a new certificate");
+                        ends = end(&content);
+                        tracing::info!(%file, "HTTPS has a new certificate");
                     }
                     Err(error) => tracing::warn!(error, "HTTPS keeps the certificate that it has"),
                 }

@@ -211,4 +211,10 @@ async fn a_certificate_is_renewed_when_both_of_its_files_are() {
     for answer in [answer, text(ask(&client, "GET", "/request", b"").await).await.unwrap()] {
         assert!(answer.contains("Some(Scheme::Https)"), "{answer}");
     }
+
+    assert!(!logs::of("renewed.pem").iter().any(|line| line.contains("has expired")));
+    let mut expired = rcgen::CertificateParams::default();
+    expired.not_after = rcgen::date_time_ymd(2001, 1, 1);
+    std::fs::write(&files.cert, expired.self_signed(&new.signing_key).unwrap().pem()).unwrap();
+    soon("a warning", logged("has expired")).await;
 }
