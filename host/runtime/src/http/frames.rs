@@ -12,8 +12,8 @@ pub(super) const HEADER: usize = 9;
 /// Bytes of a payload at most.
 pub(super) const LARGEST: usize = 16 << 10;
 
-/// Bytes of a head that are waited for: those of a priority.
-const FIRST: usize = 5;
+/// Bytes of a head that are waited for: a priority, and the first of its headers.
+const FIRST: usize = 6;
 
 pub(super) const DATA: u8 = 0;
 pub(super) const HEADERS: u8 = 1;

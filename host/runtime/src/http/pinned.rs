@@ -1,9 +1,11 @@
 //! Memory that the table of headers of an HTTP/2 connection may keep alive.
 //!
 //! h2 stores the pseudo-headers in that table as slices of the buffers they came in, so 4 KiB of entries can hold megabytes, also
-//! on an idle connection. So the server asks for a table of no size. h2 waits for the client to empty the table in its next head,
-//! and HAProxy, which fills the table and never reads it, does not: so that order is put into the head on its way in. Until then frames are
-//! counted, each head as if it left an entry. A connection whose count outgrows its room is asked to end.
+//! on an idle connection. So the server asks for a table of no size, but h2 leaves it to the client to empty it. Until that is done, frames
+//! are counted on their way in, each head as if it left an entry. A connection whose count outgrows its room is asked to end.
+//!
+//! Two kinds of clients agree and never do it. HAProxy fills the table and never reads it, so the order is put into one of its heads.
+//! Go before 1.20 reads it at the beginning of nearly every head, and goes on being counted.
 
 use super::frames::{
     ACK, CONTINUATION, Frame, HEADER, HEADERS, LARGEST, PADDED, PRIORITY, PUSH_PROMISE, SETTINGS,
@@ -25,13 +27,20 @@ const MOST: usize = 128 * ROOM;
 /// At the beginning of a head: the table has the size 0 (RFC 7541, 6.3).
 pub(super) const NO_TABLE: u8 = 0x20;
 
+/// The least byte that stands for an entry which the client has made (RFC 7541, 6.1).
+const OWN_ENTRY: u8 = 0x80 + 62;
+
 /// The count of one connection.
 #[derive(Default)]
 pub(super) struct Pinned {
     /// The client has acknowledged the settings: from then on h2 refuses a larger table.
     agreed: bool,
-    /// Its table is empty for good.
+    /// It has been seen to read its table.
+    reads: bool,
+    /// A head has begun that empties the table for good.
     emptied: bool,
+    /// All of that head has been passed on.
+    passed: bool,
     /// Bytes of other frames since the last head.
     between: usize,
     bytes: usize,
@@ -48,19 +57,36 @@ pub(super) enum Fit {
 }
 
 impl Pinned {
-    /// After how many bytes of a frame to put [`NO_TABLE`], if it is the first that can empty the table. Nothing is counted from then on.
+    /// Looks at a frame for whether it empties the table. If it has to be made to: after how many of its bytes to put [`NO_TABLE`].
     pub(super) fn empty_with(&mut self, head: &Frame<'_>) -> Option<usize> {
-        if head.kind != HEADERS || !self.agreed || self.emptied || head.length >= LARGEST {
+        if head.kind != HEADERS || self.emptied {
             return None;
         }
         let after = match (head.flags & (PADDED | PRIORITY), head.stream, head.first) {
             (0, ..) => 0,
             // h2 does not decode the head of a stream that depends on itself. The first bit is no part of either number.
-            (PRIORITY, [a, b, c, d], &[e, f, g, h, _]) if [a << 1, b, c, d] != [e << 1, f, g, h] => 5,
+            (PRIORITY, [a, b, c, d], &[e, f, g, h, _, ..]) if [a << 1, b, c, d] != [e << 1, f, g, h] => 5,
             _ => return None,
         };
-        *self = Pinned { emptied: true, ..Pinned::default() };
-        Some(after)
+        let first = head.first.get(after).copied();
+        self.reads |= first >= Some(OWN_ENTRY);
+        // Not at once: a client's first head has nothing to read.
+        let is_made_to =
+            first != Some(NO_TABLE) && !self.reads && self.bytes > ROOM / 2 && head.length < LARGEST;
+        self.emptied = self.agreed && (is_made_to || first == Some(NO_TABLE));
+        (self.emptied && is_made_to).then_some(after)
+    }
+
+    /// The present frame has been passed on whole.
+    pub(super) fn pass(&mut self) {
+        self.passed = self.emptied;
+    }
+
+    /// h2 asks for more, so it has decoded all whole frames that it was given.
+    pub(super) fn decoded(&mut self) {
+        if self.passed {
+            self.borrowed.clear();
+        }
     }
 
     pub(super) fn count(&mut self, frame: &Frame<'_>, spare: &Spare) -> Fit {
@@ -224,11 +250,28 @@ mod tests {
 
                 let block = Vec::from_iter((0..=255).cycle().take(length));
                 let head = |order: &[u8]| frame(HEADERS, flags, 3, &[priority, order, &block].concat());
-                assert_eq!(client.send(&head(&[]), pieces).await.unwrap(), head(&[NO_TABLE]));
+                let sent = head(&[]);
+                let (most, last) = sent.split_at(sent.len() - 1);
+                let got = client.send(most, pieces).await.unwrap();
+                assert_eq!(spare.all.available_permits(), 0, "h2 decodes no part of a frame");
+                assert_eq!([got, client.send(last, 1).await.unwrap()].concat(), head(&[NO_TABLE]));
                 let later = upload.repeat(100);
                 assert!(client.send(&later, 9000).await.unwrap() == later);
                 assert!(!portions.is_full() && spare.all.available_permits() == 1);
             }
+        }
+    }
+
+    #[tokio::test]
+    async fn heads_stay_as_they_are_if_their_client_empties_its_table_or_reads_it() {
+        for (first, is_counted) in [(NO_TABLE, false), (OWN_ENTRY, true)] {
+            let portions = Portions::default();
+            let mut client = Client::new(&portions, spare(0, 0)).await;
+            let head = |first| frame(HEADERS, 5, 1, &[first; LARGEST / 2]);
+            let largest = frame(HEADERS, 5, 1, &[first; LARGEST]);
+            let sent = [frame(SETTINGS, ACK, 0, &[]), head(0x41), largest, head(0x41).repeat(8)].concat();
+            assert!(client.send(&sent, 9000).await.unwrap() == sent);
+            assert_eq!(portions.is_full(), is_counted);
         }
     }
 }

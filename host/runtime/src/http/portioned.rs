@@ -110,7 +110,8 @@ impl Costs<'_> {
 impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
         let Portioned { input, frames, costs } = self.get_mut();
-        let room = buf.remaining();
+        costs.pinned.decoded();
+        let before = buf.filled().len();
         loop {
             if costs.portions.is_over() {
                 cx.waker().wake_by_ref();
@@ -118,19 +119,20 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
             }
             let mut left = input.buffer();
             while !costs.portions.is_over() && frames.finish(&mut left, buf) {
+                costs.pinned.pass();
                 if costs.ends_head {
                     costs.head = None;
                 }
                 let Some(frame) = frames.begin(&mut left) else { break };
                 let emptying = costs.pinned.empty_with(&frame);
-                costs.count(&frame)?;
+                costs.count(&frame).inspect_err(|_| buf.set_filled(before))?;
                 if let Some(after) = emptying {
                     frames.insert(after, NO_TABLE);
                 }
             }
             let taken = input.buffer().len() - left.len();
             Pin::new(&mut *input).consume(taken);
-            if buf.remaining() < room || room == 0 {
+            if buf.filled().len() > before || buf.remaining() == 0 {
                 return Poll::Ready(Ok(()));
             }
             // A frame that is held back must still arrive if the input ends behind it.
