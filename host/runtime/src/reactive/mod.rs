@@ -14,6 +14,7 @@ mod schedule;
 use crate::backend::{Backend, PeerView};
 use crate::bus::{Candidacy, Inbox, Message};
 use crate::error::RunError;
+use crate::grant::Quota;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use crate::session::{Cost, Registrations, Watch};
@@ -286,9 +287,13 @@ impl Reactive {
         self.in_call = letters;
         // What an earlier call has met excuses nothing.
         instance.take_unavailable();
+        // Sockets and files are refused with errors of WASI's, which do not pass the session.
+        let refusals = |instance: &Instance| instance.module().grant().times_exceeded(Quota::Open);
+        let before = refusals(instance);
         let result = if self.in_call.is_empty() { Ok(true) } else { instance.on_change(&self.in_call).await };
         let letters = std::mem::take(&mut self.in_call);
-        let is_excused = instance.take_unavailable() && self.excuses < MAX_EXCUSES;
+        let is_excused =
+            (instance.take_unavailable() || refusals(instance) > before) && self.excuses < MAX_EXCUSES;
         let module = instance.module().name();
         match (&result, letters.as_slice()) {
             (Ok(true), _) => {}

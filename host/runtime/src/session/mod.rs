@@ -42,7 +42,7 @@ const MAX_LOCKS: usize = 100;
 const SMALL_BATCH: usize = 64 << 10;
 
 /// Bytes of its turn, of arguments and of an answer that the instance with a module's handlers has beside the module's share: room
-/// for the largest value or page. There is only one such instance, and requests must not be able to fail its calls.
+/// for the largest value or page. There is one such instance, two during a reload, and requests must not take that from it.
 const RESIDENT: u64 = 2 << 20;
 
 /// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.

@@ -1,7 +1,7 @@
 //! Long-lived instances: start and end, ticks, changes, and what happens when they fail.
 
 use crate::guests::Guest;
-use crate::node::{Elsewhere, Node, OPEN, engine, key, load_with, soon};
+use crate::node::{Elsewhere, Node, OPEN, engine, engine_with, key, load_with, soon};
 use bytes::Bytes;
 use numax_runtime::{Module, ModuleOptions, Reactive, RunError, Runtime};
 use std::time::Duration;
@@ -340,6 +340,19 @@ async fn a_change_comes_more_often_if_the_node_has_failed_its_handler() {
     let module = start(&node, reactor("handlers-excused", &[("WATCH", "w:*")])).await.unwrap();
     touch(&node, "w:unavailable").await;
     assert_eq!(notes(&mut node, 2).await, ["1 init", "6 counters w:unavailable local"]);
+    soon("the end", module.shutdown()).await;
+}
+
+#[tokio::test]
+async fn a_change_comes_more_often_if_its_handler_found_no_socket() {
+    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_open = 10));
+    let policy = format!("{OPEN}env = ['*']\nnetwork.tcp = ['127.0.0.1:9']");
+    let env = [("WATCH".to_owned(), "w:*".to_owned())].into();
+    let options = ModuleOptions { env, ..ModuleOptions::default() };
+    let module = load_with(&engine, Guest::Reactor, "handlers-sockets", &policy, options);
+    let module = start_in(Runtime::new(engine, node.backend()), module).await.unwrap();
+    touch(&node, "w:sockets").await;
+    assert_eq!(notes(&mut node, 2).await, ["1 init", "6 counters w:sockets local"]);
     soon("the end", module.shutdown()).await;
 }
 

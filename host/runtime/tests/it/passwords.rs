@@ -4,8 +4,9 @@ use crate::client::post;
 use crate::families::{FAMILIES, calls, families, tell};
 use crate::guests::Guest;
 use crate::logs;
-use crate::node::{Node, load};
-use crate::server::serve;
+use crate::node::{Node, engine_with, load, load_with};
+use crate::server::{serve, serve_on};
+use numax_runtime::ModuleOptions;
 use serde_json::json;
 
 /// Of "password", from the tests of Argon2's reference implementation.
@@ -39,4 +40,14 @@ async fn hashing_counts_as_cpu_time() {
     let turn = calls(&json!(vec![["passwords.hash", ""]; 100]));
     assert_eq!(post(server.addr(), "/", turn.to_string()).await.status(), 500);
     assert!(logs::of("passwords-cpu").iter().any(|line| line.contains("cpu_ms_per_run")));
+}
+
+#[tokio::test]
+async fn a_hash_needs_memory_of_the_modules_share() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 20 << 20));
+    let module = load_with(&engine, Guest::Families, "passwords-memory", FAMILIES, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let answers =
+        tell(&server, json!([["passwords.hash", ""], ["passwords.verify", "password", REFERENCE]])).await;
+    assert!(answers[0]["fails"] == "unavailable" && answers[1] == true, "{answers:?}");
 }

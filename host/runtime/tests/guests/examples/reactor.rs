@@ -7,6 +7,7 @@ use numax::bindings::imports::numax::runtime::{changes, timers};
 use numax::bindings::{export_change, export_lifecycle, export_tick};
 use numax::{Change, Counter, Error, Map, Outcome, Register, Result, local, told};
 use std::cell::Cell;
+use wasip2::sockets::tcp_create_socket::{IpAddressFamily, create_tcp_socket};
 
 struct Reactor;
 
@@ -104,6 +105,11 @@ fn change(change: &Change) -> Result {
         "w:unavailable" if FAILURES.replace(FAILURES.get() + 1) < 4 => {
             // A call that the node cannot serve.
             numax::bindings::imports::numax::runtime::live::follow("counters", "w:*", false)?;
+        }
+        "w:sockets" if FAILURES.replace(FAILURES.get() + 1) < 4 => {
+            let open = || create_tcp_socket(IpAddressFamily::Ipv4).ok();
+            let all = Vec::from_iter(std::iter::from_fn(open));
+            Err(Error::Invalid(format!("only {} sockets", all.len())))?;
         }
         "w:trap-once" if !local::contains("trapped")? => {
             local::set("trapped", "yes")?;
