@@ -19,6 +19,8 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     wasi::folders::add_to_linker(&mut l)?;
     wasi::denials::add_to_linker(&mut l)?;
     wasi::heads::add_to_linker(&mut l)?;
+    // Wrapping has switched it on.
+    l.allow_shadowing(false);
     api::add_to_linker(&mut l)?;
     crate::compat::add_to_linker(&mut l)?;
     api::passwords::add_to_linker(&mut l)?;

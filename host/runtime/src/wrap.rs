@@ -23,7 +23,7 @@ pub(crate) fn must_exist(linker: &mut Linker<Data>, interface: &str, function: &
     Ok(())
 }
 
-/// Wraps the destructor of a resource that has room among the node's open files.
+/// Wraps the destructor of a resource, which gives back its room among the node's open files if it has any.
 pub(crate) fn closes<T: Send + 'static>(
     linker: &mut Linker<Data>,
     interface: &str,
@@ -71,3 +71,19 @@ macro_rules! wrap {
     }};
 }
 pub(crate) use wrap;
+
+/// The same for one that never waits, and so needs no future.
+macro_rules! wrap_sync {
+    ($linker:expr, $interface:expr, $function:expr, |$data:ident $(, $arg:ident : $ty:ty)*| $body:expr) => {{
+        let interface = format!("{}@{}", $interface, $crate::wrap::WASI);
+        $crate::wrap::must_exist($linker, &interface, $function)?;
+        $linker.instance(&interface)?.func_wrap(
+            $function,
+            move |mut cx: wasmtime::StoreContextMut<'_, $crate::instance::Data>, ($($arg,)*): ($($ty,)*)| {
+                let $data = cx.data_mut();
+                $body
+            },
+        )?;
+    }};
+}
+pub(crate) use wrap_sync;

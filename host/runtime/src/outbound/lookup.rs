@@ -2,15 +2,15 @@
 
 use crate::grant::Cost;
 use crate::instance::Data;
-use crate::wrap::{WASI, must_exist};
+use crate::wrap::{closes, wrap_sync};
 use numax_policy::Capability;
 use numax_policy::network::Host;
 use std::net::IpAddr;
 use std::task::{Context, Waker};
 use std::vec::IntoIter;
 use tokio_util::task::AbortOnDropHandle;
-use wasmtime::component::{Linker, Resource, ResourceType};
-use wasmtime::{Result, StoreContextMut};
+use wasmtime::Result;
+use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi::p2::bindings::sockets::network::{ErrorCode, IpAddress};
 use wasmtime_wasi::p2::{Pollable, SocketResult, subscribe};
 
@@ -72,21 +72,15 @@ pub(crate) fn begin(data: &mut Data, name: &str) -> SocketResult<Resource<Lookup
 
 /// All but `resolve-addresses`, which is a commit point.
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
-    const NEXT: &str = "[method]resolve-address-stream.resolve-next-address";
-    const SUBSCRIBE: &str = "[method]resolve-address-stream.subscribe";
-    let interface = format!("wasi:sockets/ip-name-lookup@{WASI}");
-    for name in ["resolve-address-stream", NEXT, SUBSCRIBE] {
-        must_exist(l, &interface, name)?;
-    }
-    let mut l = l.instance(&interface)?;
-    l.resource("resolve-address-stream", ResourceType::host::<Lookup>(), |mut cx, handle| {
-        cx.data_mut().table.delete(Resource::<Lookup>::new_own(handle))?;
-        Ok(())
-    })?;
-    l.func_wrap(NEXT, |mut cx: StoreContextMut<'_, Data>, (lookup,): (Resource<Lookup>,)| {
-        Ok((cx.data_mut().table.get_mut(&lookup)?.next(),))
-    })?;
-    l.func_wrap(SUBSCRIBE, |mut cx: StoreContextMut<'_, Data>, (lookup,): (Resource<Lookup>,)| {
-        Ok((subscribe(&mut cx.data_mut().table, lookup)?,))
-    })
+    const LOOKUP: &str = "wasi:sockets/ip-name-lookup";
+    wrap_sync!(l, LOOKUP, "[method]resolve-address-stream.resolve-next-address", |d,
+                                                                                  lookup: Resource<
+        Lookup,
+    >| {
+        Ok((d.table.get_mut(&lookup)?.next(),))
+    });
+    wrap_sync!(l, LOOKUP, "[method]resolve-address-stream.subscribe", |d, lookup: Resource<Lookup>| {
+        Ok((subscribe(&mut d.table, lookup)?,))
+    });
+    closes::<Lookup>(l, LOOKUP, "resolve-address-stream", |_, _| {})
 }

@@ -21,13 +21,10 @@ pub(crate) use body::Tags;
 pub(crate) fn add_to_linker(
     linker: &mut wasmtime::component::Linker<crate::instance::Data>,
 ) -> wasmtime::Result<Vec<(&'static str, &'static str)>> {
-    linker.allow_shadowing(true);
     let mut wraps = point::Wraps { linker, points: Vec::new() };
     points::add_to_linker(&mut wraps)?;
     points_fs::add_to_linker(&mut wraps)?;
     points_sockets::add_to_linker(&mut wraps)?;
     outputs::add_to_linker(&mut wraps)?;
-    let point::Wraps { linker, points } = wraps;
-    linker.allow_shadowing(false);
-    Ok(points)
+    Ok(wraps.points)
 }

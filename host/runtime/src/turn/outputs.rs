@@ -6,7 +6,7 @@ use super::point::{Wraps, point};
 use super::points::http;
 use crate::instance::Data;
 use crate::wasi::WAITING;
-use crate::wrap::{WASI, must_exist};
+use crate::wrap::{WASI, must_exist, wrap_sync};
 use http::HeaderMap;
 use http::header::CONTENT_LENGTH;
 use std::sync::Arc;
@@ -20,6 +20,12 @@ use wasmtime_wasi_http::WasiHttpView;
 use wasmtime_wasi_http::p2::bindings::http::types;
 use wasmtime_wasi_http::p2::body::{HostOutgoingBody, HyperOutgoingBody};
 use wasmtime_wasi_http::p2::types::{HostOutgoingRequest, HostOutgoingResponse};
+
+const TYPES: &str = "wasi:http/types";
+
+type Request = Resource<HostOutgoingRequest>;
+type Response = Resource<HostOutgoingResponse>;
+type Body = Resource<HostOutgoingBody>;
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     bodies(l)?;
@@ -47,66 +53,45 @@ fn announced(headers: &HeaderMap) -> Option<u64> {
 }
 
 fn bodies(l: &mut Wraps<'_>) -> Result<()> {
-    let interface = format!("wasi:http/types@{WASI}");
-    for name in
-        ["[method]outgoing-response.body", "[method]outgoing-request.body", "[method]outgoing-body.write"]
-    {
-        must_exist(l.linker, &interface, name)?;
-    }
-    let mut l = l.linker.instance(&interface)?;
-    l.func_wrap(
-        "[method]outgoing-response.body",
-        |mut cx: StoreContextMut<'_, Data>, (response,): (Resource<HostOutgoingResponse>,)| {
-            let d = cx.data_mut();
-            let made =
-                types::HostOutgoingResponse::body(&mut d.http(), Resource::new_borrow(response.rep()))?;
-            if let Ok(handle) = &made
-                && let head = d.table.get_mut(&response)?
-                && let Some(body) = head.body.take()
-            {
-                let (length, is_bodiless) =
-                    (announced(&head.headers), d.outputs.is_head || head.status == 304);
-                let body = gated(d, handle.rep(), length, body)?;
-                if is_bodiless {
-                    d.outputs.bodiless.insert(handle.rep());
-                }
-                d.table.get_mut(&response)?.body = Some(body);
+    wrap_sync!(l.linker, TYPES, "[method]outgoing-response.body", |d, response: Response| {
+        let made = types::HostOutgoingResponse::body(&mut d.http(), Resource::new_borrow(response.rep()))?;
+        if let Ok(handle) = &made
+            && let head = d.table.get_mut(&response)?
+            && let Some(body) = head.body.take()
+        {
+            let (length, is_bodiless) = (announced(&head.headers), d.outputs.is_head || head.status == 304);
+            let body = gated(d, handle.rep(), length, body)?;
+            if is_bodiless {
+                d.outputs.bodiless.insert(handle.rep());
             }
-            Ok((made,))
-        },
-    )?;
-    l.func_wrap(
-        "[method]outgoing-request.body",
-        |mut cx: StoreContextMut<'_, Data>, (request,): (Resource<HostOutgoingRequest>,)| {
-            let d = cx.data_mut();
-            let made = types::HostOutgoingRequest::body(&mut d.http(), Resource::new_borrow(request.rep()))?;
-            if let Ok(handle) = &made
-                && let head = d.table.get_mut(&request)?
-                && let Some(body) = head.body.take()
-            {
-                let length = announced(&head.headers);
-                let body = gated(d, handle.rep(), length, body)?;
-                d.table.get_mut(&request)?.body = Some(body);
-            }
-            Ok((made,))
-        },
-    )?;
-    l.func_wrap(
-        "[method]outgoing-body.write",
-        |mut cx: StoreContextMut<'_, Data>, (body,): (Resource<HostOutgoingBody>,)| {
-            let d = cx.data_mut();
-            let made = types::HostOutgoingBody::write(&mut d.http(), Resource::new_borrow(body.rep()))?;
-            if let Ok(stream) = &made {
-                let tags =
-                    d.outputs.bodies.get(&body.rep()).ok_or_else(|| format_err!("a body without a gate"))?;
-                let (tags, gate) = (tags.clone(), d.session.gate().clone());
-                let slot = d.table.get_mut(stream)?;
-                let inner = std::mem::replace(slot, Box::new(SinkOutputStream) as DynOutputStream);
-                *slot = Box::new(TagStream::new(inner, tags, gate));
-            }
-            Ok((made,))
-        },
-    )?;
+            d.table.get_mut(&response)?.body = Some(body);
+        }
+        Ok((made,))
+    });
+    wrap_sync!(l.linker, TYPES, "[method]outgoing-request.body", |d, request: Request| {
+        let made = types::HostOutgoingRequest::body(&mut d.http(), Resource::new_borrow(request.rep()))?;
+        if let Ok(handle) = &made
+            && let head = d.table.get_mut(&request)?
+            && let Some(body) = head.body.take()
+        {
+            let length = announced(&head.headers);
+            let body = gated(d, handle.rep(), length, body)?;
+            d.table.get_mut(&request)?.body = Some(body);
+        }
+        Ok((made,))
+    });
+    wrap_sync!(l.linker, TYPES, "[method]outgoing-body.write", |d, body: Body| {
+        let made = types::HostOutgoingBody::write(&mut d.http(), Resource::new_borrow(body.rep()))?;
+        if let Ok(stream) = &made {
+            let tags =
+                d.outputs.bodies.get(&body.rep()).ok_or_else(|| format_err!("a body without a gate"))?;
+            let (tags, gate) = (tags.clone(), d.session.gate().clone());
+            let slot = d.table.get_mut(stream)?;
+            let inner = std::mem::replace(slot, Box::new(SinkOutputStream) as DynOutputStream);
+            *slot = Box::new(TagStream::new(inner, tags, gate));
+        }
+        Ok((made,))
+    });
     Ok(())
 }
 
@@ -118,55 +103,47 @@ type Trailers = Option<Resource<types::Trailers>>;
 
 /// Lets the end of the body and the trailers out, after the batch before them.
 fn finish(l: &mut Wraps<'_>) -> Result<()> {
-    point!(
-        l,
-        "wasi:http/types",
-        "[static]outgoing-body.finish",
-        |d, body: Resource<HostOutgoingBody>, trailers: Trailers| {
-            if let Some(tags) = d.outputs.bodies.remove(&body.rep()) {
-                tags.finish(d.session.gate().tag());
-            }
-            let is_bodiless = d.outputs.bodiless.remove(&body.rep());
-            let r = match types::HostOutgoingBody::finish(&mut d.http(), body, trailers) {
-                Err(e)
-                    if is_bodiless
-                        && matches!(e.downcast_ref(), Some(types::ErrorCode::HttpResponseBodySize(_))) =>
-                {
-                    Ok(())
-                }
-                r => r,
-            };
-            if let Err(error) = &r
-                && d.session.grant().may_log()
-            {
-                let module = d.session.grant().name();
-                tracing::warn!(module, %error, "{NOT_WHOLE}");
-            }
-            http(d, r)
+    point!(l, "wasi:http/types", "[static]outgoing-body.finish", |d, body: Body, trailers: Trailers| {
+        if let Some(tags) = d.outputs.bodies.remove(&body.rep()) {
+            tags.finish(d.session.gate().tag());
         }
-    );
+        let is_bodiless = d.outputs.bodiless.remove(&body.rep());
+        let r = match types::HostOutgoingBody::finish(&mut d.http(), body, trailers) {
+            Err(e)
+                if is_bodiless
+                    && matches!(e.downcast_ref(), Some(types::ErrorCode::HttpResponseBodySize(_))) =>
+            {
+                Ok(())
+            }
+            r => r,
+        };
+        if let Err(error) = &r
+            && d.session.grant().may_log()
+        {
+            let module = d.session.grant().name();
+            tracing::warn!(module, %error, "{NOT_WHOLE}");
+        }
+        http(d, r)
+    });
     Ok(())
 }
 
 /// What a guest prints is a log and commits nothing, though it goes through the same functions as a body.
 fn standard_streams(l: &mut Wraps<'_>) -> Result<()> {
-    let (out, err) = (format!("wasi:cli/stdout@{WASI}"), format!("wasi:cli/stderr@{WASI}"));
-    must_exist(l.linker, &out, "get-stdout")?;
-    l.linker.instance(&out)?.func_wrap("get-stdout", |mut cx: StoreContextMut<'_, Data>, ()| {
-        let d = cx.data_mut();
+    wrap_sync!(l.linker, "wasi:cli/stdout", "get-stdout", |d| {
         let stream = stdout::Host::get_stdout(&mut d.cli())?;
         d.outputs.stdio.insert(stream.rep());
         Ok((stream,))
-    })?;
-    must_exist(l.linker, &err, "get-stderr")?;
-    l.linker.instance(&err)?.func_wrap("get-stderr", |mut cx: StoreContextMut<'_, Data>, ()| {
-        let d = cx.data_mut();
+    });
+    wrap_sync!(l.linker, "wasi:cli/stderr", "get-stderr", |d| {
         let stream = stderr::Host::get_stderr(&mut d.cli())?;
         d.outputs.stdio.insert(stream.rep());
         Ok((stream,))
-    })?;
+    });
+    let streams = format!("wasi:io/streams@{WASI}");
+    must_exist(l.linker, &streams, "output-stream")?;
     // Handle numbers are reused: a number that stayed here would exempt the next body that gets it.
-    l.linker.instance(&format!("wasi:io/streams@{WASI}"))?.resource_async(
+    l.linker.instance(&streams)?.resource_async(
         "output-stream",
         ResourceType::host::<DynOutputStream>(),
         |mut cx: StoreContextMut<'_, Data>, handle| {

@@ -3,10 +3,10 @@
 
 use crate::deterministic::Deadline;
 use crate::instance::Data;
-use crate::wrap::{WASI, must_exist};
+use crate::wrap::wrap_sync;
 use numax_policy::Capability;
+use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
-use wasmtime::{Result, StoreContextMut};
 use wasmtime_wasi::WasiView;
 use wasmtime_wasi::clocks::WasiClocksView;
 use wasmtime_wasi::p2::bindings::clocks::monotonic_clock;
@@ -14,78 +14,50 @@ use wasmtime_wasi::p2::bindings::random::{insecure, random};
 use wasmtime_wasi::p2::{DynPollable, subscribe};
 
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
-    l.allow_shadowing(true);
     randomness(l)?;
-    insecure_bytes(l)?;
     waiting(l)?;
-    l.allow_shadowing(false);
-    Ok(())
-}
-
-/// They need no grant, but memory like the others.
-fn insecure_bytes(l: &mut Linker<Data>) -> Result<()> {
-    let (interface, name) = (format!("wasi:random/insecure@{WASI}"), "get-insecure-random-bytes");
-    must_exist(l, &interface, name)?;
-    l.instance(&interface)?.func_wrap(name, |mut cx: StoreContextMut<'_, Data>, (len,): (u64,)| {
-        let d = cx.data_mut();
+    // They need no grant, but memory like the others.
+    wrap_sync!(l, "wasi:random/insecure", "get-insecure-random-bytes", |d, len: u64| {
         let bytes = insecure::Host::get_insecure_random_bytes(d.ctx().ctx.random(), len)?;
         d.session.must_hold_answer(bytes.len())?;
         Ok((bytes,))
-    })
+    });
+    Ok(())
 }
 
 /// The secure generator has no error to answer with, and any number in its place would be taken for a secret.
 fn randomness(l: &mut Linker<Data>) -> Result<()> {
-    let interface = format!("wasi:random/random@{WASI}");
-    must_exist(l, &interface, "get-random-bytes")?;
-    must_exist(l, &interface, "get-random-u64")?;
-    let mut l = l.instance(&interface)?;
-    l.func_wrap("get-random-bytes", |mut cx: StoreContextMut<'_, Data>, (len,): (u64,)| {
-        let d = cx.data_mut();
+    wrap_sync!(l, "wasi:random/random", "get-random-bytes", |d, len: u64| {
         d.session.require(Capability::Random)?;
         let bytes = random::Host::get_random_bytes(d.ctx().ctx.random(), len)?;
         d.session.must_hold_answer(bytes.len())?;
         Ok((bytes,))
-    })?;
-    l.func_wrap("get-random-u64", |mut cx: StoreContextMut<'_, Data>, (): ()| {
-        let d = cx.data_mut();
+    });
+    wrap_sync!(l, "wasi:random/random", "get-random-u64", |d| {
         d.session.require(Capability::Random)?;
         Ok((random::Host::get_random_u64(d.ctx().ctx.random())?,))
-    })?;
+    });
     Ok(())
 }
 
 /// With clocks that stand still, a loop that waits until a time has come would never end.
 fn waiting(l: &mut Linker<Data>) -> Result<()> {
-    type Pollable = Resource<DynPollable>;
-    let interface = format!("wasi:clocks/monotonic-clock@{WASI}");
-    must_exist(l, &interface, "subscribe-instant")?;
-    must_exist(l, &interface, "subscribe-duration")?;
-    let mut l = l.instance(&interface)?;
-    l.func_wrap(
-        "subscribe-instant",
-        |mut cx: StoreContextMut<'_, Data>, (when,): (u64,)| -> Result<(Pollable,)> {
-            let d = cx.data_mut();
-            d.session.require(Capability::Time)?;
-            if let Some(world) = &d.deterministic {
-                let deadline = Deadline::at(world.clone(), when);
-                return wait_for(d, deadline);
-            }
-            Ok((monotonic_clock::Host::subscribe_instant(&mut d.clocks(), when)?,))
-        },
-    )?;
-    l.func_wrap(
-        "subscribe-duration",
-        |mut cx: StoreContextMut<'_, Data>, (time,): (u64,)| -> Result<(Pollable,)> {
-            let d = cx.data_mut();
-            d.session.require(Capability::Time)?;
-            if let Some(world) = &d.deterministic {
-                let deadline = Deadline::after(world.clone(), time);
-                return wait_for(d, deadline);
-            }
-            Ok((monotonic_clock::Host::subscribe_duration(&mut d.clocks(), time)?,))
-        },
-    )?;
+    wrap_sync!(l, "wasi:clocks/monotonic-clock", "subscribe-instant", |d, when: u64| {
+        d.session.require(Capability::Time)?;
+        if let Some(world) = &d.deterministic {
+            let deadline = Deadline::at(world.clone(), when);
+            return wait_for(d, deadline);
+        }
+        Ok((monotonic_clock::Host::subscribe_instant(&mut d.clocks(), when)?,))
+    });
+    wrap_sync!(l, "wasi:clocks/monotonic-clock", "subscribe-duration", |d, time: u64| {
+        d.session.require(Capability::Time)?;
+        if let Some(world) = &d.deterministic {
+            let deadline = Deadline::after(world.clone(), time);
+            return wait_for(d, deadline);
+        }
+        Ok((monotonic_clock::Host::subscribe_duration(&mut d.clocks(), time)?,))
+    });
     Ok(())
 }
 
