@@ -151,7 +151,7 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     let cache_dir = cache.map(Path::to_owned);
     let engine = Engine::new(EngineConfig { cache_dir, max_instances: 4, ..EngineConfig::default() })?;
     match wasm.starts_with(&legacy::HEADER) {
-        true => drop(engine.compile_core(&wasm)?),
+        true => drop(engine.compile_core(blake3::hash(&wasm), &wasm)?),
         false => drop(engine.compile(&wasm)?),
     }
     Ok(())

@@ -225,7 +225,7 @@ impl Engine {
         let compiled = match loaded.get() {
             Some(compiled) => Compiled { cached: true, ..compiled.clone() },
             None => {
-                let compiled = self.compile(wasm)?;
+                let compiled = self.compile_hashed(hash, wasm)?;
                 loaded.get_or_init(|| compiled).clone()
             }
         };
@@ -234,9 +234,12 @@ impl Engine {
 
     /// The same from the cache, when it has been compiled before. Seconds long for a large module that is new, unless what is
     /// large of it is an engine that other modules have, too.
-    fn compile(&self, wasm: &[u8]) -> Result<Compiled, wasmtime::Error> {
+    fn compile(&self, wasm: &[u8]) -> wasmtime::Result<Compiled> {
+        self.compile_hashed(blake3::hash(wasm), wasm)
+    }
+
+    fn compile_hashed(&self, hash: blake3::Hash, wasm: &[u8]) -> wasmtime::Result<Compiled> {
         let engine = &self.inner.engine;
-        let hash = blake3::hash(wasm);
         if let Some((compiled, cached)) =
             self.without_compiling(&hash, wasm, |cache| Self::known(cache, engine, &hash))?
         {
@@ -260,9 +263,13 @@ impl Engine {
         Ok(Compiled { component: cache.compile(engine, &hash, wasm)?, engines: Vec::new(), cached: false })
     }
 
-    /// The core module in these bytes, and whether the cache had it. Blocking.
-    pub(crate) fn compile_core(&self, wasm: &[u8]) -> wasmtime::Result<(wasmtime::Module, bool)> {
-        let (engine, hash) = (&self.inner.engine, blake3::hash(wasm));
+    /// The core module in these bytes, which have this hash, and whether the cache had it. Blocking.
+    pub(crate) fn compile_core(
+        &self,
+        hash: blake3::Hash,
+        wasm: &[u8],
+    ) -> wasmtime::Result<(wasmtime::Module, bool)> {
+        let engine = &self.inner.engine;
         match (self.without_compiling(&hash, wasm, |cache| cache.find(engine, &hash))?, &self.inner.cache) {
             (Some(found), _) => Ok(found),
             (None, Some(cache)) => Ok((cache.compile(engine, &hash, wasm)?, false)),

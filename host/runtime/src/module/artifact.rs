@@ -173,10 +173,11 @@ impl Artifact {
     }
 
     /// Compiles and links a core module, and says whether the cache had it.
-    fn link_legacy(&self, engine: &Engine) -> Result<(Exports, bool), LoadError> {
+    fn link_legacy(&self, engine: &Engine, code: blake3::Hash) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let (module, cached) =
-            engine.compile_core(&self.component).map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        let (module, cached) = engine
+            .compile_core(code, &self.component)
+            .map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
         let id = self.path.as_ref().map_or_else(|| name.clone(), |path| path.to_string_lossy().into_owned());
         let program = Program::link(&module, Settings { id, structured_log: self.options.structured_log })
             .map_err(|e| LoadError::CoreModule { module: name.clone(), detail: format!("{e:#}") })?;
@@ -220,7 +221,7 @@ impl Artifact {
         engine.folder_disks().add(&self.policy);
         let code = blake3::hash(&self.component);
         let (exports, cached) =
-            if self.is_legacy() { self.link_legacy(engine) } else { self.link(engine, code) }?;
+            if self.is_legacy() { self.link_legacy(engine, code) } else { self.link(engine, code) }?;
         let Artifact { surface, policy, files, options, .. } = self;
         let ModuleOptions { name, env, mut args, before, .. } = options;
         if surface.core && args.is_empty() {
