@@ -14,7 +14,7 @@ use numax_policy::PolicyError;
 use numax_replica::Health;
 use numax_rest::RestError;
 use numax_rest::store::Store;
-use numax_runtime::session::QuotaUse;
+use numax_runtime::QuotaUse;
 use numax_runtime::{Backend, Module, PeerState, RunError};
 use tokio::sync::mpsc::Sender;
 

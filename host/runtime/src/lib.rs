@@ -3,7 +3,7 @@
 //! - [`Artifact`] is a component with its policy, looked at before anything is compiled; [`Engine`] compiles it to a
 //!   [`Module`], and places instances.
 //! - [`Runtime`] runs commands, [`HttpServer`] answers requests, [`Reactive`] keeps a module with handlers running.
-//! - `grant` is the one place where it is decided what a module may do, and [`session`] is an instance's way to it and to the data.
+//! - `grant` is the one place where it is decided what a module may do, and `session` is an instance's way to it and to the data.
 //! - `api` has a file for each interface of `wit/`,
 //!   `wasi` the standard ones, `compat` those of other hosts, `legacy` the functions of core modules, `outbound` the way to other machines.
 //! - [`Deterministic`] is what a run takes instead of the machine when it must repeat.
@@ -33,7 +33,7 @@ mod module;
 mod outbound;
 mod reactive;
 mod runtime;
-pub mod session;
+mod session;
 mod shares;
 mod stretch;
 pub mod turn;
@@ -46,6 +46,7 @@ pub use bus::{Bus, Message};
 pub use deterministic::Deterministic;
 pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised, compile_for_parent};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
+pub use grant::{ModuleCounters, ModuleGrant, Quota, QuotaUse};
 pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use module::{Artifact, Module, ModuleKind, ModuleOptions};
 pub use reactive::{Prepared, Reactive};

@@ -39,6 +39,13 @@ fn validate_tells_what_is_granted_and_what_is_wrong() {
 }
 
 #[test]
+fn the_schema_is_json() {
+    let shown = run(tempfile::tempdir().unwrap().path(), &["policy", "schema"]).expect(0, &[]);
+    let schema: serde_json::Value = serde_json::from_str(&shown.out).unwrap();
+    assert!(schema["properties"]["capabilities"].is_object(), "{schema}");
+}
+
+#[test]
 fn a_module_without_a_policy_does_not_start() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("app.wasm"), EMPTY).unwrap();

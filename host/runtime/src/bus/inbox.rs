@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use tokio::sync::Notify;
 
 /// Bytes that may wait: some sixty of the largest messages, or 25,000 small ones.
-const CAPACITY: usize = 4 << 20;
+pub(crate) const INBOX_BYTES: usize = 4 << 20;
 
 /// What a message costs beside its topic and payload.
 const OVERHEAD: usize = 128;
@@ -43,6 +43,11 @@ impl Inbox {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Of the messages that wait.
+    pub(crate) fn bytes(&self) -> usize {
+        self.inner().bytes
+    }
+
     fn wants(&self, message: &Message) -> bool {
         self.topics.read().unwrap_or_else(PoisonError::into_inner).matches(&message.topic)
     }
@@ -66,7 +71,7 @@ impl Inbox {
             let mut inner = self.inner();
             inner.bytes += cost(message);
             inner.waiting.push_back(message.clone());
-            while inner.bytes > CAPACITY && inner.pop().is_some() {
+            while inner.bytes > INBOX_BYTES && inner.pop().is_some() {
                 inner.dropped += 1;
             }
             self.arrived.notify_one();

@@ -8,7 +8,7 @@ mod inbox;
 mod topics;
 
 pub(crate) use election::Candidacy;
-pub(crate) use inbox::Inbox;
+pub(crate) use inbox::{INBOX_BYTES, Inbox};
 
 use crate::backend::PeerView;
 use bytes::Bytes;

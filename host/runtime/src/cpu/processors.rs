@@ -109,7 +109,7 @@ impl Processors {
     /// A call has computed for so long, and has so much of its quota now.
     pub(super) fn count(&self, time: Duration, used: Duration) {
         self.spent.fetch_add(nanos(time), Ordering::Relaxed);
-        self.longest.fetch_max(nanos(used), Ordering::Relaxed);
+        crate::grant::raise(&self.longest, nanos(used));
         if used.max(time) >= HEAVY {
             self.make_heavy();
         }

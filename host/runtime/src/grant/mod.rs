@@ -13,6 +13,7 @@ pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
 pub(crate) use locks::Lock;
+pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
 pub(crate) use storage::{STORES, list_ids};
 
@@ -439,8 +440,9 @@ impl ModuleGrant {
     pub(crate) fn exceeded(&self, quota: Quota) {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
         count.fetch_add(1, Ordering::Relaxed);
-        // Shares run out through the number of its clients, which says nothing of its calls.
-        if !matches!(quota, Quota::Instances | Quota::NodeMemory | Quota::Open | Quota::Connections) {
+        // These run out through what others send it, which says nothing of its calls.
+        use Quota::{Changes, Connections, Instances, Messages, NodeMemory, Open};
+        if !matches!(quota, Instances | NodeMemory | Open | Connections | Changes | Messages) {
             self.module.processors.make_heavy();
         }
         if let Some(warning) = quota.warning()

@@ -21,8 +21,12 @@ pub enum Quota {
     Storage,
     /// Lines of output a second.
     Log,
-    /// Streams, timers and other objects that the host has for one instance.
+    /// Streams, timers and other objects that the host has for one instance. Used: the most at once, rounded up to 32.
     Handles,
+    /// Changed values that wait for its handler. Used: when that was last called.
+    Changes,
+    /// Messages that wait for its handler. Used: when that was last called.
+    Messages,
     /// Its share of the node's instances.
     Instances,
     /// Its share of the memory of all instances.
@@ -37,9 +41,24 @@ pub enum Quota {
 
 impl Quota {
     /// All of them.
-    pub const ALL: [Quota; 12] = {
+    pub const ALL: [Quota; 14] = {
         use Quota::*;
-        [Cpu, Memory, Ops, Bytes, Storage, Log, Handles, Instances, NodeMemory, Open, Connections, Disk]
+        [
+            Cpu,
+            Memory,
+            Ops,
+            Bytes,
+            Storage,
+            Log,
+            Handles,
+            Changes,
+            Messages,
+            Instances,
+            NodeMemory,
+            Open,
+            Connections,
+            Disk,
+        ]
     };
 
     /// Its name, with its unit: the key under `[quotas]`, if it has one.
@@ -52,6 +71,8 @@ impl Quota {
             Quota::Storage => "storage_max_mb",
             Quota::Log => "log_lines_per_sec",
             Quota::Handles => "handles",
+            Quota::Changes => "waiting_changes",
+            Quota::Messages => "waiting_messages_kb",
             Quota::Instances => "instances",
             Quota::NodeMemory => "memory_total_mb",
             Quota::Open => "open_files",
@@ -60,7 +81,7 @@ impl Quota {
         }
     }
 
-    /// What the log says when it is exceeded. Nothing where that ends a run, whose error says it.
+    /// What the log says when it is exceeded. Nothing where an error or a line of its own says it.
     pub(super) fn warning(self) -> Option<&'static str> {
         match self {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
@@ -68,6 +89,7 @@ impl Quota {
                 "writes were refused: the module stores its storage_max_mb, or its share of the datastore's disk",
             ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
+            Quota::Changes => Some("it was too slow for the changes and is told of every value"),
             Quota::Open => Some(
                 "the module has its share of sockets and files open; see guests.max_open and guests.max_memory",
             ),
@@ -100,6 +122,11 @@ pub(crate) struct Held {
     pub(crate) memory: AtomicU64,
     /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
+    /// The most handles that one of its instances has paid for.
+    pub(crate) handles: AtomicU64,
+    /// Changed values, and bytes of messages, that waited when its handlers were last called.
+    pub(crate) changes: AtomicU64,
+    pub(crate) messages: AtomicU64,
     /// Requests that wait for an instance or its memory, and those that wait for their part of the connections.
     pub(crate) heirs: Heirs,
     pub(crate) connection_heirs: Heirs,
@@ -111,6 +138,13 @@ pub(crate) struct Held {
     pub(crate) open: AtomicU64,
     /// A token for each client, held by each of its sockets and files: their number is that of its holders.
     pub(crate) open_of: InUse<ClientId, ()>,
+}
+
+/// Notes a value if it is the most so far. That is rare, and a write would take the line from the caches of all other workers.
+pub(crate) fn raise(most: &AtomicU64, value: u64) {
+    if value > most.load(Ordering::Relaxed) {
+        most.fetch_max(value, Ordering::Relaxed);
+    }
 }
 
 impl Held {

@@ -5,12 +5,16 @@
 use super::memory::MemoryLimit;
 use crate::error::RunError;
 use crate::shares::Lent;
+use std::sync::atomic::Ordering::Relaxed;
 use wasmtime::component::ResourceTable;
 
 /// Those of one instance. A guest that leaks them hits this, if its module's memory lasts.
 pub(crate) const MAX_HANDLES: usize = 20_000;
 
-/// Places that are paid for at once. The first so many are free: a request takes about ten.
+/// Places that are not paid for: a request takes about ten.
+pub(crate) const FREE_HANDLES: u32 = STEP;
+
+/// Places that are paid for at once.
 const STEP: u32 = 32;
 
 /// Bytes of a place. The body of a message has more than two kilobytes; what has more than this pays for itself.
@@ -31,6 +35,7 @@ impl Handles {
     pub(super) fn pay(&mut self, table: &mut ResourceTable, memory: &MemoryLimit) -> Result<(), RunError> {
         while table.get_any_mut(self.places()).is_ok() {
             self.0.push(memory.lend(u64::from(STEP) * PLACE)?);
+            memory.grant.held().handles.fetch_max(self.places().into(), Relaxed);
         }
         // A call that had filled that place only for a moment would else let the table grow unseen.
         table.set_max_capacity(MAX_HANDLES.min(self.places() as usize + AHEAD));

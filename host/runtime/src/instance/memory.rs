@@ -2,7 +2,7 @@
 //! and its part of what all instances of the node may have.
 
 use crate::error::RunError;
-use crate::grant::{ModuleGrant, Quota};
+use crate::grant::{ModuleGrant, Quota, raise};
 use crate::shares::{Lent, Place, Shares, TABLES};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -32,10 +32,10 @@ pub(crate) struct MemoryLimit {
     used: u64,
     memories: u32,
     tables: u32,
-    /// Beside its first one.
+    /// Its places in the engine's pool, beside the one that every instance has.
     places: Vec<Place>,
     pub(crate) shares: Arc<Shares>,
-    grant: Arc<ModuleGrant>,
+    pub(super) grant: Arc<ModuleGrant>,
     caller: Option<Box<dyn Caller>>,
 }
 
@@ -81,7 +81,7 @@ impl MemoryLimit {
             self.grant.exceeded(Quota::Memory);
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
-        self.grant.held().largest.fetch_max(total, Ordering::Relaxed);
+        raise(&self.grant.held().largest, total);
         if !self.shares.take_instance_memory(&self.grant, more) {
             return Err(self.shares.used_up());
         }

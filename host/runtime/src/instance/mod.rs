@@ -7,7 +7,7 @@ mod preempt;
 mod resident;
 
 pub(crate) use data::{Data, Direct, Outputs};
-pub(crate) use handles::{Handles, MAX_HANDLES};
+pub(crate) use handles::{FREE_HANDLES, Handles, MAX_HANDLES};
 pub(crate) use memory::{Caller, DEFAULT_MEMORY, MemoryLimit};
 pub(crate) use preempt::Preempt;
 pub(crate) use resident::Resident;

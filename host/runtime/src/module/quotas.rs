@@ -1,8 +1,10 @@
 //! How much of each quota a module has.
 
 use super::Module;
+use crate::bus::INBOX_BYTES;
 use crate::grant::{Quota, QuotaUse};
-use crate::instance::{DEFAULT_MEMORY, MAX_HANDLES};
+use crate::instance::{DEFAULT_MEMORY, FREE_HANDLES, MAX_HANDLES};
+use crate::reactive::MAX_WAITING;
 use crate::shares::largest_share;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -28,7 +30,14 @@ impl Module {
                     let (used, limit) = grant.storage().map(|storage| storage.standing()).unwrap_or_default();
                     (used, policy.storage_max_mb.or(limit))
                 }
-                Quota::Handles => (None, u64::try_from(MAX_HANDLES).ok()),
+                Quota::Handles => {
+                    (count(&held.handles).max(Some(FREE_HANDLES.into())), Some(MAX_HANDLES as u64))
+                }
+                Quota::Changes => (count(&held.changes), Some(MAX_WAITING as u64)),
+                Quota::Messages => (
+                    count(&held.messages).map(|bytes| bytes.div_ceil(1 << 10)),
+                    Some(INBOX_BYTES as u64 >> 10),
+                ),
                 Quota::Instances => (count(&held.places), Some(largest_share(engine.max_instances().into()))),
                 Quota::NodeMemory => (mib(&held.memory), Some(largest_share(engine.max_memory()) >> 20)),
                 Quota::Open => (count(&held.open), Some(largest_share(engine.max_open()))),

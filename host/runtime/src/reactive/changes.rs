@@ -3,10 +3,12 @@
 use super::mailbox::{Letter, Mailbox};
 use crate::compat::keyvalue;
 use crate::session::{ModuleGrant, Registrations, Watch};
+use crate::stretch::{after, stretch};
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Kind, Range};
 use numax_os::process::thread_time;
-use numax_replica::{Applied, Change, Draft, Durable, Page, Replica, WriterId};
+use numax_policy::KeyPatterns;
+use numax_replica::{Applied, Change, Draft, Durable, Replica, WriterId};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 use tokio::sync::broadcast::Receiver;
@@ -112,30 +114,36 @@ impl Watches {
         }
     }
 
-    /// A page of the values that one watch covers, for a module that has missed changes. Blocking. The operation is the
-    /// one that values of the kind usually see.
+    /// A page of the values that one watch covers, for a module that has missed changes, and the keys that are left. Blocking. The
+    /// operation is the one that values of the kind usually see.
     pub(super) fn page(
         &self,
         replica: &Replica,
         watch: &Watch,
-        rest: &Range,
-    ) -> Result<Page<Letter>, numax_replica::DraftError> {
+        rest: Option<Range>,
+    ) -> Result<(Vec<Letter>, Option<Range>), numax_replica::DraftError> {
+        let rest = rest.or_else(|| stretch(&KeyPatterns::new(vec![watch.keys.clone()]), &Range::default()));
+        let grant = self.listeners().first().map(|listener| listener.grant.clone());
+        let (Some(rest), Some(grant), kind) = (rest, grant, watch.kind) else {
+            return Ok(Default::default());
+        };
         let mut draft = Draft::new(replica.reader(), 0);
         draft.load_inline(true);
-        let page = match is_of_store(watch) {
+        let (page, part) = if is_of_store(watch) {
             // Its values are read too, and each may have a megabyte.
-            true => keyvalue::page(&mut draft, watch, rest, PAGE / 16)?,
-            false => draft.keys(watch.kind, rest, PAGE)?,
+            (keyvalue::page(&mut draft, watch, &rest, PAGE / 16)?, rest.clone())
+        } else if let Some(part) = stretch(&grant.policy().access(kind).read, &rest) {
+            (draft.keys(kind, &part, PAGE)?, part)
+        } else {
+            return Ok(Default::default());
         };
-        let (kind, op, listeners) = (watch.kind, watch.kind.usual_op(), self.listeners());
-        let readable = |key: &[u8]| listeners.first().is_some_and(|listener| listener.readable(kind, key));
-        let letters =
-            page.items.into_iter().filter(|key| watch.keys.matches(key) && readable(key)).filter_map(|key| {
-                let key = numax_crdt::Key::new(key).ok()?;
-                let change = Change { kind, key, op, entries: Vec::new(), removed: false };
-                Some(Letter { change, writer: None, origin: None, remote: false })
-            });
-        Ok(Page { items: letters.collect(), next: page.next })
+        // Whether it may hear of each is asked when that is delivered.
+        let letters = page.items.into_iter().filter_map(|key| {
+            let (key, op) = (numax_crdt::Key::new(key).ok()?, kind.usual_op());
+            let change = Change { kind, key, op, entries: Vec::new(), removed: false };
+            Some(Letter { change, writer: None, origin: None, remote: false })
+        });
+        Ok((letters.collect(), after(&rest, &part, page.next.as_deref())))
     }
 }
 

@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 /// Values that can wait.
-const CAPACITY: usize = 10_000;
+pub(crate) const MAX_WAITING: usize = 10_000;
 
 /// Bytes of keys and of their entries' names that they may have together.
 const MAX_BYTES: usize = 16 << 20;
@@ -76,6 +76,16 @@ impl Mailbox {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// How many values wait.
+    pub(super) fn waiting(&self) -> usize {
+        self.inner().letters.len()
+    }
+
+    pub(super) fn is_half_full(&self) -> bool {
+        let inner = self.inner();
+        inner.letters.len() > MAX_WAITING / 2 || inner.bytes > MAX_BYTES / 2
+    }
+
     /// Puts a change in.
     pub(super) fn put(&self, mut letter: Letter) {
         letter.detach();
@@ -118,7 +128,7 @@ impl Inner {
         let name = (letter.change.kind, letter.change.key.clone());
         let place = match self.places.get(&name) {
             Some(place) => *place,
-            None if self.letters.len() >= CAPACITY => return self.lose(),
+            None if self.letters.len() >= MAX_WAITING => return self.lose(),
             None => {
                 let place = self.next;
                 self.next += 1;
@@ -205,7 +215,7 @@ mod tests {
     #[tokio::test]
     async fn too_many_are_missed_and_said_once() {
         let m = Mailbox::default();
-        for n in 0..=CAPACITY {
+        for n in 0..=MAX_WAITING {
             m.put(letter(n.to_string(), OpKind::Add));
         }
         assert_eq!(m.take(10).await, Mail::Missed);

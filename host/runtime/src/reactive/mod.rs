@@ -19,9 +19,9 @@ use crate::module::Module;
 use crate::runtime::Runtime;
 use crate::session::{Cost, Registrations, Watch};
 use crate::turn::Gate;
-use bytes::Bytes;
 use changes::{Watches, feed};
 use instance::Instance;
+pub(crate) use mailbox::MAX_WAITING;
 use mailbox::{Letter, Mail, Mailbox};
 use numax_crdt::Range;
 use numax_policy::Capability;
@@ -31,6 +31,7 @@ use schedule::{Next, Schedule};
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -99,8 +100,8 @@ enum Event {
 /// What is left of telling a module every value that it watches.
 struct Missed {
     parts: VecDeque<Watch>,
-    /// The last key of the first part that was delivered.
-    after: Option<Bytes>,
+    /// What is left of the first part, once it is begun.
+    rest: Option<Range>,
     /// More was missed meanwhile. Beginning anew at once, a handler that stays too slow would never see the last keys.
     once_more: bool,
 }
@@ -241,10 +242,12 @@ impl Reactive {
                 tokio::time::sleep_until(end).await;
             }
         };
+        // With half of its calls for old values, a busy handler would miss changes again before it is through with those, for ever.
+        let catches_up = self.missed.is_some() && self.suspects == 0 && !self.mailbox.is_half_full();
         tokio::select! {
             Some(timer) = next_timer(schedule, &**self.runtime.backend()) => Event::Timer(timer),
             mail = async { pause().await; self.mailbox.take(many).await }, if self.feed.is_some() => Event::Mail(mail),
-            () = pause(), if self.missed.is_some() && self.suspects == 0 => Event::Missed,
+            () = pause(), if catches_up => Event::Missed,
             (message, dropped) = self.inbox.take() => Event::Message(message, dropped),
             Some(peer) = async { peers.as_mut()?.next().await } => Event::Peer(peer),
         }
@@ -252,6 +255,9 @@ impl Reactive {
 
     async fn handle(&mut self, current: &mut Prepared, event: Event) -> Result<(), RunError> {
         let Prepared { instance, schedule, candidacy, .. } = current;
+        let held = instance.module().grant().held();
+        held.changes.store(self.mailbox.waiting() as u64, Relaxed);
+        held.messages.store(self.inbox.bytes() as u64, Relaxed);
         match event {
             Event::Timer(index) => {
                 let backend = self.runtime.backend();
@@ -270,8 +276,11 @@ impl Reactive {
             }
             Event::Message(message, dropped) => {
                 let module = instance.module();
-                if dropped > 0 && module.grant().may_log() {
-                    tracing::warn!(module = module.name(), dropped, "it is too slow for its messages");
+                if dropped > 0 {
+                    module.grant().exceeded(Quota::Messages);
+                    if module.grant().may_log() {
+                        tracing::warn!(module = module.name(), dropped, "it is too slow for its messages");
+                    }
                 }
                 instance.on_message(message).await?;
             }
@@ -329,8 +338,7 @@ impl Reactive {
 
     /// Changes were lost: every value that it watches is to be delivered.
     fn miss(&mut self, module: &Module) {
-        let module = module.name();
-        tracing::warn!(module, "it was too slow for the changes and is told of every value");
+        module.grant().exceeded(Quota::Changes);
         // The suspects were dropped with the rest.
         self.suspects = 0;
         match &mut self.missed {
@@ -340,7 +348,7 @@ impl Reactive {
     }
 
     fn every(&self) -> Missed {
-        Missed { parts: self.watches.list().into(), after: None, once_more: false }
+        Missed { parts: self.watches.list().into(), rest: None, once_more: false }
     }
 
     /// The next page of these values.
@@ -352,25 +360,21 @@ impl Reactive {
         };
         let (gate, mark) = (Gate::new(), feed.replica.reader().mark());
         gate.follow(feed.replica.durable());
-        let mut rest = Range::default().within(watch.keys.start().as_bytes());
-        if let Some(after) = &missed.after {
-            rest = rest.behind(after);
-        }
-        let (watches, replica) = (self.watches.clone(), feed.replica.clone());
-        let page = move || watches.page(&replica, &watch, &rest);
+        let (watches, replica, rest) = (self.watches.clone(), feed.replica.clone(), missed.rest.clone());
+        let page = move || watches.page(&replica, &watch, rest);
         let page =
             tokio::task::spawn_blocking(page).await.map_err(|e| RunError::Unavailable(e.to_string()))?;
-        let page = page.map_err(|e| RunError::Unavailable(e.to_string()))?;
+        let (letters, rest) = page.map_err(|e| RunError::Unavailable(e.to_string()))?;
         // Values are visible before they are durable, and changes are delivered after.
         gate.reach(feed.replica.reader().seen(mark));
         if !gate.wait(gate.tag()).await {
             return Err(RunError::Unavailable("the log failed".to_owned()));
         }
-        if page.next.is_none() {
+        if rest.is_none() {
             missed.parts.pop_front();
         }
-        missed.after = page.next;
-        Ok(page.items)
+        missed.rest = rest;
+        Ok(letters)
     }
 }
 

@@ -9,8 +9,7 @@ mod commit;
 mod outbox;
 mod registrations;
 
-pub(crate) use crate::grant::{Cost, fits};
-pub use crate::grant::{ModuleCounters, ModuleGrant, Quota, QuotaUse, SessionError};
+pub(crate) use crate::grant::{Cost, ModuleGrant, Quota, SessionError, fits};
 pub(crate) use outbox::MAX_TOPIC;
 pub use registrations::{Registrations, Timer, Watch, When};
 

@@ -4,9 +4,10 @@ use crate::client::Client;
 use crate::guests::Guest;
 use crate::handlers::{start, start_in};
 use crate::node::{Node, OPEN, engine, engine_with, key, load_with, soon};
+use crate::quotas::standing;
 use crate::server::serve_on;
 use numax_crdt::NodeId;
-use numax_runtime::{Message, Module, ModuleOptions, PeerState, PeerView};
+use numax_runtime::{Message, Module, ModuleOptions, PeerState, PeerView, Quota, QuotaUse};
 
 fn module(name: &str, cluster: bool, cron: Option<&str>) -> Module {
     let policy = format!(
@@ -82,6 +83,22 @@ async fn what_cannot_be_published_is_refused_with_the_reason() {
         assert!(String::from_utf8_lossy(&error).contains(why), "{topic}: {error:?}");
     }
     soon("the end", module.shutdown()).await;
+}
+
+#[tokio::test]
+async fn messages_that_find_no_room_are_counted() {
+    let (mut node, loaded) = (Node::new(), module("events-overflow", true, None));
+    let module = start(&node, loaded.clone()).await.unwrap();
+    // The handler shares this thread.
+    (0..100).for_each(|_| order(&node, "fail", &"x".repeat(60_000)));
+    order(&node, "publish", "news.last");
+    counted(&mut node, "orders", 1).await;
+    soon("the end", module.shutdown()).await;
+    let standing = standing(&loaded, Quota::Messages);
+    assert!(
+        matches!(standing, QuotaUse { exceeded: 1, used: Some(..=1), limit: Some(4096), .. }),
+        "{standing:?}"
+    );
 }
 
 #[tokio::test]

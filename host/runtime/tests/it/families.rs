@@ -216,6 +216,20 @@ async fn everything_that_one_call_removes_is_a_write() {
 }
 
 #[tokio::test]
+async fn clearing_that_fails_has_removed_nothing() {
+    let node = Node::new();
+    fill(&node, 100).await;
+    let policy = format!("{FAMILIES}\n[quotas]\nops_per_sec = 1\n");
+    let server = serve(&node, load(Guest::Families, "families-failing", &policy)).await;
+    let calls = [json!(["local.entries", {}]), json!(["local.clear", {}])];
+    let answers = tell(&server, calls.iter().cycle().take(11).cloned().collect()).await;
+    let tries =
+        [0, 2, 4, 6, 8].map(|at| (answers[at + 1]["fails"] == "quota", answers[at] == answers[at + 2]));
+    assert!(tries.iter().all(|(failed, same)| failed == same), "{tries:?}");
+    assert!(!tries[0].0 && tries.iter().any(|(failed, _)| *failed), "{tries:?}");
+}
+
+#[tokio::test]
 async fn what_a_batch_takes_beyond_its_arguments_is_paid_for() {
     let node = Node::new();
     fill(&node, 5000).await;

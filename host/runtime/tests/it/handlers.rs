@@ -2,8 +2,9 @@
 
 use crate::guests::Guest;
 use crate::node::{Elsewhere, Node, OPEN, engine, engine_with, key, load_with, soon};
+use crate::quotas::standing;
 use bytes::Bytes;
-use numax_runtime::{Module, ModuleOptions, Reactive, RunError, Runtime};
+use numax_runtime::{Module, ModuleOptions, Quota, Reactive, RunError, Runtime};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -359,7 +360,11 @@ async fn a_change_comes_more_often_if_its_handler_found_no_socket() {
 #[tokio::test]
 async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_one() {
     let mut node = Node::new();
-    let module = start(&node, reactor("handlers-missed", &[("WATCH", "w:*")])).await.unwrap();
+    // What it may read lies in several stretches.
+    let granted = "counters = ['slow', 'w:a', 'w:b*', 'w:next', 'w:slow', 'w:trap', 'w:z*']\nenv = ['*']";
+    let policy = OPEN.replacen("counters = [\"*\"]", granted, 1);
+    let loaded = reactor_with("handlers-missed", &policy, &[("WATCH", "w:*")]);
+    let module = start(&node, loaded.clone()).await.unwrap();
     touch(&node, "w:slow").await;
     while node.counter("slow") == 0 {
         node.applied().await;
@@ -371,7 +376,7 @@ async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_o
         node.write(|d| sets.iter().for_each(|set| d.set_add(set, element.clone()).unwrap())).await;
         node.write(|d| sets.iter().for_each(|set| d.set_remove(set, b"x").unwrap())).await;
     }
-    for name in ["w:a", "w:trap", "w:z"] {
+    for name in ["w:a", "w:other", "w:trap", "w:z"] {
         touch(&node, name).await;
     }
     node.write(|d| d.register_set(&key("go"), element.clone()).unwrap()).await;
@@ -388,9 +393,12 @@ async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_o
     loop {
         let notes = soon("its notes", notes(&mut node, count)).await;
         if told(&notes, "w:next") {
+            assert!(!told(&notes, "w:other"));
             break;
         }
         count = notes.len() + 1;
     }
+    let standing = standing(&loaded, Quota::Changes);
+    assert!(standing.exceeded > 0 && standing.used < standing.limit, "{standing:?}");
     soon("the end", module.shutdown()).await;
 }

@@ -6,13 +6,13 @@ use crate::guests::Guest;
 use crate::logs;
 use crate::node::{Node, OPEN, engine, engine_with, key, load, load_with, new_engine, policy, soon};
 use crate::server::{Server, serve_on, serve_with};
-use numax_runtime::session::{Quota, QuotaUse};
 use numax_runtime::{Artifact, Engine, Module, ModuleOptions, RunError, Runtime};
+use numax_runtime::{Quota, QuotaUse};
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-fn standing(module: &Module, quota: Quota) -> QuotaUse {
+pub fn standing(module: &Module, quota: Quota) -> QuotaUse {
     module.quotas().into_iter().find(|used| used.quota == quota).unwrap()
 }
 
@@ -94,7 +94,10 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
         if let Some((quota, limit)) = exceeds {
             let standing = standing(&bad, quota);
             assert!(standing.exceeded > 0 && standing.limit == Some(limit), "{path}: {standing:?}");
-            assert!(quota != Quota::Cpu || standing.used >= Some(limit), "{standing:?}");
+            assert!(
+                !matches!(quota, Quota::Cpu | Quota::Handles) || standing.used >= Some(limit),
+                "{standing:?}"
+            );
         }
     }
     for module in good {
