@@ -186,7 +186,10 @@ type Response = std::result::Result<Resource<HostOutgoingResponse>, types::Error
 
 fn requests_and_responses(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:http/outgoing-handler", "handle", |d, request: Request, options: Options| {
-        let r = outgoing_handler::Host::handle(&mut d.http(), request, options);
+        // The options are given away, and wasmtime leaves them in the table: an instance that lives long would fill its module's memory.
+        let lent = options.as_ref().map(|options| Resource::new_borrow(options.rep()));
+        let r = outgoing_handler::Host::handle(&mut d.http(), request, lent);
+        options.map(|options| d.table.delete(options)).transpose()?;
         http(d, r)
     });
     point!(

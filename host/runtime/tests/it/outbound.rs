@@ -56,6 +56,16 @@ async fn a_request_goes_to_a_granted_origin_and_to_no_other() {
 }
 
 #[tokio::test]
+async fn a_request_leaves_no_handle_behind() {
+    let (node, at) = (Node::new(), upstream(false, None).await);
+    let module =
+        load(Guest::Outside, "outbound-handles", &format!("{OPEN}network.outbound = ['http://{at}']"));
+    let server = serve(&node, module.clone()).await;
+    assert!(does(&server, vec![format!("http http://{at}"); 50].join("\n")).await.starts_with("200"));
+    assert_eq!(crate::quotas::standing(&module, numax_runtime::Quota::Handles).used, Some(32));
+}
+
+#[tokio::test]
 async fn neither_a_name_nor_the_whole_internet_opens_a_special_address() {
     let (node, port) = (Node::new(), upstream(false, None).await.port());
     let hosts = ["*.test", "0.0.0.0/0", "[::/0]", "127.0.0.2"].map(|host| format!("http://{host}:{port}"));
