@@ -135,6 +135,19 @@ async fn a_connection_ends_whose_cancelled_streams_pile_up_behind_its_window() {
 }
 
 #[tokio::test]
+async fn a_connection_outlasts_any_number_of_bad_streams() {
+    let node = Node::new();
+    let server = serve_with(&node, vec![load(Guest::Web, "h2-resets", OPEN)], |_| {}).await;
+    let mut client = connect(server.addr()).await;
+    for _ in 0..1100 {
+        let request = Request::get("http://test/instance").header("content-length", "many");
+        let (answer, _) = client.send_request(request.body(()).unwrap(), true).unwrap();
+        assert!(soon("a reset", answer).await.unwrap_err().is_reset());
+    }
+    assert_eq!(ask(&client, "GET", "/instance", b"").await.status(), 200);
+}
+
+#[tokio::test]
 async fn streams_count_against_their_modules_share_of_connections() {
     let node = Node::new();
     let module = load(Guest::Web, "h2-share", &format!("{OPEN}[http]\nroutes = ['/stall']"));
