@@ -30,6 +30,8 @@ pub(crate) trait Caller: Send + Sync {
 pub(crate) struct MemoryLimit {
     limit: u64,
     used: u64,
+    /// What it would have had after its last growth.
+    pub(crate) wanted: u64,
     memories: u32,
     tables: u32,
     /// Its places in the engine's pool, beside the one that every instance has.
@@ -47,6 +49,7 @@ impl MemoryLimit {
         MemoryLimit {
             limit,
             used: 0,
+            wanted: 0,
             memories: 0,
             tables: 0,
             places: Vec::new(),
@@ -81,6 +84,7 @@ impl MemoryLimit {
             self.grant.exceeded(Quota::Memory);
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
+        self.wanted = total;
         raise(&self.grant.held().largest, total);
         if !self.shares.take_instance_memory(&self.grant, more) {
             return Err(self.shares.used_up());

@@ -111,6 +111,11 @@ impl Instance {
         self.slot.store.data_mut().session.take_unavailable()
     }
 
+    /// Whether it has wanted more than a quarter of the memory of all guests.
+    pub(super) fn is_large(&self) -> bool {
+        self.slot.store.data().memory.wanted > self.module.engine().max_memory() / 4
+    }
+
     /// Runs `init`, if there is one, and returns what the module wants to hear of.
     pub(super) async fn init(&mut self) -> Result<Registrations, RunError> {
         let mut wanted = Registrations::default();

@@ -43,10 +43,13 @@ const CHANGES_PER_CALL: usize = 256;
 /// others for ever.
 const MAX_ATTEMPTS: u32 = 3;
 
-/// Failures on the same changes that do not count because a call was `unavailable`, and the pause after the first; it doubles. They are
-/// few, since a handler can also bring that answer about by itself.
+/// Failures on the same change that do not count because the handler was refused something that comes back, and the pause after the first;
+/// it doubles. They are few, since a handler can also bring that about by itself.
 const MAX_EXCUSES: u32 = 8;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
+
+/// What its module's requests, or the changes before, can have used up.
+const PASSING: [Quota; 3] = [Quota::Ops, Quota::Bytes, Quota::Open];
 
 /// The place of a module's long-lived instance, with everything that outlives it: one version follows the other here.
 pub struct Reactive {
@@ -178,7 +181,11 @@ impl Reactive {
             self.watches.registered(&next.wanted);
         }
         if next.as_ref().is_none_or(|next| !next.instance.module().kind().change) {
-            (self.feed, self.missed) = (None, None);
+            if let (Some(old), changes @ 1..) = (&self.current, self.mailbox.waiting()) {
+                let module = old.instance.module().name();
+                tracing::warn!(module, changes, "the module ends before its handler was told of all changes");
+            }
+            (self.feed, self.missed, self.mailbox) = (None, None, Arc::default());
         }
         if let Some(old) = std::mem::replace(&mut self.current, next) {
             self.current.iter_mut().for_each(|next| next.schedule.follow(&old.schedule));
@@ -296,43 +303,44 @@ impl Reactive {
         self.in_call = letters;
         // What an earlier call has met excuses nothing.
         instance.take_unavailable();
-        // Sockets and files are refused with errors of WASI's, which do not pass the session.
-        let refusals = |instance: &Instance| instance.module().grant().times_exceeded(Quota::Open);
-        let before = refusals(instance);
+        let grant = instance.module().grant().clone();
+        let refusals = || PASSING.map(|quota| grant.times_exceeded(quota));
+        let before = refusals();
         let result = if self.in_call.is_empty() { Ok(true) } else { instance.on_change(&self.in_call).await };
         let letters = std::mem::take(&mut self.in_call);
-        let is_excused =
-            (instance.take_unavailable() || refusals(instance) > before) && self.excuses < MAX_EXCUSES;
-        let module = instance.module().name();
-        match (&result, letters.as_slice()) {
-            (Ok(true), _) => {}
-            // The node's fault, which says nothing against these changes.
-            (Err(RunError::Commit(_) | RunError::Busy(_) | RunError::Unavailable(_)), _) => {
-                self.mailbox.put_back(letters);
-                return result.map(drop);
-            }
-            _ if is_excused => {
+        let is_busy = matches!(result, Err(RunError::Busy(_)));
+        let is_excused = instance.take_unavailable() || refusals() != before || is_busy;
+        // The node's fault says nothing against these changes. But memory that is never there would keep the handler from all others.
+        let is_of_node = matches!(result, Err(RunError::Commit(_) | RunError::Unavailable(_)))
+            || is_busy && !instance.is_large();
+        let is_done = match (&result, letters.as_slice()) {
+            (Ok(true), _) => true,
+            _ if is_of_node => false,
+            _ if is_excused && self.excuses < MAX_EXCUSES => {
                 self.paused = Some(tokio::time::Instant::now() + FIRST_PAUSE * 2_u32.pow(self.excuses));
                 self.excuses += 1;
-                self.mailbox.put_back(letters);
-                return result.map(drop);
+                false
             }
             (_, [letter]) if self.attempts + 1 >= MAX_ATTEMPTS => {
-                let (kind, key) = (letter.change.kind, &letter.change.key);
-                let key = format!("{key:?}");
-                if instance.module().grant().may_log_bytes(key.len()) {
-                    tracing::error!(module, %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
+                let (kind, key) = (letter.change.kind, format!("{:?}", letter.change.key));
+                if grant.may_log_bytes(key.len()) {
+                    tracing::error!(module = grant.name(), %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
                 }
+                true
             }
             _ => {
                 self.attempts += 1;
-                self.suspects = self.suspects.max(letters.len());
-                self.mailbox.put_back(letters);
-                return result.map(drop);
+                false
             }
+        };
+        if is_done {
+            (self.attempts, self.excuses, self.paused) = (0, 0, None);
+            self.suspects = self.suspects.saturating_sub(taken);
+        } else {
+            // Also if none of them is to blame: together they may need more than a quota or the memory has.
+            self.suspects = self.suspects.max(letters.len());
+            self.mailbox.put_back(letters);
         }
-        (self.attempts, self.excuses, self.paused) = (0, 0, None);
-        self.suspects = self.suspects.saturating_sub(taken);
         result.map(drop)
     }
 

@@ -4,7 +4,7 @@ use crate::guests::Guest;
 use crate::node::{Elsewhere, Node, OPEN, engine, engine_with, key, load_with, soon};
 use crate::quotas::standing;
 use bytes::Bytes;
-use numax_runtime::{Module, ModuleOptions, Quota, Reactive, RunError, Runtime};
+use numax_runtime::{Engine, Module, ModuleOptions, Quota, Reactive, RunError, Runtime};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -344,14 +344,42 @@ async fn a_change_comes_more_often_if_the_node_has_failed_its_handler() {
     soon("the end", module.shutdown()).await;
 }
 
+/// The reactor on an engine of its own, with more in its policy.
+async fn watching(node: &Node, engine: Engine, name: &str, more: &str) -> Kept {
+    let env = [("WATCH".to_owned(), "w:*".to_owned())].into();
+    let options = ModuleOptions { env, ..ModuleOptions::default() };
+    let module = load_with(&engine, Guest::Reactor, name, &format!("{OPEN}env = ['*']\n{more}"), options);
+    start_in(Runtime::new(engine, node.backend()), module).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_burst_of_changes_beyond_the_rate_of_writes_loses_none() {
+    let mut node = Node::new();
+    let _module = watching(&node, engine(), "handlers-rate", "[quotas]\nops_per_sec = 20").await;
+    let sets = Vec::from_iter((0..30).map(|n| key(&format!("w:{n}"))));
+    node.write(|d| sets.iter().for_each(|set| d.set_add(set, Bytes::new()).unwrap())).await;
+    assert_eq!(notes(&mut node, 31).await.len(), 31);
+}
+
+#[tokio::test]
+async fn a_change_that_wants_more_memory_than_the_node_has_does_not_hold_up_the_others_for_ever() {
+    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 32 << 20));
+    let _module = watching(&node, engine, "handlers-large", "").await;
+    touch(&node, "w:grow").await;
+    touch(&node, "w:next").await;
+    // Each of its instances notes its `init`.
+    for count in 1.. {
+        assert!(count < 20);
+        if notes(&mut node, count).await.iter().any(|note| note.contains("w:next")) {
+            break;
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_change_comes_more_often_if_its_handler_found_no_socket() {
     let (mut node, engine) = (Node::new(), engine_with(|config| config.max_open = 10));
-    let policy = format!("{OPEN}env = ['*']\nnetwork.tcp = ['127.0.0.1:9']");
-    let env = [("WATCH".to_owned(), "w:*".to_owned())].into();
-    let options = ModuleOptions { env, ..ModuleOptions::default() };
-    let module = load_with(&engine, Guest::Reactor, "handlers-sockets", &policy, options);
-    let module = start_in(Runtime::new(engine, node.backend()), module).await.unwrap();
+    let module = watching(&node, engine, "handlers-sockets", "network.tcp = ['127.0.0.1:9']").await;
     touch(&node, "w:sockets").await;
     assert_eq!(notes(&mut node, 2).await, ["1 init", "6 counters w:sockets local"]);
     soon("the end", module.shutdown()).await;

@@ -111,6 +111,7 @@ fn change(change: &Change) -> Result {
             let all = Vec::from_iter(std::iter::from_fn(open));
             Err(Error::Invalid(format!("only {} sockets", all.len())))?;
         }
+        "w:grow" => drop(std::hint::black_box(vec![1_u8; 40 << 20])),
         "w:trap-once" if !local::contains("trapped")? => {
             local::set("trapped", "yes")?;
             // Its note and this mark have to be committed before the trap.
