@@ -8,6 +8,9 @@ use http_body_util::{BodyExt, Full};
 use numax_policy::Capability;
 use wasmtime_wasi_http::{Error, WasiBody};
 
+/// The type of event streams.
+pub(super) const EVENTS: &str = "text/event-stream";
+
 /// A plain answer.
 pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
     let body = Full::new(Bytes::from(format!("{text}\n"))).map_err(|e| match e {}).boxed_unsync();
@@ -15,7 +18,25 @@ pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
     *response.status_mut() = status;
     let kind = header::HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        response.extensions_mut().insert(Passing);
+    }
     response
+}
+
+/// Marks a 503 that is not a guest's.
+#[derive(Clone)]
+struct Passing;
+
+/// An answer for a browser's `EventSource`, which gives up for good after any status but 200, and asks again when a stream has ended.
+pub(super) fn for_event_source(answer: Response<WasiBody>) -> Response<WasiBody> {
+    if answer.extensions().get::<Passing>().is_none() {
+        return answer;
+    }
+    let mut empty = plain(StatusCode::OK, ": the node cannot serve this at present; try again\n");
+    empty.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(EVENTS));
+    empty.headers_mut().insert(header::CACHE_CONTROL, header::HeaderValue::from_static("no-store"));
+    empty
 }
 
 /// The answer of a module that may not give any.

@@ -8,7 +8,7 @@ use super::connections::{self, Side};
 use super::files;
 use super::heavy::{HeavyThreads, schedule};
 use super::paced::{Readers, Rounds};
-use super::reply::{failed, forbidden, plain, refused};
+use super::reply::{EVENTS, failed, for_event_source, forbidden, plain, refused};
 use super::routes::Routes;
 use super::site::{Head, Site, last_words, withdrawn};
 use super::tls::Certificate;
@@ -33,9 +33,6 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use wasmtime_wasi_http::WasiBody;
-
-/// The type of a stream of events, whose client asks again when it ends.
-const EVENTS: &[u8] = b"text/event-stream";
 
 /// The header of a 500 that names its line in the log.
 const ERROR_ID: &str = "numax-error-id";
@@ -71,17 +68,21 @@ impl Worker {
         if request.version() == Version::HTTP_10 && request.uri().authority().is_none() {
             request.headers_mut().entry(header::HOST).or_insert_with(|| self.host.clone());
         }
-        let site = match self.routes.find(request.uri().path(), self.number) {
-            Ok(site) => site,
-            Err((status, why)) => return plain(status, why),
+        let is_event_source = request.method() == Method::GET
+            && request.headers().get(header::ACCEPT).is_some_and(|kind| kind == EVENTS);
+        let answer = match self.routes.find(request.uri().path(), self.number) {
+            Ok(site) => {
+                let answer = self.ask(&site, request, connection).await;
+                let kind = answer.headers().get(header::CONTENT_TYPE);
+                if kind.is_some_and(|kind| kind.as_bytes().starts_with(EVENTS.as_bytes())) {
+                    connection.has_events();
+                }
+                site.module.grant().answered(answer.status().as_u16());
+                answer
+            }
+            Err((status, why)) => plain(status, why),
         };
-        let answer = self.ask(&site, request, connection).await;
-        if answer.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(EVENTS))
-        {
-            connection.has_events();
-        }
-        site.module.grant().answered(answer.status().as_u16());
-        answer
+        if is_event_source { for_event_source(answer) } else { answer }
     }
 
     async fn ask(

@@ -20,6 +20,17 @@ fn with_http(lines: &str) -> String {
 }
 
 #[tokio::test]
+async fn an_event_source_is_not_told_to_give_up_while_its_module_starts() {
+    let awaited = vec![numax_policy::KeyPattern::parse("/later").unwrap()];
+    let server = serve_with(&Node::new(), Vec::new(), |config| config.awaited = awaited).await;
+    let listen = async |path| ask(server.addr(), "GET", path, "accept: text/event-stream\r\n").await;
+    let empty = listen("/later").await;
+    assert_eq!((empty.status(), empty.head.header("content-type")), (200, Some("text/event-stream")));
+    assert!(empty.text().starts_with(':'));
+    assert_eq!([listen("/never").await.status(), get(server.addr(), "/later").await.status()], [404, 503]);
+}
+
+#[tokio::test]
 async fn a_connection_serves_many_requests() {
     let node = Node::new();
     let server = web(&node, "http-keep-alive").await;
