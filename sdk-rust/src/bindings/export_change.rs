@@ -190,7 +190,7 @@ pub mod exports {
                 }
                 pub trait Guest {
                     /// Changes in the order in which they were applied. Several of one value may come as one, the last. After an error they come
-                    /// again, three times in all; up to eight more after `unavailable` or a rate's `quota`. None comes from before `init`: what
+                    /// again, three times in all; up to eight more while the node is short of something. None comes from before `init`: what
                     /// waits when the node ends is not told after its restart.
                     #[allow(async_fn_in_trait)]
                     fn on_change(

@@ -81,7 +81,7 @@ async fn serve_streams(
         // A browser that leaves a page cancels all that it has just asked for.
         .max_pending_accept_reset_streams(STREAMS as usize)
         // h2 would count them over all of a connection's life, and a proxy's has one for each upload that is answered early. Those that
-        // have not left yet are among the `KEPT`.
+        // have not left yet are among the `KEPT`, and `Portioned` lets few come between two looks at that.
         .max_local_error_reset_streams(None)
         .max_header_list_size(u32::try_from(worker.config.max_head).unwrap_or(u32::MAX))
         .initial_window_size(WINDOW)

@@ -4,7 +4,9 @@
 //! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
 //! Other frames that cost h2 far more than their bytes are counted on the same way.
 
-use super::frames::{DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, SETTINGS};
+use super::frames::{
+    DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, REPRIORITISE, SETTINGS,
+};
 use super::pinned::{Fit, NO_TABLE, Pinned};
 use super::spare::{Borrowed, Spare};
 use std::io::{Error, Result};
@@ -17,6 +19,9 @@ use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
 /// Frames of bodies that h2 gets in one poll of its task.
 const FRAMES: usize = 128;
 
+/// So many frames that can open a stream count as one of those. h2 keeps each that it refuses until its reset has left, unseen by others.
+const OPENERS: usize = 4;
+
 /// Frames for which h2 walks all streams of their connection: so many may come at once, and then one in so much time. Clients that tune
 /// their window send fewer.
 const WALKS: u32 = 256;
@@ -25,7 +30,7 @@ const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 /// What the input shares with the task that serves its connection.
 #[derive(Default)]
 pub(super) struct Portions {
-    /// Frames of bodies in the present poll of that task.
+    /// Frames in the present poll of that task, those of bodies [`OPENERS`] times.
     frames: AtomicUsize,
     full: AtomicBool,
 }
@@ -37,7 +42,7 @@ impl Portions {
     }
 
     fn is_over(&self) -> bool {
-        self.frames.load(Relaxed) >= FRAMES
+        self.frames.load(Relaxed) >= FRAMES * OPENERS
     }
 
     /// Whether the connection should be asked to end.
@@ -84,7 +89,11 @@ impl Costs<'_> {
     fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
         self.ends_head = frame.flags & END_HEADERS != 0;
         match frame.kind {
-            DATA => _ = self.portions.frames.fetch_add(1, Relaxed),
+            DATA => _ = self.portions.frames.fetch_add(OPENERS, Relaxed),
+            HEADERS | REPRIORITISE => _ = self.portions.frames.fetch_add(1, Relaxed),
+            _ => {}
+        }
+        match frame.kind {
             SETTINGS | GOAWAY => {
                 let now = Instant::now();
                 self.walks = now.max(self.walks) + BETWEEN_WALKS;
@@ -152,19 +161,22 @@ mod tests {
     use tokio::io::AsyncReadExt;
 
     #[test]
-    fn tiny_frames_of_a_body_come_in_portions_and_all_arrive() {
-        let sent =
-            [vec![0; PREFACE], frame(1, 4, 1, &[0; 20_000]), frame(DATA, 0, 1, b"x").repeat(1000)].concat();
-        let (portions, mut got, mut polls) = (Portions::default(), Vec::new(), 1);
+    fn tiny_frames_come_in_portions_and_all_arrive() {
+        for (kind, portion) in [(DATA, FRAMES), (HEADERS, FRAMES * OPENERS), (REPRIORITISE, FRAMES * OPENERS)]
         {
-            let mut input = Portioned::new(&sent[..], &portions, Spare::of(0));
-            let mut reading = std::pin::pin!(input.read_to_end(&mut got));
-            while reading.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
-                portions.begin();
-                polls += 1;
+            let tiny = frame(kind, END_HEADERS, 1, b"x").repeat(2000);
+            let sent = [vec![0; PREFACE], frame(HEADERS, END_HEADERS, 1, &[0; 20_000]), tiny].concat();
+            let (portions, mut got, mut polls) = (Portions::default(), Vec::new(), 1);
+            {
+                let mut input = Portioned::new(&sent[..], &portions, Spare::of(0));
+                let mut reading = std::pin::pin!(input.read_to_end(&mut got));
+                while reading.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+                    portions.begin();
+                    polls += 1;
+                }
             }
+            assert!(got == sent && polls == 2000_usize.div_ceil(portion), "{polls} polls");
         }
-        assert!(got == sent && polls == 1000_usize.div_ceil(FRAMES), "{polls} polls");
     }
 
     #[tokio::test]

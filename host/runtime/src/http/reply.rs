@@ -36,6 +36,7 @@ pub(super) fn for_event_source(answer: Response<WasiBody>) -> Response<WasiBody>
     let mut empty = plain(StatusCode::OK, ": the node cannot serve this at present; try again\n");
     empty.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(EVENTS));
     empty.headers_mut().insert(header::CACHE_CONTROL, header::HeaderValue::from_static("no-store"));
+    empty.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, header::HeaderValue::from_static("*"));
     empty
 }
 

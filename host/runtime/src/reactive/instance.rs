@@ -15,6 +15,7 @@ use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
 use std::convert::Infallible;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Bytes of a handler's error that go to the log.
@@ -113,7 +114,10 @@ impl Instance {
 
     /// Whether it has wanted more than a quarter of the memory of all guests.
     pub(super) fn is_large(&self) -> bool {
-        self.slot.store.data().memory.wanted > self.module.engine().max_memory() / 4
+        let held = self.module.grant().held();
+        // What the host holds for it is known only while the module has no other instance.
+        let beside = if held.places.load(Relaxed) == 1 { held.memory.load(Relaxed) } else { 0 };
+        beside.max(self.slot.store.data().memory.wanted) > self.module.engine().max_memory() / 4
     }
 
     /// Runs `init`, if there is one, and returns what the module wants to hear of.

@@ -39,6 +39,10 @@ use tokio::time::timeout;
 /// Changes that one call of a handler gets.
 const CHANGES_PER_CALL: usize = 256;
 
+/// While many changes wait, only one in so many calls may be for values that were missed. With half of them a busy handler would miss
+/// changes again before it is through with those, for ever.
+const SELDOM: u32 = 16;
+
 /// Instances that may fail on the same change. Then it is dropped: a handler that cannot take one must not be kept from all
 /// others for ever.
 const MAX_ATTEMPTS: u32 = 3;
@@ -76,6 +80,8 @@ pub struct Reactive {
     paused: Option<tokio::time::Instant>,
     /// Changes on which an instance has failed: they are delivered one by one, to find the one.
     suspects: usize,
+    /// How many it has waited for.
+    events: u32,
 }
 
 /// An instance whose `init` has run.
@@ -138,6 +144,7 @@ impl Reactive {
             excuses: 0,
             paused: None,
             suspects: 0,
+            events: 0,
         }
     }
 
@@ -249,8 +256,9 @@ impl Reactive {
                 tokio::time::sleep_until(end).await;
             }
         };
-        // With half of its calls for old values, a busy handler would miss changes again before it is through with those, for ever.
-        let catches_up = self.missed.is_some() && self.suspects == 0 && !self.mailbox.is_half_full();
+        self.events = self.events.wrapping_add(1);
+        let has_time = !self.mailbox.is_half_full() || self.events.is_multiple_of(SELDOM);
+        let catches_up = self.missed.is_some() && self.suspects == 0 && has_time;
         tokio::select! {
             Some(timer) = next_timer(schedule, &**self.runtime.backend()) => Event::Timer(timer),
             mail = async { pause().await; self.mailbox.take(many).await }, if self.feed.is_some() => Event::Mail(mail),
@@ -348,7 +356,7 @@ impl Reactive {
     fn miss(&mut self, module: &Module) {
         module.grant().exceeded(Quota::Changes);
         // The suspects were dropped with the rest.
-        self.suspects = 0;
+        (self.suspects, self.attempts, self.excuses) = (0, 0, 0);
         match &mut self.missed {
             Some(missed) => missed.once_more = true,
             None => self.missed = Some(self.every()),

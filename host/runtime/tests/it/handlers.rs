@@ -427,6 +427,6 @@ async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_o
         count = notes.len() + 1;
     }
     let standing = standing(&loaded, Quota::Changes);
-    assert!(standing.exceeded > 0 && standing.used < standing.limit, "{standing:?}");
+    assert!(standing.exceeded > 0 && standing.limit == Some(10_000), "{standing:?}");
     soon("the end", module.shutdown()).await;
 }
