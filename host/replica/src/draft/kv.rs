@@ -8,7 +8,7 @@ use numax_crdt::{
 };
 use numax_store::Table;
 
-use super::{Cost, Draft, DraftError, Page, allowed, page, within};
+use super::{Cost, Draft, DraftError, Page, allowed, begins_at_key, page, within};
 use crate::rows::name;
 
 impl Draft {
@@ -56,7 +56,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn kv_scan(&mut self, range: &Range, limit: usize) -> Result<Page<(Bytes, Bytes)>, DraftError> {
-        within("key", &range.from, MAX_KEY)?;
+        begins_at_key(range)?;
         let committed = |range: &Range, limit| self.kv_committed(range, limit);
         page::merged(range, limit, self.step, &self.local, Clone::clone, committed, Bytes::len)
     }

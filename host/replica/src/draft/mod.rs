@@ -382,3 +382,8 @@ fn each<I, T>(
     }
     if missed { Err(RowError::Miss.into()) } else { Ok(all) }
 }
+
+/// Refuses a range that begins at a key that is too long. One that goes on behind a key begins at that key and a zero.
+fn begins_at_key(range: &numax_crdt::Range) -> Result<(), DraftError> {
+    within("key", range.from.strip_suffix(&[0]).unwrap_or(&range.from), numax_crdt::limits::MAX_KEY)
+}

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use numax_crdt::{
     Key, Kind, Range,
     family::exists,
-    limits::{MAX_FIELD, MAX_KEY, MAX_VALUE},
+    limits::{MAX_FIELD, MAX_VALUE},
     rows::past,
 };
 
-use super::{Draft, DraftError, Page, RowWrite, allowed, page, within};
+use super::{Draft, DraftError, Page, RowWrite, allowed, begins_at_key, page, within};
 use crate::rows::name;
 
 impl Draft {
@@ -169,7 +169,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn keys(&mut self, kind: Kind, range: &Range, limit: usize) -> Result<Page<Bytes>, DraftError> {
-        within("key", &range.from, MAX_KEY)?;
+        begins_at_key(range)?;
         let mut own: BTreeMap<Bytes, bool> = BTreeMap::new();
         for key in self.own_keys(kind) {
             if range.contains(key.as_bytes()) && !key.is_reserved() {

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use numax_crdt::{
-    Key,
+    Key, Kind, Range,
     limits::{MAX_FIELD, MAX_KEY, MAX_VALUE},
 };
 use numax_replica::{Ask, Draft, DraftError, Place, Request, Response};
@@ -71,6 +71,20 @@ fn a_key_is_taken_up_to_its_limit_by_every_family() {
         }
     });
     assert_eq!(node.draft().list_size(&longest).unwrap(), 1);
+}
+
+#[test]
+fn a_listing_goes_on_behind_the_longest_key() {
+    let (mut node, longest) = (Node::new(1), "k".repeat(MAX_KEY));
+    node.commit(|draft| {
+        for name in [&longest, "z"] {
+            draft.counter_increment(&key(name), 1).unwrap();
+            draft.kv_set(name.as_bytes(), Bytes::new()).unwrap();
+        }
+    });
+    let rest = Range::default().behind(longest.as_bytes());
+    assert_eq!(node.draft().keys(Kind::Counter, &rest, 10).unwrap().items, ["z"]);
+    assert_eq!(node.draft().kv_scan(&rest, 10).unwrap().items, [("z".into(), Bytes::new())]);
 }
 
 /// Writes a megabyte to so many fields of the map `m`; gives the batches.
