@@ -114,7 +114,9 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
     let has = |one: &FsGrant, write| folders.contains(&(&one.host, &one.guest, write));
     let fs = fs.iter().filter(|one| !has(one, true) && !has(one, one.write));
     lines.extend(fs.map(|folder| format!("fs = [{folder}]")));
-    let routes = words(cover::keys(&http.routes, &other.http.routes, Clone::clone));
+    // No route covers another: a longer one wins against a neighbour's where the shorter one loses.
+    let routes =
+        words(cover::keys(&http.routes, &other.http.routes, |route| KeyPattern::exactly(route.to_string())));
     lines.extend(routes.iter().map(|route| format!("http.routes = [{}]", quote(route))));
     lines
 }
@@ -181,7 +183,8 @@ mod tests {
                 "network.tcp = ['*.b.org:1']",
                 r#"network.tcp = ["*.b.org:1"]"#,
             ),
-            ("[http]\nroutes = ['/a']", "", r#"http.routes = ["/*"]"#),
+            ("[http]\nroutes = ['/a']", "[http]\nroutes = ['/a', '/*']", r#"http.routes = ["/*"]"#),
+            ("", "[http]\nroutes = ['/*', '/bank/login']", r#"http.routes = ["/bank/login"]"#),
             (
                 "fs = [{ host = 'a', guest = '/a' }]",
                 "fs = [{ host = 'a', guest = '/a', write = true }]",
