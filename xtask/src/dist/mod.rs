@@ -45,7 +45,7 @@ pub fn program(named: Option<&Path>) -> Result<PathBuf> {
     }
     // Naming the target keeps the flag from macros and build scripts, which cannot be static.
     let mut build = shell::cargo();
-    build.args(["build", "--release", "--target", TARGET, "-p", "numax-cli"]);
+    build.args(["build", "--release", "--target", TARGET, "-p", "numax-cli", "--bin", "numax"]);
     shell::run(build.env("RUSTFLAGS", "-C target-feature=+crt-static"))?;
     Ok(shell::target_dir().join(TARGET).join("release/numax"))
 }
