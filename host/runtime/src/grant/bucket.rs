@@ -15,8 +15,8 @@ pub(crate) struct Bucket {
 
 #[derive(Debug)]
 struct State {
-    /// Millionths of a token, so that slow rates refill evenly too.
-    micro: i128,
+    /// Billionths of a token, so that each nanosecond refills a whole number of them.
+    nano: i128,
     at: Instant,
     /// When the running second began.
     second: Instant,
@@ -26,7 +26,7 @@ struct State {
 
 impl State {
     fn take(&mut self, tokens: u64, now: Instant) {
-        self.micro -= i128::from(tokens) * MICRO;
+        self.nano -= i128::from(tokens) * NANO;
         self.begin_second(now);
         self.taken[1] = self.taken[1].saturating_add(tokens);
     }
@@ -40,12 +40,12 @@ impl State {
     }
 }
 
-const MICRO: i128 = 1_000_000;
+const NANO: i128 = 1_000_000_000;
 
 impl Bucket {
     /// A full bucket.
     pub(crate) fn new(per_second: u64, now: Instant) -> Bucket {
-        let state = State { micro: i128::from(per_second) * MICRO, at: now, second: now, taken: [0; 2] };
+        let state = State { nano: i128::from(per_second) * NANO, at: now, second: now, taken: [0; 2] };
         Bucket { per_second, state: Arc::new(Mutex::new(state)) }
     }
 
@@ -61,12 +61,12 @@ impl Bucket {
     pub(crate) fn take(&self, tokens: u64, now: Instant) -> Result<(), Duration> {
         let mut s = self.refilled(now);
         // All of it, or a full bucket if it is more than that.
-        let enough = i128::from(tokens.min(self.per_second)) * MICRO;
-        if self.per_second == 0 || s.micro < enough {
-            let missing = enough - s.micro;
+        let enough = i128::from(tokens.min(self.per_second)) * NANO;
+        if self.per_second == 0 || s.nano < enough {
+            let missing = enough - s.nano;
             let rate = i128::from(self.per_second.max(1));
-            let micros = (missing + rate - 1) / rate;
-            return Err(Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)));
+            let nanos = (missing + rate - 1) / rate;
+            return Err(Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX)));
         }
         s.take(tokens, now);
         Ok(())
@@ -79,9 +79,9 @@ impl Bucket {
 
     fn refilled(&self, now: Instant) -> MutexGuard<'_, State> {
         let mut s = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let full = i128::from(self.per_second) * MICRO;
-        let passed = i128::try_from(now.saturating_duration_since(s.at).as_micros()).unwrap_or(i128::MAX / 2);
-        s.micro = s.micro.saturating_add(passed.saturating_mul(i128::from(self.per_second))).min(full);
+        let full = i128::from(self.per_second) * NANO;
+        let passed = i128::try_from(now.saturating_duration_since(s.at).as_nanos()).unwrap_or(i128::MAX / 2);
+        s.nano = s.nano.saturating_add(passed.saturating_mul(i128::from(self.per_second))).min(full);
         s.at = s.at.max(now);
         s
     }
@@ -152,5 +152,14 @@ mod tests {
         let bucket = Bucket::new(1, later);
         bucket.take(1, start).unwrap();
         bucket.take(1, start).unwrap_err();
+    }
+
+    #[test]
+    fn asking_often_loses_nothing_of_the_rate() {
+        let start = Instant::now();
+        let bucket = Bucket::new(1000, start);
+        bucket.take(1000, start).unwrap();
+        let times = (0..=100_000).map(|n| start + Duration::from_nanos(900 * n));
+        assert_eq!(times.filter(|now| bucket.take(1, *now).is_ok()).count(), 90);
     }
 }

@@ -202,6 +202,9 @@ impl ModuleGrant {
         ModuleGrant {
             ops: go_on(self.ops, &before.ops),
             bytes: go_on(self.bytes, &before.bytes),
+            storage: self
+                .storage
+                .map(|new| before.storage.clone().filter(|old| old.counts_as(&new)).unwrap_or(new)),
             module: before.module.clone(),
             ..self
         }

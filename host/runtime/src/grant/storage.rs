@@ -83,6 +83,11 @@ impl Storage {
         }))
     }
 
+    /// Whether both hold the same keys to the same quota. Then a reload need not keep writes waiting for another count.
+    pub(super) fn counts_as(&self, other: &Storage) -> bool {
+        (&self.keys, self.max_mb) == (&other.keys, other.max_mb)
+    }
+
     /// Whether a turn with a batch of so many bytes may add something without [`Storage::renew`].
     pub(crate) fn has_allowance(&self, open: u64) -> bool {
         self.allowance.load(Ordering::Relaxed) > 0 && open < self.largest.load(Ordering::Relaxed)
@@ -239,5 +244,19 @@ mod tests {
         let keys = writable(&Policy::parse(policy, "test").unwrap());
         let keys: Vec<_> = keys.iter().map(|keys| (keys.start.as_str(), keys.below)).collect();
         assert_eq!(keys, [("a", true), ("b", false), ("bc", true)]);
+    }
+
+    #[test]
+    fn a_count_outlasts_a_reload_unless_keys_or_quota_change() {
+        let grant = |lines: &str| {
+            let policy = Policy::parse(&format!("[capabilities]\n{lines}"), "test").unwrap();
+            crate::grant::ModuleGrant::new("test".to_owned(), policy, None)
+        };
+        let old = grant("maps = ['a']");
+        let is_kept =
+            |lines| Arc::ptr_eq(grant(lines).after(&old).storage().unwrap(), old.storage().unwrap());
+        let next =
+            ["maps = ['a']\ntime = true", "maps = ['a*']", "maps = ['a']\n[quotas]\nstorage_max_mb = 1"];
+        assert_eq!(next.map(is_kept), [true, false, false]);
     }
 }
