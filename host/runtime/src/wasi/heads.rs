@@ -61,10 +61,13 @@ pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Resul
     Ok(fields)
 }
 
-/// Ends a guest whose set has too many entries.
-fn few(data: &Data, fields: u32) -> Result<()> {
-    let entries = data.table.get(&Fields::new_borrow(fields))?.len();
-    wasmtime::ensure!(entries <= ENTRIES, "a message has more than {ENTRIES} headers");
+/// Ends a guest whose set has too many entries, or is too large when it is written out: wasmtime counts a name once, however many
+/// values it has.
+fn check_size(data: &Data, fields: u32) -> Result<()> {
+    let set = data.table.get(&Fields::new_borrow(fields))?;
+    wasmtime::ensure!(set.len() <= ENTRIES, "a message has more than {ENTRIES} headers");
+    let bytes: usize = set.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
+    wasmtime::ensure!(bytes <= HEADERS, "the headers of a message have more than {HEADERS} bytes");
     Ok(())
 }
 
@@ -74,7 +77,7 @@ fn added(
     done: HeaderResult<()>,
 ) -> Result<(std::result::Result<(), types::HeaderError>,)> {
     Ok((match done {
-        Ok(()) => Ok(few(data, fields)?),
+        Ok(()) => Ok(check_size(data, fields)?),
         Err(e) => Err(types::Host::convert_header_error(&mut data.http(), e)?),
     },))
 }
@@ -86,7 +89,7 @@ fn sets(l: &mut Linker<Data>) -> Result<()> {
     });
     wrap_sync!(l, TYPES, "[static]fields.from-list", |d, entries: Vec<(String, Vec<u8>)>| {
         Ok((match HostFields::from_list(&mut d.http(), entries) {
-            Ok(made) => few(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
+            Ok(made) => check_size(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
             Err(e) => Err(types::Host::convert_header_error(&mut d.http(), e)?),
         },))
     });

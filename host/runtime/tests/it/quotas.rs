@@ -71,6 +71,7 @@ async fn a_malicious_module_is_stopped_beside_nine_that_are_served() {
         ),
         ("/write?20000000", "", None, "path=/write "),
         ("/many-headers", "", None, "more than 500 headers"),
+        ("/repeated-name", "", None, "more than 65536 bytes"),
         ("/recurse", "", None, "call stack exhausted"),
     ];
     for (n, (path, quotas, exceeds, logged)) in attacks.into_iter().enumerate() {

@@ -92,6 +92,10 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 (0..600).for_each(|_| headers.append("a", b"").expect("append"));
                 answer(out, 200, "");
             }
+            "/repeated-name" => {
+                Fields::new().set(&"x".repeat(40_000), &vec![Vec::new(); 400]).expect("set");
+                answer(out, 200, "");
+            }
             "/recurse" => recurse(),
             "/shout" => {
                 let (stdout, text) = (wasip2::cli::stdout::get_stdout(), vec![b'x'; 64 << 10]);
