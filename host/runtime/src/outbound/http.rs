@@ -40,7 +40,7 @@ pub(crate) fn send(
     options: RequestOptions,
 ) -> impl Future<Output = Result<Exchange, Error>> + Send {
     let tag = gate.tag();
-    // At once, so that requests which wait are counted too, and refused ones hold nothing.
+    // At once, so that requests which wait are counted too, and refused ones hold no head.
     let admitted = origin(&network, request.uri()).and_then(|origin| {
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
         // Whoever closes first cannot use that pair of ports for a minute, and a machine has few for its calls of one server.

@@ -95,3 +95,9 @@ impl Network {
             .collect())
     }
 }
+
+/// For a call that has spawned a task, as each request does, even a denied one. A task that the guest drops is freed only when the
+/// runtime comes to it: with hundreds from each time slice they would pile up without end, and before the tasks of other modules.
+pub(crate) async fn let_task_begin() {
+    tokio::task::yield_now().await;
+}

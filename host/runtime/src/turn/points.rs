@@ -3,7 +3,7 @@
 use super::point::{Wraps, point};
 use crate::error::RunError;
 use crate::instance::{Data, Direct};
-use crate::outbound::sockets;
+use crate::outbound::{let_task_begin, sockets};
 use crate::wasi::folders::{counted, file_permit, may_grow, stream_permit};
 use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
@@ -190,6 +190,7 @@ fn requests_and_responses(l: &mut Wraps<'_>) -> Result<()> {
         let lent = options.as_ref().map(|options| Resource::new_borrow(options.rep()));
         let r = outgoing_handler::Host::handle(&mut d.http(), request, lent);
         options.map(|options| d.table.delete(options)).transpose()?;
+        let_task_begin().await;
         http(d, r)
     });
     point!(

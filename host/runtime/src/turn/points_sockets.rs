@@ -2,8 +2,8 @@
 //! covered by wasi:io.
 
 use super::point::{Wraps, point};
-use crate::outbound::lookup;
 use crate::outbound::sockets::{answer, connects};
+use crate::outbound::{let_task_begin, lookup};
 use crate::shares::BUFFERS;
 use wasmtime::Result;
 use wasmtime::component::Resource;
@@ -67,6 +67,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:sockets/ip-name-lookup", "resolve-addresses", |d, _net: Net, name: String| {
         d.session.wait_durable().await?;
         let r = lookup::begin(d, &name);
+        let_task_begin().await;
         answer(d, r)
     });
     Ok(())

@@ -7,7 +7,7 @@ use crate::internet::{asked, upstream};
 use crate::logs;
 use crate::node::{Node, OPEN, engine_with, load, load_with, soon};
 use crate::server::{Server, serve, serve_on};
-use numax_runtime::ModuleOptions;
+use numax_runtime::{HttpScript, ModuleOptions, Runtime};
 use std::io::{ErrorKind, Read};
 use std::time::Duration;
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
@@ -233,4 +233,23 @@ pub async fn lost(grants: &str, steps: &str) {
     let server = outside(&node, "outbound-lost", grants).await;
     fail_sync(&faults);
     assert_eq!(soon("an answer", post(server.addr(), "/", steps)).await.status(), 503, "{steps}");
+}
+
+#[tokio::test]
+async fn abandoned_requests_and_look_ups_do_not_pile_up() {
+    let (node, tasks) = (Node::new(), tokio::runtime::Handle::current().metrics());
+    let module =
+        load(Guest::Outside, "outbound-abandoned", &format!("{OPEN}network.resolve = ['localhost']"));
+    let script = HttpScript::new(&Runtime::new(crate::node::engine(), node.backend()), &[module]).unwrap();
+    for steps in ["abandon requests", "abandon localhost"] {
+        let request = http::Request::post("http://test/").body(steps.into()).unwrap();
+        let (mut answer, mut most) = (std::pin::pin!(script.answer(request)), 0);
+        let answer = std::future::poll_fn(|cx| {
+            let polled = answer.as_mut().poll(cx);
+            most = most.max(tasks.num_alive_tasks());
+            polled
+        });
+        assert_eq!(soon("an answer", answer).await.body(), "ok");
+        assert!(most < 10, "{steps}: {most} tasks");
+    }
 }

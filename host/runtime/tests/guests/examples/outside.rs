@@ -13,6 +13,7 @@ use wasip2::http::types::{
     ResponseOutparam, Scheme,
 };
 use wasip2::io::streams::StreamError;
+use wasip2::sockets::ip_name_lookup::resolve_addresses;
 use wasip2::sockets::udp_create_socket::create_udp_socket;
 use wasip2::sockets::network::{IpAddressFamily, IpSocketAddress, Ipv4SocketAddress};
 use wasip2::sockets::{instance_network::instance_network, tcp_create_socket::create_tcp_socket};
@@ -41,6 +42,13 @@ fn step(words: &[&str]) -> io::Result<String> {
             return Ok(http(url, rest.first()).unwrap_or_else(|e| format!("{e:?}")));
         }
         ["resolve", name] => return Ok(format!("{:?}", (name, 0).to_socket_addrs()?.collect::<Vec<_>>())),
+        // Begins a thousand, and waits for none.
+        ["abandon", "requests"] => (0..1000).for_each(|_| {
+            let request = OutgoingRequest::new(Fields::new());
+            request.set_authority(Some("denied.test")).and(request.set_path_with_query(Some("/"))).expect("a target");
+            outgoing_handler::handle(request, None).expect("a future");
+        }),
+        ["abandon", name] => (0..1000).for_each(|_| drop(resolve_addresses(&instance_network(), name))),
         ["tcp", to] => {
             let mut stream = TcpStream::connect(to)?;
             incr("connected");
