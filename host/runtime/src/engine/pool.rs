@@ -42,9 +42,9 @@ pub(super) fn base() -> Config {
     // Calls run straight on their fiber instead of through an event loop: 4 to 6 times cheaper. It rules out WASI 0.3,
     // which is refused at load.
     c.concurrency_support(false);
+    // Several memories stay allowed: wasmtime needs them to pass a string between the parts of a composed component.
     let unwanted = WasmFeatures::THREADS
         | WasmFeatures::MEMORY64
-        | WasmFeatures::MULTI_MEMORY
         | WasmFeatures::EXCEPTIONS
         | WasmFeatures::FUNCTION_REFERENCES
         | WasmFeatures::GC
@@ -87,6 +87,7 @@ pub(super) fn pooled(instances: u32, memory: u64) -> (Config, u64) {
         .total_stacks(instances)
         .max_core_instances_per_component(CORE_INSTANCES)
         .max_memories_per_component(4)
+        .max_memories_per_module(4)
         .max_tables_per_component(16)
         .max_component_instance_size(INSTANCE_BYTES)
         .max_core_instance_size(INSTANCE_BYTES)

@@ -168,7 +168,7 @@ struct Defined<'a> {
 
 impl<'a> Whole<'a> {
     fn read(wasm: &'a [u8]) -> Option<Self> {
-        let mut validator = Validator::new_with_features(WasmFeatures::all());
+        let mut validator = Validator::new_with_features(WasmFeatures::all() - WasmFeatures::MULTI_MEMORY);
         let (mut sections, mut modules, mut types, mut depth) =
             (Vec::new(), Vec::<Defined>::new(), None, 0u32);
         for payload in Parser::new(0).parse_all(wasm) {

@@ -147,3 +147,36 @@ async fn the_same_batches_come_whatever_is_in_memory() {
     assert_eq!(none.len(), 40);
     assert_eq!(none, all);
 }
+
+#[tokio::test]
+async fn the_parts_of_a_composed_component_pass_strings_to_each_other() {
+    let composed = r#"(component
+      (component $callee
+        (core module $m
+          (memory (export "memory") 1)
+          (func (export "realloc") (param i32 i32 i32 i32) (result i32) (i32.const 64))
+          (func (export "first") (param i32 i32) (result i32) (i32.load8_u (local.get 0))))
+        (core instance $i (instantiate $m))
+        (func (export "first") (param "text" string) (result u8)
+          (canon lift (core func $i "first") (memory (core memory $i "memory")) (realloc (core func $i "realloc")))))
+      (component $caller
+        (import "first" (func $first (param "text" string) (result u8)))
+        (core module $data (memory (export "memory") 1) (data (i32.const 0) "*"))
+        (core instance $data (instantiate $data))
+        (core func $first (canon lower (func $first) (memory (core memory $data "memory"))))
+        (core module $m
+          (import "" "first" (func $first (param i32 i32) (result i32)))
+          (func (export "run") (result i32) (i32.ne (call $first (i32.const 0) (i32.const 1)) (i32.const 42))))
+        (core instance $i (instantiate $m (with "" (instance (export "first" (func $first))))))
+        (func (export "run") (result (result)) (canon lift (core func $i "run"))))
+      (instance $callee (instantiate $callee))
+      (instance $caller (instantiate $caller (with "first" (func $callee "first"))))
+      (export "wasi:cli/run@0.2.0" (instance $caller)))"#;
+    let artifact = numax_runtime::Artifact::new(
+        wat::parse_str(composed).unwrap(),
+        crate::node::policy(OPEN),
+        Default::default(),
+    );
+    let (node, module) = (Node::new(), artifact.unwrap().load(&engine()).unwrap());
+    assert_eq!(Runtime::new(engine(), node.backend()).run_command(&module).await.unwrap(), 0);
+}
