@@ -23,29 +23,19 @@ mod timers;
 mod turn;
 
 use crate::bindings::host::{HostWorld, common};
+use crate::instance::Data;
 use crate::session::{Session, SessionError, fits};
 use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::KeyPattern;
-use wasmtime::component::{HasData, Linker};
+use wasmtime::component::{HasSelf, Linker};
 
 /// What every call answers.
 type Answer<T> = Result<T, SessionError>;
 
-/// Where a store's data has its session.
-pub(crate) trait HasSession: Send + 'static {
-    fn session(&mut self) -> &mut Session;
-}
-
-struct OfSession;
-
-impl HasData for OfSession {
-    type Data<'a> = &'a mut Session;
-}
-
 /// Links all interfaces of numax.
-pub(crate) fn add_to_linker<T: HasSession>(linker: &mut Linker<T>) -> wasmtime::Result<()> {
-    HostWorld::add_to_linker::<T, OfSession>(linker, T::session)
+pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
+    HostWorld::add_to_linker::<_, HasSelf<Session>>(linker, |data| &mut data.session)
 }
 
 impl common::Host for Session {

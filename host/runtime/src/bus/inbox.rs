@@ -10,9 +10,6 @@ use tokio::sync::Notify;
 /// Bytes that may wait: some sixty of the largest messages, or 25,000 small ones.
 pub(crate) const INBOX_BYTES: usize = 4 << 20;
 
-/// What a message costs beside its topic and payload.
-const OVERHEAD: usize = 128;
-
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
     /// There may be a thousand, and all who publish compare theirs with them: none of those waits for another.
@@ -28,13 +25,9 @@ struct Inner {
     dropped: u64,
 }
 
-fn cost(message: &Message) -> usize {
-    OVERHEAD + message.topic.len() + message.payload.len()
-}
-
 impl Inner {
     fn pop(&mut self) -> Option<Message> {
-        self.waiting.pop_front().inspect(|message| self.bytes -= cost(message))
+        self.waiting.pop_front().inspect(|message| self.bytes -= message.cost())
     }
 }
 
@@ -69,7 +62,7 @@ impl Inbox {
     pub(super) fn offer(&self, message: &Message) {
         if self.wants(message) {
             let mut inner = self.inner();
-            inner.bytes += cost(message);
+            inner.bytes += message.cost();
             inner.waiting.push_back(message.clone());
             while inner.bytes > INBOX_BYTES && inner.pop().is_some() {
                 inner.dropped += 1;

@@ -33,6 +33,14 @@ pub struct Message {
     pub payload: Bytes,
 }
 
+impl Message {
+    /// Bytes that it takes in memory and on a link.
+    pub(crate) fn cost(&self) -> usize {
+        const OVERHEAD: usize = 128;
+        OVERHEAD + self.topic.len() + self.payload.len()
+    }
+}
+
 /// The other members, by id.
 pub(crate) type Members = BTreeMap<NodeId, PeerView>;
 

@@ -2,7 +2,6 @@
 
 use super::handles::Handles;
 use super::memory::MemoryLimit;
-use crate::api::HasSession;
 use crate::deterministic::Deterministic;
 use crate::outbound::sockets::Sockets;
 use crate::session::Session;
@@ -93,11 +92,5 @@ impl WasiView for Data {
 impl WasiHttpView for Data {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
         WasiHttpCtxView { ctx: &mut self.http, table: &mut self.table, hooks: &mut self.hooks }
-    }
-}
-
-impl HasSession for Data {
-    fn session(&mut self) -> &mut Session {
-        &mut self.session
     }
 }

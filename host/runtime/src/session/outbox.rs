@@ -15,9 +15,6 @@ const MAX_PAYLOAD: usize = 64 * 1024;
 const MAX_MESSAGES: usize = 1_000;
 const MAX_BYTES: usize = 1 << 20;
 
-/// What a message costs on a link, and in memory, beside its topic and payload.
-const OVERHEAD: usize = 128;
-
 /// Reads topics as a guest names them.
 pub(super) fn topics(text: &str) -> Result<TopicPattern, SessionError> {
     fits("topic", text.len(), MAX_TOPIC)?;
@@ -68,7 +65,7 @@ impl Session {
 
     /// Bytes that the host holds for the messages.
     pub(super) fn outbox_memory(&self) -> usize {
-        self.outbox.iter().map(|message| OVERHEAD + message.topic.len() + message.payload.len()).sum()
+        self.outbox.iter().map(Message::cost).sum()
     }
 
     /// Lets the messages of a committed turn out, once all that it wrote or saw is durable. The guest waits for that, which
@@ -81,9 +78,8 @@ impl Session {
         if self.gate.wait(self.gate.tag()).await {
             for message in messages {
                 if self.backend.bus().is_clustered() {
-                    let bytes = OVERHEAD + message.topic.len() + message.payload.len();
                     let bus = self.backend.bus();
-                    self.grant.pace_message(self.cpu.client(), bytes, || bus.is_lagging()).await;
+                    self.grant.pace_message(self.cpu.client(), message.cost(), || bus.is_lagging()).await;
                 }
                 self.backend.bus().publish(message).await;
                 // Each is compared with all subscriptions of the node.
