@@ -364,6 +364,10 @@ impl Lent {
         Lent { shares: self.shares.clone(), grant: self.grant.clone(), bytes: 0, free }
     }
 
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// The error of a run for which it could not grow.
     pub(crate) fn used_up(&self) -> RunError {
         self.shares.used_up()

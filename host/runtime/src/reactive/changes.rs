@@ -29,19 +29,41 @@ struct Listener {
     own: WriterId,
     /// None while it registers: then everything that it may read is kept for it, because what its `init` has read may
     /// change before it has said what it watches.
-    watch: Option<Vec<Watch>>,
+    watch: Option<Watched>,
+}
+
+/// The keys of each family that are watched, in order: each change of every module is looked up here, in nobody's time.
+#[derive(Debug)]
+struct Watched {
+    all: Vec<Watch>,
+    families: [(Kind, KeyPatterns); Kind::ALL.len()],
+    stores: KeyPatterns,
+}
+
+impl Watched {
+    fn new(all: &[Watch]) -> Watched {
+        let keys = |is_meant: &dyn Fn(&&Watch) -> bool| {
+            KeyPatterns::new(all.iter().filter(is_meant).map(|watch| watch.keys.clone()).collect())
+        };
+        let families = Kind::ALL.map(|kind| (kind, keys(&|watch| watch.kind == kind)));
+        Watched { all: all.to_vec(), families, stores: keys(&|watch| is_of_store(watch)) }
+    }
+
+    fn covers(&self, Change { kind, key, .. }: &Change) -> bool {
+        match key.is_reserved() {
+            true => self.stores.matches(key.as_bytes()),
+            false => {
+                self.families.iter().any(|(family, keys)| family == kind && keys.matches(key.as_bytes()))
+            }
+        }
+    }
 }
 
 impl Listener {
     fn wants(&self, change: &Change, writer: Option<WriterId>) -> bool {
-        let key = change.key.as_bytes();
-        let matches = |w: &Watch| match change.key.is_reserved() {
-            true => is_of_store(w) && w.keys.matches(key),
-            false => w.kind == change.kind && w.keys.matches(key),
-        };
         writer != Some(self.own)
-            && self.watch.as_ref().is_none_or(|watch| watch.iter().any(matches))
-            && self.readable(change.kind, key)
+            && self.watch.as_ref().is_none_or(|watch| watch.covers(change))
+            && self.readable(change.kind, change.key.as_bytes())
     }
 
     fn readable(&self, kind: Kind, key: &[u8]) -> bool {
@@ -72,7 +94,7 @@ impl Watches {
         let mut listeners = self.0.write().unwrap_or_else(PoisonError::into_inner);
         *listeners = listeners.pop().into_iter().collect();
         if let Some(listener) = listeners.first_mut() {
-            listener.watch = Some(registrations.watch.clone());
+            listener.watch = Some(Watched::new(&registrations.watch));
         }
     }
 
@@ -81,9 +103,17 @@ impl Watches {
         self.0.write().unwrap_or_else(PoisonError::into_inner).truncate(1);
     }
 
+    /// Whether the instance that runs, or has run last, is of this version of its module.
+    pub(super) fn are_of(&self, version: &Arc<ModuleGrant>) -> bool {
+        self.listeners().first().is_some_and(|listener| Arc::ptr_eq(&listener.grant, version))
+    }
+
     /// What the running instance watches.
     pub(super) fn list(&self) -> Vec<Watch> {
-        self.listeners().first().and_then(|listener| listener.watch.clone()).unwrap_or_default()
+        self.listeners()
+            .first()
+            .and_then(|listener| Some(listener.watch.as_ref()?.all.clone()))
+            .unwrap_or_default()
     }
 
     /// Whether a change is to be delivered to the running instance.
@@ -147,7 +177,7 @@ impl Watches {
     }
 }
 
-/// A module with very many patterns can take so long for one notice. If so many wait meanwhile, each of which keeps its batch in memory,
+/// A notice of very many changes can take so long. If so many wait meanwhile, each of which keeps its batch in memory,
 /// it is told of all values instead.
 const SLOW: Duration = Duration::from_millis(20);
 const BEHIND: usize = 32;

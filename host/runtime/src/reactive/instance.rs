@@ -11,11 +11,11 @@ use crate::error::RunError;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::session::Registrations;
+use crate::shares::Lent;
 use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
 use std::convert::Infallible;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Bytes of a handler's error that go to the log.
@@ -114,10 +114,14 @@ impl Instance {
 
     /// Whether it has wanted more than a quarter of the memory of all guests.
     pub(super) fn is_large(&self) -> bool {
-        let held = self.module.grant().held();
-        // What the host holds for it is known only while the module has no other instance.
-        let beside = if held.places.load(Relaxed) == 1 { held.memory.load(Relaxed) } else { 0 };
-        beside.max(self.slot.store.data().memory.wanted) > self.module.engine().max_memory() / 4
+        let data = self.slot.store.data();
+        let in_host = data.handles.bytes() + data.outputs.heads.values().map(Lent::bytes).sum::<u64>();
+        data.memory.wanted + in_host > self.module.engine().max_memory() / 4
+    }
+
+    /// Whether its turn could not commit because work on a document has failed.
+    pub(super) fn has_lost_turn(&self) -> bool {
+        self.slot.store.data().session.is_lost()
     }
 
     /// Runs `init`, if there is one, and returns what the module wants to hear of.

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, NodeId};
 use numax_replica::{Change, WriterId};
-use std::collections::{BTreeMap, btree_map::Entry};
+use std::collections::{BTreeMap, VecDeque, btree_map::Entry};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
@@ -53,10 +53,9 @@ pub(super) struct Mailbox {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// By arrival.
-    letters: BTreeMap<u64, Letter>,
-    places: BTreeMap<(Kind, Key), u64>,
-    next: u64,
+    letters: BTreeMap<(Kind, Key), Letter>,
+    /// Their names, by arrival.
+    order: VecDeque<(Kind, Key)>,
     /// Of all letters.
     bytes: usize,
     missed: bool,
@@ -99,18 +98,6 @@ impl Mailbox {
         self.arrived.notify_one();
     }
 
-    /// Puts in what a handler failed on, or has missed: before everything else, unless it has changed again.
-    pub(super) fn put_back(&self, letters: Vec<Letter>) {
-        let mut inner = self.inner();
-        let newer = std::mem::take(&mut inner.letters);
-        inner.places.clear();
-        inner.bytes = 0;
-        for letter in letters.into_iter().chain(newer.into_values()) {
-            inner.put(letter);
-        }
-        self.arrived.notify_one();
-    }
-
     /// Takes up to `max` changes, waiting for the first. Cancel-safe: nothing is taken before it is given.
     pub(super) async fn take(&self, max: usize) -> Mail {
         loop {
@@ -125,19 +112,11 @@ impl Mailbox {
 
 impl Inner {
     fn put(&mut self, letter: Letter) {
-        let name = (letter.change.kind, letter.change.key.clone());
-        let place = match self.places.get(&name) {
-            Some(place) => *place,
-            None if self.letters.len() >= MAX_WAITING => return self.lose(),
-            None => {
-                let place = self.next;
-                self.next += 1;
-                self.places.insert(name, place);
-                place
+        self.bytes += match self.letters.entry((letter.change.kind, letter.change.key.clone())) {
+            Entry::Vacant(free) => {
+                self.order.push_back(free.key().clone());
+                free.insert(letter).bytes()
             }
-        };
-        self.bytes += match self.letters.entry(place) {
-            Entry::Vacant(free) => free.insert(letter).bytes(),
             Entry::Occupied(mut earlier) => {
                 let earlier = earlier.get_mut();
                 self.bytes -= earlier.bytes();
@@ -147,15 +126,13 @@ impl Inner {
                 earlier.bytes()
             }
         };
-        if self.bytes > MAX_BYTES {
+        if self.letters.len() > MAX_WAITING || self.bytes > MAX_BYTES {
             self.lose();
         }
     }
 
     fn lose(&mut self) {
-        self.letters.clear();
-        self.places.clear();
-        (self.bytes, self.missed) = (0, true);
+        *self = Inner { missed: true, ..Inner::default() };
     }
 
     fn take(&mut self, max: usize) -> Option<Mail> {
@@ -164,9 +141,8 @@ impl Inner {
         }
         let mut taken = Vec::new();
         while taken.len() < max
-            && let Some((_, letter)) = self.letters.pop_first()
+            && let Some(letter) = self.order.pop_front().and_then(|name| self.letters.remove(&name))
         {
-            self.places.remove(&(letter.change.kind, letter.change.key.clone()));
             self.bytes -= letter.bytes();
             taken.push(letter);
         }
@@ -175,11 +151,11 @@ impl Inner {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use numax_crdt::OpKind;
 
-    fn letter(key: impl Into<String>, op: OpKind) -> Letter {
+    pub(in crate::reactive) fn letter(key: impl Into<String>, op: OpKind) -> Letter {
         let key = Key::new(key.into()).unwrap();
         let change = Change { kind: Kind::Set, key, op, entries: Vec::new(), removed: false };
         Letter { change, writer: None, origin: Some(NodeId([1; 32])), remote: true }
@@ -198,18 +174,6 @@ mod tests {
         }
         let got = keys(m.take(10).await);
         assert_eq!(got, [("a".to_owned(), OpKind::Remove), ("b".to_owned(), OpKind::Add)]);
-    }
-
-    #[tokio::test]
-    async fn what_a_handler_failed_on_comes_first_again() {
-        let m = Mailbox::default();
-        m.put(letter("a", OpKind::Add));
-        m.put(letter("b", OpKind::Add));
-        let Mail::Letters(failed) = m.take(1).await else { panic!() };
-        m.put(letter("c", OpKind::Add));
-        m.put_back(failed);
-        let order: Vec<_> = keys(m.take(10).await).into_iter().map(|(k, _)| k).collect();
-        assert_eq!(order, ["a", "b", "c"]);
     }
 
     #[tokio::test]

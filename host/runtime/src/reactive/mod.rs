@@ -6,6 +6,7 @@
 //! way, between two calls.
 
 mod changes;
+mod delivery;
 mod instance;
 mod mailbox;
 mod peers;
@@ -20,6 +21,7 @@ use crate::runtime::Runtime;
 use crate::session::{Cost, Registrations, Watch};
 use crate::turn::Gate;
 use changes::{Watches, feed};
+use delivery::{Delivery, MAX_ATTEMPTS, Outcome};
 use instance::Instance;
 pub(crate) use mailbox::MAX_WAITING;
 use mailbox::{Letter, Mail, Mailbox};
@@ -43,17 +45,8 @@ const CHANGES_PER_CALL: usize = 256;
 /// changes again before it is through with those, for ever.
 const SELDOM: u32 = 16;
 
-/// Instances that may fail on the same change. Then it is dropped: a handler that cannot take one must not be kept from all
-/// others for ever.
-const MAX_ATTEMPTS: u32 = 3;
-
-/// Failures on the same change that do not count because the handler was refused something that comes back, and the pause after the first;
-/// it doubles. They are few, since a handler can also bring that about by itself.
-const MAX_EXCUSES: u32 = 8;
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-
-/// What its module's requests, or the changes before, can have used up.
-const PASSING: [Quota; 3] = [Quota::Ops, Quota::Bytes, Quota::Open];
+/// Quotas whose refusals pass: a module's requests, or the changes before, can have used them up.
+const TRANSIENT: [Quota; 3] = [Quota::Ops, Quota::Bytes, Quota::Open];
 
 /// The place of a module's long-lived instance, with everything that outlives it: one version follows the other here.
 pub struct Reactive {
@@ -68,19 +61,12 @@ pub struct Reactive {
     current: Option<Prepared>,
     /// Why the instance is gone, if its keeper has not been told yet.
     failure: Option<RunError>,
-    /// The changes of the call that runs.
-    in_call: Vec<Letter>,
+    /// The timers of an instance that has failed, for the next one.
+    stopped: Option<Schedule>,
+    delivery: Delivery,
     /// There while every value is delivered, because changes were missed.
-    missed: Option<Missed>,
-    /// Instances that have failed on the next changes.
-    attempts: u32,
-    /// Failures on them that did not count.
-    excuses: u32,
-    /// No changes are delivered before.
-    paused: Option<tokio::time::Instant>,
-    /// Changes on which an instance has failed: they are delivered one by one, to find the one.
-    suspects: usize,
-    /// How many it has waited for.
+    replay: Option<Replay>,
+    /// Counts events, so that a replay gets its [part](SELDOM) of them.
     events: u32,
 }
 
@@ -99,15 +85,17 @@ pub struct Prepared {
 enum Event {
     Timer(usize),
     Mail(Mail),
+    /// Changes on which a call has failed.
+    Retry,
     /// The next page of what it missed.
-    Missed,
+    Replay,
     /// With the number of those that were dropped before it.
     Message(Message, u64),
     Peer(PeerView),
 }
 
 /// What is left of telling a module every value that it watches.
-struct Missed {
+struct Replay {
     parts: VecDeque<Watch>,
     /// What is left of the first part, once it is begun.
     rest: Option<Range>,
@@ -134,16 +122,13 @@ impl Reactive {
             runtime,
             grace,
             failure: None,
-            in_call: Vec::new(),
+            stopped: None,
+            delivery: Delivery::default(),
             watches: Arc::default(),
             mailbox: Arc::default(),
             feed: None,
             current: None,
-            missed: None,
-            attempts: 0,
-            excuses: 0,
-            paused: None,
-            suspects: 0,
+            replay: None,
             events: 0,
         }
     }
@@ -157,7 +142,6 @@ impl Reactive {
         if module.kind().change && self.feed.is_none() {
             let replica = self.runtime.backend().replica().await.map_err(RunError::Unavailable)?;
             // Before `init`, so that no change is lost between what it reads and what is delivered.
-            self.mailbox = Arc::default();
             let feed = feed(replica.applied(), replica.durable(), self.watches.clone(), self.mailbox.clone());
             self.feed = Some(Feed { replica, task: tokio::spawn(feed) });
         }
@@ -181,24 +165,31 @@ impl Reactive {
     }
 
     /// Gives an instance the place and the mail of the one that is there, which is shut down. None: nobody comes.
-    pub async fn turn_to(&mut self, next: Option<Prepared>) {
+    pub async fn turn_to(&mut self, mut next: Option<Prepared>) {
         self.failure = None;
         self.inbox.subscribe(next.as_ref().map_or(&[], |next| &next.wanted.topics));
-        if let Some(next) = &next {
+        let stopped = self.stopped.take();
+        if let Some(next) = &mut next {
+            let is_new_version = !self.watches.are_of(next.instance.module().grant());
             self.watches.registered(&next.wanted);
+            if is_new_version {
+                // It may do better, and watch something else.
+                self.delivery.forget_failures();
+                self.replay = self.replay.take().map(|_| self.every());
+            }
+            self.delivery.retain(|letter| self.watches.wants(letter));
+            if let Some(before) = self.current.as_ref().map(|old| &old.schedule).or(stopped.as_ref()) {
+                next.schedule.follow(before, Instant::now());
+            }
         }
         if next.as_ref().is_none_or(|next| !next.instance.module().kind().change) {
-            if let (Some(old), changes @ 1..) = (&self.current, self.mailbox.waiting()) {
+            if let (Some(old), changes @ 1..) = (&self.current, self.waiting()) {
                 let module = old.instance.module().name();
                 tracing::warn!(module, changes, "the module ends before its handler was told of all changes");
             }
-            (self.feed, self.missed, self.mailbox) = (None, None, Arc::default());
+            (self.feed, self.replay, self.mailbox, self.delivery) = Default::default();
         }
         if let Some(old) = std::mem::replace(&mut self.current, next) {
-            self.current.iter_mut().for_each(|next| next.schedule.follow(&old.schedule));
-            // Whoever comes now may do better, and watch something else.
-            (self.attempts, self.excuses, self.paused) = (0, 0, None);
-            self.missed = self.missed.take().map(|_| self.every());
             let module = old.instance.module().clone();
             let ended = timeout(self.grace, old.instance.shutdown()).await;
             if let Err(error) = ended.unwrap_or(Err(RunError::Lingers(self.grace))) {
@@ -221,48 +212,57 @@ impl Reactive {
         self.watches.alone();
         self.inbox.subscribe(&current.wanted.topics);
         let (mut until, grace) = (pin!(until), self.grace);
-        let (told, last_call) = loop {
+        let ended = loop {
             // A module that publishes to itself always has a next event, and each may take nearly a tick.
             tokio::task::yield_now().await;
             let event = tokio::select! {
                 biased;
-                told = &mut until => break (told, Ok(())),
+                told = &mut until => break Ok(told),
                 event = self.next_event(&mut current) => event,
             };
             let mut call = pin!(self.handle(&mut current, event));
             tokio::select! {
                 biased;
-                result = &mut call => result?,
-                told = &mut until => break (told, timeout(grace, call).await.unwrap_or(Err(RunError::Lingers(grace)))),
+                result = &mut call => if let Err(error) = result {
+                    break Err((error, None));
+                },
+                told = &mut until => break match timeout(grace, call).await.unwrap_or(Err(RunError::Lingers(grace))) {
+                    Ok(()) => Ok(told),
+                    Err(error) => Err((error, Some(told))),
+                },
             }
         };
-        match last_call {
-            Ok(()) => self.current = Some(current),
-            Err(error) => {
+        match ended {
+            Ok(told) => {
+                self.current = Some(current);
+                Ok(told)
+            }
+            Err((error, told)) => {
+                self.stopped = Some(current.schedule.stop(Instant::now()));
+                let Some(told) = told else { return Err(error) };
                 tracing::warn!(module = current.instance.module().name(), %error, "the module's last call failed");
-                self.mailbox.put_back(std::mem::take(&mut self.in_call));
                 self.failure = Some(error);
+                Ok(told)
             }
         }
-        Ok(told)
+    }
+
+    /// How many changes the handler has yet to take.
+    fn waiting(&self) -> usize {
+        self.mailbox.waiting() + self.delivery.left()
     }
 
     /// Waits for an event. Of several kinds that wait one is taken at random, so that none starves another. Cancel-safe.
     async fn next_event(&mut self, current: &mut Prepared) -> Event {
-        let many = if self.suspects > 0 { 1 } else { CHANGES_PER_CALL };
         let Prepared { schedule, peers, .. } = current;
-        let pause = async || {
-            if let Some(end) = self.paused {
-                tokio::time::sleep_until(end).await;
-            }
-        };
         self.events = self.events.wrapping_add(1);
         let has_time = !self.mailbox.is_half_full() || self.events.is_multiple_of(SELDOM);
-        let catches_up = self.missed.is_some() && self.suspects == 0 && has_time;
+        let retries = self.delivery.left() > 0;
         tokio::select! {
             Some(timer) = next_timer(schedule, &**self.runtime.backend()) => Event::Timer(timer),
-            mail = async { pause().await; self.mailbox.take(many).await }, if self.feed.is_some() => Event::Mail(mail),
-            () = pause(), if catches_up => Event::Missed,
+            () = self.delivery.ready(), if retries => Event::Retry,
+            mail = self.mailbox.take(CHANGES_PER_CALL), if !retries => Event::Mail(mail),
+            () = async {}, if !retries && self.replay.is_some() && has_time => Event::Replay,
             (message, dropped) = self.inbox.take() => Event::Message(message, dropped),
             Some(peer) = async { peers.as_mut()?.next().await } => Event::Peer(peer),
         }
@@ -271,12 +271,12 @@ impl Reactive {
     async fn handle(&mut self, current: &mut Prepared, event: Event) -> Result<(), RunError> {
         let Prepared { instance, schedule, candidacy, .. } = current;
         let held = instance.module().grant().held();
-        held.changes.store(self.mailbox.waiting() as u64, Relaxed);
+        held.changes.store(self.waiting() as u64, Relaxed);
         held.messages.store(self.inbox.bytes() as u64, Relaxed);
         match event {
             Event::Timer(index) => {
                 let backend = self.runtime.backend();
-                if let Some(timer) = schedule.timer(index)
+                if let Some(timer) = schedule.begin(index)
                     && (!timer.one_node || candidacy.as_ref().is_some_and(|own| own.wins(&timer.name)))
                 {
                     instance.on_tick(&timer.name, backend.now()).await?;
@@ -285,8 +285,9 @@ impl Reactive {
             }
             Event::Mail(Mail::Letters(letters)) => self.deliver(instance, letters).await?,
             Event::Mail(Mail::Missed) => self.miss(instance.module()),
-            Event::Missed => {
-                let letters = self.read_missed().await?;
+            Event::Retry => self.attempt(instance).await?,
+            Event::Replay => {
+                let letters = self.next_page().await?;
                 self.deliver(instance, letters).await?;
             }
             Event::Message(message, dropped) => {
@@ -304,50 +305,35 @@ impl Reactive {
         Ok(())
     }
 
-    async fn deliver(&mut self, instance: &mut Instance, mut letters: Vec<Letter>) -> Result<(), RunError> {
-        let taken = letters.len();
+    async fn deliver(&mut self, instance: &mut Instance, letters: Vec<Letter>) -> Result<(), RunError> {
+        self.delivery = Delivery::of(letters);
         // Some came before it was known what the module watches.
-        letters.retain(|letter| self.watches.wants(letter));
-        self.in_call = letters;
-        // What an earlier call has met excuses nothing.
+        self.delivery.retain(|letter| self.watches.wants(letter));
+        if self.delivery.left() > 0 { self.attempt(instance).await } else { Ok(()) }
+    }
+
+    /// Calls the handler with the next changes of the delivery.
+    async fn attempt(&mut self, instance: &mut Instance) -> Result<(), RunError> {
+        // What an earlier call has met says nothing of this one.
         instance.take_unavailable();
         let grant = instance.module().grant().clone();
-        let refusals = || PASSING.map(|quota| grant.times_exceeded(quota));
+        let refusals = || TRANSIENT.map(|quota| grant.times_exceeded(quota));
         let before = refusals();
-        let result = if self.in_call.is_empty() { Ok(true) } else { instance.on_change(&self.in_call).await };
-        let letters = std::mem::take(&mut self.in_call);
-        let is_busy = matches!(result, Err(RunError::Busy(_)));
-        let is_excused = instance.take_unavailable() || refusals() != before || is_busy;
-        // The node's fault says nothing against these changes. But memory that is never there would keep the handler from all others.
-        let is_of_node = matches!(result, Err(RunError::Commit(_) | RunError::Unavailable(_)))
-            || is_busy && !instance.is_large();
-        let is_done = match (&result, letters.as_slice()) {
-            (Ok(true), _) => true,
-            _ if is_of_node => false,
-            _ if is_excused && self.excuses < MAX_EXCUSES => {
-                self.paused = Some(tokio::time::Instant::now() + FIRST_PAUSE * 2_u32.pow(self.excuses));
-                self.excuses += 1;
-                false
-            }
-            (_, [letter]) if self.attempts + 1 >= MAX_ATTEMPTS => {
-                let (kind, key) = (letter.change.kind, format!("{:?}", letter.change.key));
-                if grant.may_log_bytes(key.len()) {
-                    tracing::error!(module = grant.name(), %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
-                }
-                true
-            }
-            _ => {
-                self.attempts += 1;
-                false
-            }
+        let result = instance.on_change(self.delivery.next()).await;
+        let outcome = match &result {
+            Ok(true) => Outcome::Handled,
+            // Memory that may never be there would keep the handler from all other changes.
+            Err(RunError::Busy(_)) if instance.is_large() => Outcome::Transient,
+            Err(RunError::Commit(_)) if instance.has_lost_turn() => Outcome::Transient,
+            Err(RunError::Busy(_) | RunError::Commit(_) | RunError::Unavailable(_)) => Outcome::NodeFailed,
+            _ if instance.take_unavailable() || refusals() != before => Outcome::Transient,
+            _ => Outcome::Failed,
         };
-        if is_done {
-            (self.attempts, self.excuses, self.paused) = (0, 0, None);
-            self.suspects = self.suspects.saturating_sub(taken);
-        } else {
-            // Also if none of them is to blame: together they may need more than a quota or the memory has.
-            self.suspects = self.suspects.max(letters.len());
-            self.mailbox.put_back(letters);
+        if let Some(Letter { change, .. }) = self.delivery.ended(outcome, tokio::time::Instant::now()) {
+            let (kind, key) = (change.kind, format!("{:?}", change.key));
+            if grant.may_log_bytes(key.len()) {
+                tracing::error!(module = grant.name(), %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
+            }
         }
         result.map(drop)
     }
@@ -355,28 +341,26 @@ impl Reactive {
     /// Changes were lost: every value that it watches is to be delivered.
     fn miss(&mut self, module: &Module) {
         module.grant().exceeded(Quota::Changes);
-        // The suspects were dropped with the rest.
-        (self.suspects, self.attempts, self.excuses) = (0, 0, 0);
-        match &mut self.missed {
-            Some(missed) => missed.once_more = true,
-            None => self.missed = Some(self.every()),
+        match &mut self.replay {
+            Some(replay) => replay.once_more = true,
+            None => self.replay = Some(self.every()),
         }
     }
 
-    fn every(&self) -> Missed {
-        Missed { parts: self.watches.list().into(), rest: None, once_more: false }
+    fn every(&self) -> Replay {
+        Replay { parts: self.watches.list().into(), rest: None, once_more: false }
     }
 
     /// The next page of these values.
-    async fn read_missed(&mut self) -> Result<Vec<Letter>, RunError> {
-        let (Some(missed), Some(feed)) = (&mut self.missed, &self.feed) else { return Ok(Vec::new()) };
-        let Some(watch) = missed.parts.front().cloned() else {
-            self.missed = missed.once_more.then(|| self.every());
+    async fn next_page(&mut self) -> Result<Vec<Letter>, RunError> {
+        let (Some(replay), Some(feed)) = (&mut self.replay, &self.feed) else { return Ok(Vec::new()) };
+        let Some(watch) = replay.parts.front().cloned() else {
+            self.replay = replay.once_more.then(|| self.every());
             return Ok(Vec::new());
         };
         let (gate, mark) = (Gate::new(), feed.replica.reader().mark());
         gate.follow(feed.replica.durable());
-        let (watches, replica, rest) = (self.watches.clone(), feed.replica.clone(), missed.rest.clone());
+        let (watches, replica, rest) = (self.watches.clone(), feed.replica.clone(), replay.rest.clone());
         let page = move || watches.page(&replica, &watch, rest);
         let page =
             tokio::task::spawn_blocking(page).await.map_err(|e| RunError::Unavailable(e.to_string()))?;
@@ -387,9 +371,9 @@ impl Reactive {
             return Err(RunError::Unavailable("the log failed".to_owned()));
         }
         if rest.is_none() {
-            missed.parts.pop_front();
+            replay.parts.pop_front();
         }
-        missed.rest = rest;
+        replay.rest = rest;
         Ok(letters)
     }
 }

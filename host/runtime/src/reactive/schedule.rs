@@ -24,6 +24,8 @@ pub(super) struct Schedule {
 enum Due {
     Monotonic(Instant),
     Wall(SystemTime),
+    /// So long after the next instance has begun.
+    Left(Duration),
     Never,
 }
 
@@ -52,15 +54,27 @@ impl Schedule {
         }
     }
 
-    /// Takes over the times of cron timers that have come for the version before, and that it was not called for.
-    pub(super) fn follow(&mut self, before: &Schedule) {
-        for (timer, at) in &mut self.timers {
-            if let Some((_, Due::Wall(missed))) = before.timers.iter().find(|(old, _)| old.name == timer.name)
-                && *missed <= self.wall
-                && matches!(at, Due::Wall(_))
-            {
-                *at = Due::Wall(*missed);
+    /// The instance has failed. Periods stand still until the next one [follows](Schedule::follow): timers that trap would else be due
+    /// after every pause, and leave no time for other events. Those for one node are another's meanwhile.
+    pub(super) fn stop(mut self, now: Instant) -> Schedule {
+        self.timers.retain(|(timer, _)| !timer.one_node);
+        for (_, due) in &mut self.timers {
+            if let Due::Monotonic(at) = due {
+                *due = Due::Left(at.saturating_duration_since(now));
             }
+        }
+        self
+    }
+
+    /// Takes over from the instance before: times of cron timers that it was not called for, and after its failure what was left of periods.
+    pub(super) fn follow(&mut self, before: &Schedule, now: Instant) {
+        for (timer, due) in &mut self.timers {
+            let old = before.timers.iter().find(|(old, _)| old.name == timer.name);
+            *due = match (*due, old.map(|(_, due)| *due)) {
+                (Due::Wall(_), Some(Due::Wall(missed))) if missed <= self.wall => Due::Wall(missed),
+                (Due::Monotonic(at), Some(Due::Left(left))) => Due::Monotonic(at.min(now + left)),
+                (due, _) => due,
+            };
         }
     }
 
@@ -75,7 +89,7 @@ impl Schedule {
                 Ok(left) => instant + left.min(LOOK),
                 Err(past) => instant.checked_sub(past.duration()).unwrap_or(instant),
             }),
-            Due::Never => None,
+            Due::Left(_) | Due::Never => None,
         };
         match self.timers.iter().enumerate().filter_map(|(index, (_, due))| Some((at(*due)?, index))).min() {
             Some((at, index)) if at <= instant => Next::Timer(index),
@@ -84,8 +98,11 @@ impl Schedule {
         }
     }
 
-    pub(super) fn timer(&self, index: usize) -> Option<&Timer> {
-        self.timers.get(index).map(|(timer, _)| timer)
+    /// A timer's handler is about to be called. If that fails, the next instance is not called for the same time.
+    pub(super) fn begin(&mut self, index: usize) -> Option<&Timer> {
+        let (timer, due) = self.timers.get_mut(index)?;
+        *due = Due::Never;
+        Some(timer)
     }
 
     /// A timer's handler has ended.
@@ -140,8 +157,20 @@ mod tests {
         let hourly = [timer(When::Cron(Cron::parse("0 * * * *").unwrap()))];
         for (reloaded, due) in [(59, false), (61, true)] {
             let mut new = Schedule::new(&hourly, at(reloaded));
-            new.follow(&Schedule::new(&hourly, at(0)));
+            new.follow(&Schedule::new(&hourly, at(0)), start);
             assert_eq!(new.next(at(reloaded)) == Next::Timer(0), due);
         }
+    }
+
+    #[test]
+    fn periods_go_on_after_a_failure_but_for_the_timer_that_failed() {
+        let start = Instant::now();
+        let at = |seconds| (start + Duration::from_secs(seconds), SystemTime::UNIX_EPOCH);
+        let timers =
+            [50, 60].map(|s| Timer { name: s.to_string(), ..timer(When::Every(Duration::from_secs(s))) });
+        let (mut failed, mut next) = (Schedule::new(&timers, at(0)), Schedule::new(&timers, at(80)));
+        failed.begin(0);
+        next.follow(&failed.stop(at(50).0), at(80).0);
+        assert_eq!([next.next(at(80)), next.next(at(90))], [Next::Wait(at(90).0), Next::Timer(1)]);
     }
 }

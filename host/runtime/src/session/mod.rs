@@ -189,6 +189,11 @@ impl Session {
         }
     }
 
+    /// Whether what the turn had written is gone.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.lost.is_some()
+    }
+
     pub(crate) fn has_locks(&self) -> bool {
         !self.locks.is_empty()
     }

@@ -5,6 +5,7 @@ use crate::node::{Elsewhere, Node, OPEN, engine, engine_with, key, load_with, so
 use crate::quotas::standing;
 use bytes::Bytes;
 use numax_runtime::{Engine, Module, ModuleOptions, Quota, Reactive, RunError, Runtime};
+use std::future::pending;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -46,8 +47,7 @@ pub async fn start_in(runtime: Runtime, module: Module) -> Result<Kept, RunError
     let stopped = stop.clone();
     let task = tokio::spawn(async move {
         while reactive.serve(stopped.cancelled()).await.is_err() {
-            let next = reactive.prepare(&module).await.unwrap();
-            reactive.turn_to(Some(next)).await;
+            enter(&mut reactive, &module).await;
         }
         reactive.turn_to(None).await;
     });
@@ -277,8 +277,7 @@ async fn a_handler_that_does_not_return_is_given_up_and_its_changes_go_to_the_ne
     let module = reactor("handlers-lingers", &[("WATCH", "w:*")]);
     let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::ZERO);
     for calls in 1..=2 {
-        let next = reactive.prepare(&module).await.unwrap();
-        reactive.turn_to(Some(next)).await;
+        enter(&mut reactive, &module).await;
         if calls == 1 {
             touch(&node, "w:slow").await;
         }
@@ -385,6 +384,63 @@ async fn a_change_comes_more_often_if_its_handler_found_no_socket() {
     soon("the end", module.shutdown()).await;
 }
 
+/// Changes more values than can wait for a handler. None of them is left in the end.
+async fn overflow(node: &Node) {
+    for part in 0..3 {
+        let sets: Vec<_> = (0..4000).map(|n| key(&format!("w:{part}:{n}"))).collect();
+        node.write(|d| sets.iter().for_each(|set| d.set_add(set, "x".into()).unwrap())).await;
+        node.write(|d| sets.iter().for_each(|set| d.set_remove(set, b"x").unwrap())).await;
+    }
+}
+
+/// Gives the place to a new instance.
+async fn enter(reactive: &mut Reactive, module: &Module) {
+    let next = reactive.prepare(module).await.unwrap();
+    reactive.turn_to(Some(next)).await;
+}
+
+#[tokio::test]
+async fn changes_that_are_to_come_again_outlast_a_full_mailbox() {
+    let mut node = Node::new();
+    node.write(|d| d.set_add(&key("w:trap-once"), "x".into()).unwrap()).await;
+    let module = reactor("handlers-outlast", &[("WATCH", "w:*")]);
+    let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::ZERO);
+    enter(&mut reactive, &module).await;
+    node.write(|d| d.set_remove(&key("w:trap-once"), b"x").unwrap()).await;
+    soon("the trap", reactive.serve(pending::<()>())).await.unwrap_err();
+    overflow(&node).await;
+    enter(&mut reactive, &module).await;
+    let notes = soon("its notes", reactive.serve(notes(&mut node, 4))).await.unwrap();
+    assert_eq!(notes[3], "2 sets w:trap-once removed local");
+}
+
+#[tokio::test]
+async fn a_new_version_has_attempts_of_its_own() {
+    let node = Node::new();
+    let [old, new] = [(); 2].map(|()| reactor("handlers-attempts", &[("WATCH", "w:*")]));
+    let mut reactive = Reactive::new(Runtime::new(engine(), node.backend()), Duration::ZERO);
+    enter(&mut reactive, &old).await;
+    touch(&node, "w:trap").await;
+    for next in [&old, &new, &new, &new] {
+        soon("the trap", reactive.serve(pending::<()>())).await.unwrap_err();
+        assert!(!crate::logs::of("handlers-attempts").iter().any(|line| line.contains("dropped")));
+        enter(&mut reactive, next).await;
+    }
+}
+
+#[tokio::test]
+async fn a_timer_goes_off_although_no_instance_lives_for_its_period() {
+    let node = Node::new();
+    let _module = start(&node, reactor("handlers-period", &[("WATCH", "w:*"), ("EVERY", "1000")])).await;
+    let trapping = async {
+        while node.counter("ticks") == 0 {
+            touch(&node, "w:trap").await;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    soon("a tick", trapping).await;
+}
+
 #[tokio::test]
 async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_one() {
     let mut node = Node::new();
@@ -397,17 +453,11 @@ async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_o
     while node.counter("slow") == 0 {
         node.applied().await;
     }
-    // More than can wait for it, and little of it is left in the end.
-    let element = Bytes::from_static(b"x");
-    for part in 0..3 {
-        let sets: Vec<_> = (0..4000).map(|n| key(&format!("w:{part}:{n}"))).collect();
-        node.write(|d| sets.iter().for_each(|set| d.set_add(set, element.clone()).unwrap())).await;
-        node.write(|d| sets.iter().for_each(|set| d.set_remove(set, b"x").unwrap())).await;
-    }
+    overflow(&node).await;
     for name in ["w:a", "w:other", "w:trap", "w:z"] {
         touch(&node, name).await;
     }
-    node.write(|d| d.register_set(&key("go"), element.clone()).unwrap()).await;
+    node.write(|d| d.register_set(&key("go"), Bytes::new()).unwrap()).await;
     let told = |notes: &[String], name: &str| notes.iter().any(|note| note.contains(name));
     let mut count = 3;
     loop {
