@@ -14,8 +14,9 @@ use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinError;
 
-/// Processor time of one poll that has missed a tick, from which on its module stalls.
-const STALL: Duration = Duration::from_millis(50);
+/// Processor time of one poll that has missed a tick, from which on its module stalls: three ticks. Anything shorter it can
+/// repeat on the threads of its neighbours.
+const STALL: Duration = Duration::from_millis(15);
 
 /// Measures the calls of one instance.
 #[derive(Debug)]

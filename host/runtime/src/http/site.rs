@@ -85,8 +85,10 @@ impl Site {
             let due = idle.iter().take_while(|i| now.saturating_duration_since(i.since) >= keep).count();
             idle.drain(..due).collect()
         };
-        // Outside of the lock: an instance that ends cleans up its memory.
-        drop(gone);
+        if !gone.is_empty() {
+            // To free their memory can take hundreds of milliseconds, for which the worker's other requests would wait.
+            tokio::task::spawn_blocking(move || drop(gone));
+        }
         keep.clamp(Duration::from_millis(10), Duration::from_secs(1))
     }
 

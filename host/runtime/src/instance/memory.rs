@@ -86,6 +86,11 @@ impl MemoryLimit {
         }
         self.wanted = total;
         raise(&self.grant.held().largest, total);
+        // First, or the idle instances of all modules would end in vain.
+        if !self.shares.could_hold(total) {
+            self.grant.exceeded(Quota::NodeMemory);
+            return Err(self.shares.used_up());
+        }
         if !self.shares.take_instance_memory(&self.grant, more) {
             return Err(self.shares.used_up());
         }

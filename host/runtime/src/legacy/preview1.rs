@@ -20,6 +20,9 @@ pub(super) const FUNCTIONS: &str = "args_get args_sizes_get clock_res_get clock_
     path_link path_open path_readlink path_remove_directory path_rename path_symlink path_unlink_file poll_oneoff \
     proc_exit proc_raise random_get sched_yield sock_accept sock_recv sock_send sock_shutdown";
 
+/// Subscriptions of one `poll_oneoff`, each of which takes memory of the host. There are only clocks and three streams to wait for.
+const MAX_SUBSCRIPTIONS: u32 = 128;
+
 pub(super) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     p1::add_to_linker_async(l, |data| &mut data.legacy().wasi)?;
     l.allow_shadowing(true);
@@ -52,6 +55,9 @@ async fn poll_oneoff(
     caller.data().session.require(Capability::Time)?;
     if caller.data().deterministic.is_some() {
         bail!("a core module cannot sleep in a deterministic run; build it as a component");
+    }
+    if count.cast_unsigned() > MAX_SUBSCRIPTIONS {
+        return Ok(p1::types::Errno::Inval as i32);
     }
     caller.data_mut().session.commit().await?;
     let (wasi, mut memory) = context(&mut caller)?;
