@@ -8,7 +8,7 @@ use crate::turn::Gate;
 use bytes::{Bytes, BytesMut};
 use http::Request;
 use http_body::{Body, Frame, SizeHint};
-use http_body_util::{BodyExt, Empty, LengthLimitError, Limited};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -32,7 +32,7 @@ pub(super) async fn begun(
     silence: Silence,
 ) -> Result<Request<WasiBody>, Error> {
     if request.body().is_end_stream() {
-        return Ok(request.map(|_| Empty::new().map_err(|never| match never {}).boxed_unsync()));
+        return Ok(request.map(|_| WasiBody::default()));
     }
     let (mut head, body) = request.into_parts();
     let (mut rest, mut first, mut trailers) = (Some(limited(body, config, silence)), BytesMut::new(), None);

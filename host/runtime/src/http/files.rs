@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::header::{self, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame, SizeHint};
-use http_body_util::{BodyExt, Empty};
+use http_body_util::BodyExt;
 use numax_os::files::{Stamp, open_canonical, version};
 use percent_encoding::percent_decode_str;
 use std::fs::Metadata;
@@ -118,7 +118,7 @@ impl Found {
 }
 
 fn empty(status: StatusCode) -> Response<WasiBody> {
-    let mut response = Response::new(Empty::new().map_err(|never| match never {}).boxed_unsync());
+    let mut response = Response::new(WasiBody::default());
     *response.status_mut() = status;
     response
 }

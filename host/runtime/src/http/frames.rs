@@ -20,7 +20,7 @@ pub(super) const HEADERS: u8 = 1;
 /// The frame; [`PRIORITY`] is the flag.
 pub(super) const REPRIORITISE: u8 = 2;
 pub(super) const SETTINGS: u8 = 4;
-/// No client may send it, and h2 decodes it before it says so.
+/// No client may send it. h2 decodes it before it says so, and takes a malformed one for a stream to refuse.
 pub(super) const PUSH_PROMISE: u8 = 5;
 pub(super) const GOAWAY: u8 = 7;
 pub(super) const CONTINUATION: u8 = 9;

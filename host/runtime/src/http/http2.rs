@@ -55,12 +55,27 @@ pub(super) async fn serve(
     rounds: &Arc<Rounds>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
-    let ((input, output), portions) = (tokio::io::split(stream), Portions::default());
+    let ((input, output), portions) = (tokio::io::split(stream), Portions::with_credit());
     let stream = tokio::io::join(Portioned::new(input, &portions, connection.spare()), output);
     let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &portions, stop));
+    let (client, mut round) = (connection.asker().client(), pin!(None));
     poll_fn(|cx| {
         portions.begin();
-        serving.as_mut().poll(cx)
+        let served = serving.as_mut().poll(cx);
+        if !portions.is_in_debt() {
+            round.set(None);
+        } else if round.is_none() {
+            round.set(Some(async move {
+                let _place = worker.debtors.acquire(client).await;
+                tokio::task::yield_now().await;
+            }));
+        }
+        if round.as_mut().as_pin_mut().is_some_and(|round| round.poll(cx).is_ready()) {
+            round.set(None);
+            portions.clear_debt();
+            cx.waker().wake_by_ref();
+        }
+        served
     })
     .await
 }
@@ -103,7 +118,7 @@ async fn serve_streams(
                 true => return Ok(()),
                 false => {}
             },
-            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, cx)) => {
+            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, cx)) => {
                 let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
                 rounds.count_streams(taken.len() + refused);
                 let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_none());
@@ -143,6 +158,7 @@ struct Arrival {
 fn poll_arrivals(
     h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
     connection: &Connection,
+    portions: &Portions,
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Arrivals, Error>>> {
     let mut arrivals = Arrivals::default();
@@ -156,6 +172,7 @@ fn poll_arrivals(
             Poll::Pending if arrivals.taken.is_empty() && arrivals.refused == 0 => return Poll::Pending,
             Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
         };
+        portions.pay();
         let room = connection.room_for_stream();
         if room.is_none() && !connection.close_for_stream() {
             respond.send_reset(Reason::REFUSED_STREAM);
@@ -359,7 +376,11 @@ mod tests {
         }
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
-        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, cx)).await.unwrap().unwrap().taken;
+        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, &Portions::default(), cx))
+            .await
+            .unwrap()
+            .unwrap()
+            .taken;
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);

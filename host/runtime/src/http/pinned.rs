@@ -7,9 +7,7 @@
 //! Two kinds of clients agree and never do it. HAProxy fills the table and never reads it, so the order is put into one of its heads.
 //! Go before 1.20 reads it at the beginning of nearly every head, and goes on being counted.
 
-use super::frames::{
-    ACK, CONTINUATION, Frame, HEADER, HEADERS, LARGEST, PADDED, PRIORITY, PUSH_PROMISE, SETTINGS,
-};
+use super::frames::{ACK, CONTINUATION, Frame, HEADER, HEADERS, LARGEST, PADDED, PRIORITY, SETTINGS};
 use super::spare::{Borrowed, STEP, Spare};
 
 /// Bytes that a connection has by itself, and the step in which it borrows more: hundreds of a browser's requests.
@@ -94,7 +92,7 @@ impl Pinned {
         match frame.kind {
             _ if self.emptied => {}
             // Buffers grow by doubling.
-            HEADERS | PUSH_PROMISE | CONTINUATION => return self.head(2 * bytes, spare),
+            HEADERS | CONTINUATION => return self.head(2 * bytes, spare),
             kind => {
                 self.between = BUFFER.min(self.between + bytes);
                 self.agreed |= kind == SETTINGS && frame.flags & ACK != 0;
@@ -226,7 +224,7 @@ mod tests {
             client.send(&frame(HEADERS, 5, 1, &[1; 503]).repeat(heads), 7).await.unwrap();
             assert_eq!(portions.is_full(), full);
         }
-        client.send(&frame(PUSH_PROMISE, 4, 1, &[1; 503]), 512).await.unwrap_err();
+        client.send(&frame(HEADERS, 4, 1, &[1; 503]), 512).await.unwrap_err();
         drop(client);
         assert_eq!(spare.client.available_permits(), 1 + RESERVE);
     }

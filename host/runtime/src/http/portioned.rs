@@ -3,9 +3,14 @@
 //! h2 reads all that the socket has, and notes each frame of a body in a table that never shrinks: ten bytes on the wire take 240 there,
 //! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
 //! Other frames that cost h2 far more than their bytes are counted on the same way.
+//!
+//! Each byte of a head can be a header of its own, and frames that ask for nothing are in no module's time. So all but bodies is a debt of
+//! the connection, which its requests pay off. Of the connections that owe more than a little, a worker reads one in each round, from however
+//! many addresses they come.
 
 use super::frames::{
-    DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, REPRIORITISE, SETTINGS,
+    CONTINUATION, DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, REPRIORITISE,
+    SETTINGS,
 };
 use super::pinned::{Fit, NO_TABLE, Pinned};
 use super::spare::{Borrowed, Spare};
@@ -19,30 +24,57 @@ use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
 /// Frames of bodies that h2 gets in one poll of its task.
 const FRAMES: usize = 128;
 
-/// So many frames that can open a stream count as one of those. h2 keeps each that it refuses until its reset has left, unseen by others.
-const OPENERS: usize = 4;
+/// A frame of a body counts as so many that can open a stream. h2 keeps each stream that it refuses until its reset has left.
+const DATA_WEIGHT: usize = 4;
 
 /// Frames for which h2 walks all streams of their connection: so many may come at once, and then one in so much time. Clients that tune
 /// their window send fewer.
 const WALKS: u32 = 256;
 const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 
+/// Debts, in bytes of heads: what a connection may owe, which is half a millisecond of decoding at most; what a request pays, which is more than
+/// the head of most; and what each frame adds.
+const CREDIT: usize = 4 << 10;
+const REQUEST: usize = 2 << 10;
+const FRAME: usize = 16;
+
 /// What the input shares with the task that serves its connection.
 #[derive(Default)]
 pub(super) struct Portions {
-    /// Frames in the present poll of that task, those of bodies [`OPENERS`] times.
+    /// Frames in the present poll of that task, those of bodies [`DATA_WEIGHT`] times.
     frames: AtomicUsize,
     full: AtomicBool,
+    debt: AtomicUsize,
+    /// None: it may owe anything.
+    credit: Option<usize>,
 }
 
 impl Portions {
+    pub(super) fn with_credit() -> Portions {
+        Portions { credit: Some(CREDIT), ..Portions::default() }
+    }
+
+    /// Whether its input waits, with the frame that has brought this about. Whoever lowers the debt has to poll it again.
+    pub(super) fn is_in_debt(&self) -> bool {
+        self.credit.is_some_and(|credit| self.debt.load(Relaxed) > credit)
+    }
+
+    /// h2 has made a request of what it has read.
+    pub(super) fn pay(&self) {
+        self.debt.store(self.debt.load(Relaxed).saturating_sub(REQUEST), Relaxed);
+    }
+
+    pub(super) fn clear_debt(&self) {
+        self.debt.store(0, Relaxed);
+    }
+
     /// The task is polled anew.
     pub(super) fn begin(&self) {
         self.frames.store(0, Relaxed);
     }
 
     fn is_over(&self) -> bool {
-        self.frames.load(Relaxed) >= FRAMES * OPENERS
+        self.frames.load(Relaxed) >= FRAMES * DATA_WEIGHT || self.is_in_debt()
     }
 
     /// Whether the connection should be asked to end.
@@ -88,8 +120,10 @@ impl Costs<'_> {
     /// An error ends the connection.
     fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
         self.ends_head = frame.flags & END_HEADERS != 0;
+        let decoded = if matches!(frame.kind, HEADERS | CONTINUATION) { frame.length } else { 0 };
+        self.portions.debt.fetch_add(FRAME + decoded, Relaxed);
         match frame.kind {
-            DATA => _ = self.portions.frames.fetch_add(OPENERS, Relaxed),
+            DATA => _ = self.portions.frames.fetch_add(DATA_WEIGHT, Relaxed),
             HEADERS | REPRIORITISE => _ = self.portions.frames.fetch_add(1, Relaxed),
             _ => {}
         }
@@ -101,7 +135,8 @@ impl Costs<'_> {
                     return Err(Error::other("the client changes its settings without end"));
                 }
             }
-            HEADERS | PUSH_PROMISE if !self.ends_head => {
+            PUSH_PROMISE => return Err(Error::other("the client has sent a PUSH_PROMISE")),
+            HEADERS if !self.ends_head => {
                 let room = self.spare.borrow_briefly();
                 self.head = Some(room.ok_or_else(|| Error::other("too many large heads arrive at once"))?);
             }
@@ -123,7 +158,9 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
         let before = buf.filled().len();
         loop {
             if costs.portions.is_over() {
-                cx.waker().wake_by_ref();
+                if !costs.portions.is_in_debt() {
+                    cx.waker().wake_by_ref();
+                }
                 return Poll::Pending;
             }
             let mut left = input.buffer();
@@ -162,7 +199,8 @@ mod tests {
 
     #[test]
     fn tiny_frames_come_in_portions_and_all_arrive() {
-        for (kind, portion) in [(DATA, FRAMES), (HEADERS, FRAMES * OPENERS), (REPRIORITISE, FRAMES * OPENERS)]
+        for (kind, portion) in
+            [(DATA, FRAMES), (HEADERS, FRAMES * DATA_WEIGHT), (REPRIORITISE, FRAMES * DATA_WEIGHT)]
         {
             let tiny = frame(kind, END_HEADERS, 1, b"x").repeat(2000);
             let sent = [vec![0; PREFACE], frame(HEADERS, END_HEADERS, 1, &[0; 20_000]), tiny].concat();
@@ -179,6 +217,22 @@ mod tests {
         }
     }
 
+    #[test]
+    fn heads_are_read_as_far_as_requests_pay_for_them() {
+        let head = frame(HEADERS, END_HEADERS, 1, &[0x95; 1000]);
+        let (sent, portions) = ([vec![0; PREFACE], head.repeat(20)].concat(), Portions::with_credit());
+        let (mut input, mut got) = (Portioned::new(&sent[..], &portions, Spare::of(0)), Vec::new());
+        let mut heads = || {
+            let _ = std::pin::pin!(input.read_to_end(&mut got)).poll(&mut Context::from_waker(Waker::noop()));
+            got.len() / head.len()
+        };
+        assert_eq!([heads(), heads()], [4, 4]);
+        portions.pay();
+        assert_eq!(heads(), 6);
+        portions.clear_debt();
+        assert_eq!(heads(), 11);
+    }
+
     #[tokio::test]
     async fn a_flood_of_settings_ends_its_connection() {
         for (times, passes) in [(WALKS, true), (100 * WALKS, false)] {
@@ -188,6 +242,16 @@ mod tests {
                 .await;
             assert_eq!(read.is_ok(), passes);
         }
+    }
+
+    #[tokio::test]
+    async fn a_promise_ends_its_connection() {
+        let sent =
+            [vec![0; PREFACE], frame(PUSH_PROMISE, END_HEADERS, 1, &[0, 0, 0, 2, 0x82, 0x82])].concat();
+        Portioned::new(&sent[..], &Portions::default(), Spare::of(0))
+            .read_to_end(&mut Vec::new())
+            .await
+            .unwrap_err();
     }
 
     #[tokio::test]

@@ -11,10 +11,14 @@ use wasmtime_wasi_http::{Error, WasiBody};
 /// The type of event streams.
 pub(super) const EVENTS: &str = "text/event-stream";
 
+/// A body that is all there.
+pub(super) fn body_of(bytes: Bytes) -> WasiBody {
+    Full::new(bytes).map_err(|never| match never {}).boxed_unsync()
+}
+
 /// A plain answer.
 pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
-    let body = Full::new(Bytes::from(format!("{text}\n"))).map_err(|e| match e {}).boxed_unsync();
-    let mut response = Response::new(body);
+    let mut response = Response::new(body_of(format!("{text}\n").into()));
     *response.status_mut() = status;
     let kind = header::HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(header::CONTENT_TYPE, kind);

@@ -13,7 +13,7 @@ use super::routes::Routes;
 use super::site::{Head, Site, last_words, withdrawn};
 use super::tls::Certificate;
 use crate::error::RunError;
-use crate::fair::ClientId;
+use crate::fair::{ClientId, FairQueue};
 use crate::grant::{ModuleGrant, Quota};
 use crate::in_use::InUse;
 use crate::runtime::FRAME;
@@ -54,6 +54,8 @@ pub(super) struct Worker {
     pub(super) busy: Arc<Seldom>,
     pub(super) buffers: Arc<Buffers>,
     pub(super) rounds: InUse<ClientId, Rounds>,
+    /// For the connection of HTTP/2 whose [debt](super::portioned::Portions::is_in_debt) is cleared in this round.
+    pub(super) debtors: FairQueue,
     pub(super) heavy: Option<Arc<HeavyThreads>>,
     pub(super) certificate: Option<Arc<Certificate>>,
 }
@@ -183,7 +185,8 @@ impl Worker {
             }
             (Some(_), Some(_)) => false,
         };
-        (!named).then(|| plain(StatusCode::BAD_REQUEST, "the request must name one host"))
+        let has_user = request.uri().authority().is_some_and(|target| target.as_str().contains('@'));
+        (!named || has_user).then(|| plain(StatusCode::BAD_REQUEST, "the request must name one host"))
     }
 
     /// Polls the guest here until it has given its response. If it goes on after that, the rest is another task's.
@@ -281,6 +284,10 @@ impl Worker {
                 return with_id(plain(response.status(), &errors), id);
             }
             response = with_id(response, id);
+        }
+        if response.status() == StatusCode::NO_CONTENT {
+            // RFC 9110, 8.6: a proxy might take the next answer for this one's body.
+            response.headers_mut().remove(header::CONTENT_LENGTH);
         }
         let bodiless = bodiless || !has_body(response.status());
         if !bodiless

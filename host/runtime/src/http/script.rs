@@ -1,6 +1,6 @@
 //! Requests without a listener, one after the other: for runs that repeat, and whose requests are written down.
 
-use super::reply::{failed, forbidden, plain};
+use super::reply::{body_of, failed, forbidden, plain};
 use super::routes::Routes;
 use super::site::Head;
 use crate::error::{RunError, StartError};
@@ -8,11 +8,13 @@ use crate::module::Module;
 use crate::runtime::Runtime;
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
-use http_body_util::{BodyExt, Full};
+use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::Poll;
 use tokio::sync::oneshot;
+use tokio::task::unconstrained;
 use wasmtime_wasi_http::WasiBody;
 
 /// Modules that are handed requests by the program itself.
@@ -43,10 +45,15 @@ impl HttpScript {
         if let Some(refusal) = forbidden(site.module.grant()) {
             return refusal;
         }
-        let request = request.map(|body| Full::new(body).map_err(|never| match never {}).boxed_unsync());
+        let request = request.map(body_of);
         let (head, response) = oneshot::channel();
         let mut run = pin!(site.clone().run(request, false, head, None));
-        let mut read = pin!(read(response));
+        let has_head = AtomicBool::new(false);
+        let mut read = pin!(async {
+            let head = unconstrained(response).await.ok()?;
+            has_head.store(true, Relaxed);
+            Some(read(head).await)
+        });
         let (mut ended, mut answer) = (None, None);
         // The guest always comes first, and what it has given is taken behind it: the same order each time.
         poll_fn(|cx| {
@@ -60,7 +67,9 @@ impl HttpScript {
             {
                 answer = Some(result);
             }
-            if ended.is_some() && answer.is_some() { Poll::Ready(()) } else { Poll::Pending }
+            // An instance that is kept for the next request may still have the means to answer this one.
+            let is_answering = answer.is_none() && has_head.load(Relaxed);
+            if ended.is_some() && !is_answering { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
         match (ended, answer.flatten()) {
@@ -74,18 +83,14 @@ impl HttpScript {
     }
 }
 
-/// The guest's response with its whole body; none when it gave none.
-async fn read(head: oneshot::Receiver<Head>) -> Option<Response<WasiBody>> {
-    let Head { tag, gate, response, .. } = head.await.ok()?;
+/// The guest's response with its whole body.
+async fn read(Head { tag, gate, response, .. }: Head) -> Response<WasiBody> {
     if !gate.wait(tag).await {
-        return Some(failed(&RunError::Commit("the log failed".to_owned())));
+        return failed(&RunError::Commit("the log failed".to_owned()));
     }
     match response {
-        Ok(response) => {
-            let response = whole(response).await;
-            Some(response.map(|body| Full::new(body).map_err(|never| match never {}).boxed_unsync()))
-        }
-        Err(_) => Some(plain(StatusCode::BAD_GATEWAY, "the module answered with an error")),
+        Ok(response) => whole(response).await.map(body_of),
+        Err(_) => plain(StatusCode::BAD_GATEWAY, "the module answered with an error"),
     }
 }
 

@@ -9,6 +9,7 @@ use super::router::Router;
 use super::routes::Routes;
 use super::tls::Certificate;
 use crate::error::StartError;
+use crate::fair::FairQueue;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use numax_os::ports::{self, OwnPort};
@@ -128,6 +129,7 @@ impl HttpServer {
                 busy: busy.clone(),
                 buffers: buffers.clone(),
                 rounds: Default::default(),
+                debtors: FairQueue::new(1),
                 heavy: heavy.clone(),
                 certificate: certificate.clone(),
             };

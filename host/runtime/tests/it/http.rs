@@ -5,7 +5,7 @@ use crate::guests::Guest;
 use crate::logs;
 use crate::node::{Node, OPEN, load, soon};
 use crate::server::{Server, serve, serve_with};
-use numax_runtime::StartError;
+use numax_runtime::{HttpScript, Runtime, StartError};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -194,7 +194,7 @@ async fn paths_go_to_the_module_that_has_them() {
 async fn one_route_for_two_modules_does_not_start() {
     let node = Node::new();
     let modules = vec![load(Guest::Web, "http-first", OPEN), load(Guest::Turns, "http-second", OPEN)];
-    let runtime = numax_runtime::Runtime::new(crate::node::engine(), node.backend());
+    let runtime = Runtime::new(crate::node::engine(), node.backend());
     let addr = SocketAddr::from(([127, 0, 0, 1], 0));
     let e = numax_runtime::HttpServer::start(&runtime, modules, addr).await.unwrap_err();
     assert!(matches!(&e, StartError::Route { .. }), "{e}");
@@ -434,15 +434,19 @@ async fn a_guest_goes_on_behind_an_answer_that_ends_with_trailers() {
 async fn a_guest_that_keeps_the_means_to_answer_has_not_answered() {
     let node = Node::new();
     let policy = with_http("reuse = { max = 100, idle = \"1h\" }");
-    let server = serve(&node, load(Guest::Web, "http-forgets", &policy)).await;
+    let module = load(Guest::Web, "http-forgets", &policy);
+    let server = serve(&node, module.clone()).await;
     assert_eq!(soon("an answer", get(server.addr(), "/forget")).await.status(), 500);
+    let script = HttpScript::new(&Runtime::new(crate::node::engine(), node.backend()), &[module]).unwrap();
+    let request = http::Request::get("http://test/forget").body(bytes::Bytes::new()).unwrap();
+    assert_eq!(soon("a script's answer", script.answer(request)).await.status(), 500);
 }
 
 #[tokio::test]
 async fn a_port_has_one_server() {
     let node = Node::new();
     let server = web(&node, "http-port").await;
-    let runtime = numax_runtime::Runtime::new(crate::node::engine(), node.backend());
+    let runtime = Runtime::new(crate::node::engine(), node.backend());
     let second = vec![load(Guest::Web, "http-port-second", OPEN)];
     let e = numax_runtime::HttpServer::start(&runtime, second, server.addr()).await.unwrap_err();
     assert!(matches!(&e, StartError::Listen { .. }), "{e}");
@@ -515,6 +519,7 @@ async fn a_request_names_one_host() {
             assert_eq!(client.answer().await.unwrap().status(), 400, "{target} {hosts}");
         }
     }
+    assert_eq!(get(server.addr(), "http://user@test/instance").await.status(), 400);
 }
 
 #[tokio::test]
