@@ -12,7 +12,7 @@ use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
 use h2::{Error, Reason, SendStream};
 use http::header::{COOKIE, DATE};
-use http::{HeaderMap, HeaderValue, Method, Request, Response};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use std::future::poll_fn;
@@ -118,7 +118,7 @@ async fn serve_streams(
                 true => return Ok(()),
                 false => {}
             },
-            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, cx)) => {
+            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
                 let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
                 rounds.count_streams(taken.len() + refused);
                 let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_none());
@@ -159,6 +159,7 @@ fn poll_arrivals(
     h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
     connection: &Connection,
     portions: &Portions,
+    max_headers: usize,
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Arrivals, Error>>> {
     let mut arrivals = Arrivals::default();
@@ -172,12 +173,24 @@ fn poll_arrivals(
             Poll::Pending if arrivals.taken.is_empty() && arrivals.refused == 0 => return Poll::Pending,
             Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
         };
-        portions.pay();
+        let (fields, cookies) = (request.headers().len(), request.headers().get_all(COOKIE).iter().count());
+        // At once, as in HTTP/1: thousands of them are hundreds of kilobytes while their request waits. Cookies become one header.
+        if fields - cookies.saturating_sub(1) > max_headers {
+            let mut refusal = Response::new(());
+            *refusal.status_mut() = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+            // It fails if the client has cancelled the stream.
+            let _ = respond.send_response(refusal, true);
+            arrivals.refused += 1;
+            continue;
+        }
         let room = connection.room_for_stream();
         if room.is_none() && !connection.close_for_stream() {
             respond.send_reset(Reason::REFUSED_STREAM);
             arrivals.refused += 1;
             continue;
+        }
+        if fields <= max_headers {
+            portions.pay();
         }
         let length = content_length(request.headers());
         arrivals.taken.push(Arrival {
@@ -376,7 +389,7 @@ mod tests {
         }
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
-        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, &Portions::default(), cx))
+        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, &Portions::default(), 100, cx))
             .await
             .unwrap()
             .unwrap()

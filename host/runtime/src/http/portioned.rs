@@ -59,7 +59,7 @@ impl Portions {
         self.credit.is_some_and(|credit| self.debt.load(Relaxed) > credit)
     }
 
-    /// h2 has made a request of what it has read.
+    /// An ordinary request has come of what was read.
     pub(super) fn pay(&self) {
         self.debt.store(self.debt.load(Relaxed).saturating_sub(REQUEST), Relaxed);
     }

@@ -170,12 +170,6 @@ impl Worker {
         if request.body().size_hint().lower() > u64::try_from(self.config.max_body).unwrap_or(u64::MAX) {
             return Some(plain(StatusCode::PAYLOAD_TOO_LARGE, "the request's body is too large"));
         }
-        if request.headers().len() > self.config.max_headers {
-            return Some(plain(
-                StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
-                "the request has too many headers",
-            ));
-        }
         // Of two, a proxy in front may have judged by the other one (RFC 9112, 3.2).
         let mut hosts = request.headers().get_all(header::HOST).iter();
         let named = match (hosts.next(), hosts.next()) {
