@@ -16,6 +16,7 @@ use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
 use std::convert::Infallible;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Bytes of a handler's error that go to the log.
@@ -116,7 +117,10 @@ impl Instance {
     pub(super) fn is_large(&self) -> bool {
         let data = self.slot.store.data();
         let in_host = data.handles.bytes() + data.outputs.heads.values().map(Lent::bytes).sum::<u64>();
-        data.memory.wanted + in_host > self.module.engine().max_memory() / 4
+        // All that the host holds for it, as for sockets, is known only while the module has no other instance.
+        let held = self.module.grant().held();
+        let alone = if held.places.load(Relaxed) == 1 { held.memory.load(Relaxed) } else { 0 };
+        alone.max(data.memory.wanted + in_host) > self.module.engine().max_memory() / 4
     }
 
     /// Whether its turn could not commit because work on a document has failed.

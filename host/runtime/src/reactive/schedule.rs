@@ -55,9 +55,9 @@ impl Schedule {
     }
 
     /// The instance has failed. Periods stand still until the next one [follows](Schedule::follow): timers that trap would else be due
-    /// after every pause, and leave no time for other events. Those for one node are another's meanwhile.
+    /// after every pause, and leave no time for other events. For the same reason no time of a cron timer is made up for.
     pub(super) fn stop(mut self, now: Instant) -> Schedule {
-        self.timers.retain(|(timer, _)| !timer.one_node);
+        self.timers.retain(|(_, due)| matches!(due, Due::Monotonic(_)));
         for (_, due) in &mut self.timers {
             if let Due::Monotonic(at) = due {
                 *due = Due::Left(at.saturating_duration_since(now));
@@ -66,7 +66,7 @@ impl Schedule {
         self
     }
 
-    /// Takes over from the instance before: times of cron timers that it was not called for, and after its failure what was left of periods.
+    /// Takes over from the instance before: times of cron timers that it was not called for, or after its failure what was left of periods.
     pub(super) fn follow(&mut self, before: &Schedule, now: Instant) {
         for (timer, due) in &mut self.timers {
             let old = before.timers.iter().find(|(old, _)| old.name == timer.name);
@@ -172,5 +172,15 @@ mod tests {
         failed.begin(0);
         next.follow(&failed.stop(at(50).0), at(80).0);
         assert_eq!([next.next(at(80)), next.next(at(90))], [Next::Wait(at(90).0), Next::Timer(1)]);
+    }
+
+    #[test]
+    fn a_time_that_comes_after_a_failure_is_not_made_up_for() {
+        let start = Instant::now();
+        let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
+        let hourly = [timer(When::Cron(Cron::parse("0 * * * *").unwrap()))];
+        let mut next = Schedule::new(&hourly, at(61));
+        next.follow(&Schedule::new(&hourly, at(0)).stop(start), start);
+        assert_ne!(next.next(at(61)), Next::Timer(0));
     }
 }
