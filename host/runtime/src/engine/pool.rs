@@ -26,8 +26,12 @@ const RESIDENT: u64 = 2 << 20;
 /// The same where dirty pages cannot be found by the kernel: everything resident must then be written to be reset.
 const RESIDENT_WITHOUT_SCAN: u64 = 256 << 10;
 
-/// The same of a table, and of a guest's stack.
-const RESIDENT_BESIDE: u64 = 64 << 10;
+/// The same of a table.
+const RESIDENT_TABLE: u64 = 64 << 10;
+
+/// The same of a guest's stack, all of which is overwritten after each instance. A request to a Rust guest touches 8 to 12 KiB, and took
+/// 4 % longer with 64.
+const RESIDENT_STACK: u64 = 16 << 10;
 
 /// The part of the guests' memory that idle slots may keep, all together: a quarter.
 const KEPT: u64 = 4;
@@ -70,7 +74,7 @@ pub(super) fn deterministic() -> Config {
 fn resident(instances: u32, memory: u64) -> (u64, u64) {
     let instances = u64::from(instances.max(1));
     let most = if can_scan_pagemap() { RESIDENT } else { RESIDENT_WITHOUT_SCAN };
-    let beside = 2 * RESIDENT_BESIDE;
+    let beside = RESIDENT_TABLE + RESIDENT_STACK;
     let each = (memory / KEPT / instances).saturating_sub(beside).min(most);
     (each, (instances * (each + beside)).min(memory / KEPT))
 }
@@ -93,8 +97,8 @@ pub(super) fn pooled(instances: u32, memory: u64) -> (Config, u64) {
         .max_core_instance_size(INSTANCE_BYTES)
         .table_elements(TABLE_ELEMENTS)
         .linear_memory_keep_resident(bytes(resident))
-        .table_keep_resident(bytes(RESIDENT_BESIDE))
-        .async_stack_keep_resident(bytes(RESIDENT_BESIDE))
+        .table_keep_resident(bytes(RESIDENT_TABLE))
+        .async_stack_keep_resident(bytes(RESIDENT_STACK))
         .pagemap_scan(Enabled::Auto);
     let mut c = base();
     c.allocation_strategy(InstanceAllocationStrategy::Pooling(p));
