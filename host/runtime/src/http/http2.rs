@@ -45,6 +45,9 @@ const PIECE: usize = 16 << 10;
 /// does not read holds up no other stream.
 const WINDOW: u32 = 64 << 10;
 
+/// Fields with cookies that count as one header. Browsers keep up to 180 for a site, and send each in a field of its own.
+const COOKIES: usize = 200;
+
 /// How long a client without streams has to take note that its connection ends.
 const FAREWELL: Duration = Duration::from_secs(1);
 
@@ -110,7 +113,10 @@ async fn serve_streams(
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
             biased;
-            Some(_) = streams.join_next() => continue,
+            Some(debt) = streams.join_next() => {
+                portions.pay(debt.unwrap_or(0));
+                continue;
+            }
             () = stop.cancelled(), if !ending => {}
             () = idle, if streams.is_empty() => match ending {
                 // The end of an answer still waits in h2 or TLS, for as long as the socket's clock lets it.
@@ -123,7 +129,12 @@ async fn serve_streams(
                 rounds.count_streams(taken.len() + refused);
                 let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_none());
                 for arrival in taken {
-                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival));
+                    let (worker, connection, rounds, heads) = (worker.clone(), connection.clone(), rounds.clone(), heads.clone());
+                    streams.spawn(async move {
+                        let debt = arrival.debt;
+                        admit(worker, connection, rounds, heads, arrival).await;
+                        debt
+                    });
                 }
                 if is_crowding {
                     // It may ask again at once, on each of hundreds of connections.
@@ -151,6 +162,8 @@ struct Arrival {
     request: Request<Received>,
     respond: SendResponse<Bytes>,
     room: Option<Connection>,
+    /// What it [pays](Portions::pay) when it has ended.
+    debt: usize,
 }
 
 /// Takes all new streams at once, and refuses those for which there is no room. h2 decodes every head that the socket has, to
@@ -175,7 +188,7 @@ fn poll_arrivals(
         };
         let (fields, cookies) = (request.headers().len(), request.headers().get_all(COOKIE).iter().count());
         // At once, as in HTTP/1: thousands of them are hundreds of kilobytes while their request waits. Cookies become one header.
-        if fields - cookies.saturating_sub(1) > max_headers {
+        if fields - cookies.min(COOKIES).saturating_sub(1) > max_headers {
             let mut refusal = Response::new(());
             *refusal.status_mut() = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
             // It fails if the client has cancelled the stream.
@@ -189,11 +202,9 @@ fn poll_arrivals(
             arrivals.refused += 1;
             continue;
         }
-        if fields <= max_headers {
-            portions.pay();
-        }
         let length = content_length(request.headers());
         arrivals.taken.push(Arrival {
+            debt: portions.debt_of(respond.stream_id().as_u32()),
             request: request.map(|stream| Received::new(stream, length)),
             respond,
             room,
@@ -210,7 +221,7 @@ async fn admit(
     heads: Arc<SentHeads>,
     arrival: Arrival,
 ) {
-    let Arrival { request, mut respond, mut room } = arrival;
+    let Arrival { request, mut respond, mut room, .. } = arrival;
     if room.is_none() {
         room = connection.admit_stream().await;
     }

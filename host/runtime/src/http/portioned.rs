@@ -5,8 +5,8 @@
 //! Other frames that cost h2 far more than their bytes are counted on the same way.
 //!
 //! Each byte of a head can be a header of its own, and frames that ask for nothing are in no module's time. So all but bodies is a debt of
-//! the connection, which its requests pay off. Of the connections that owe more than a little, a worker reads one in each round, from however
-//! many addresses they come.
+//! the connection, and a request that has ended pays for its own head. Of the connections that owe more than a little, a worker reads one in
+//! each round, from however many addresses they come.
 
 use super::frames::{
     CONTINUATION, DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, REPRIORITISE,
@@ -14,9 +14,11 @@ use super::frames::{
 };
 use super::pinned::{Fit, NO_TABLE, Pinned};
 use super::spare::{Borrowed, Spare};
+use std::collections::VecDeque;
 use std::io::{Error, Result};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
@@ -32,11 +34,15 @@ const DATA_WEIGHT: usize = 4;
 const WALKS: u32 = 256;
 const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 
-/// Debts, in bytes of heads: what a connection may owe, which is half a millisecond of decoding at most; what a request pays, which is more than
-/// the head of most; and what each frame adds.
-const CREDIT: usize = 4 << 10;
-const REQUEST: usize = 2 << 10;
+/// What a connection may owe, in bytes of heads: as much as most servers allow for one, and a millisecond of decoding at most.
+const CREDIT: usize = 8 << 10;
+
+/// What each frame adds to that, and how many a request pays for: its head, a short body, an update of the window.
 const FRAME: usize = 16;
+const FRAMES_OF_REQUEST: usize = 4;
+
+/// Bytes from which on a frame of a body adds nothing: the [pace](super::paced) of input lets few of those come.
+const PIECE_OF_BODY: usize = 1 << 10;
 
 /// What the input shares with the task that serves its connection.
 #[derive(Default)]
@@ -45,6 +51,8 @@ pub(super) struct Portions {
     frames: AtomicUsize,
     full: AtomicBool,
     debt: AtomicUsize,
+    /// Stream and length of the last heads of which no request has come yet.
+    heads: Mutex<VecDeque<([u8; 4], usize)>>,
     /// None: it may owe anything.
     credit: Option<usize>,
 }
@@ -59,9 +67,33 @@ impl Portions {
         self.credit.is_some_and(|credit| self.debt.load(Relaxed) > credit)
     }
 
-    /// An ordinary request has come of what was read.
-    pub(super) fn pay(&self) {
-        self.debt.store(self.debt.load(Relaxed).saturating_sub(REQUEST), Relaxed);
+    fn heads(&self) -> MutexGuard<'_, VecDeque<([u8; 4], usize)>> {
+        self.heads.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn owe(&self, frame: &Frame<'_>) {
+        let debt = match frame.kind {
+            HEADERS | CONTINUATION => FRAME + frame.length,
+            DATA if frame.length >= PIECE_OF_BODY => 0,
+            _ => FRAME,
+        };
+        self.debt.fetch_add(debt, Relaxed);
+        if frame.kind == HEADERS {
+            let mut heads = self.heads();
+            heads.truncate(CREDIT / FRAME);
+            heads.push_front((frame.stream, frame.length));
+        }
+    }
+
+    /// The part of the debt that is for a new request. To be asked in the order of their arrival.
+    pub(super) fn debt_of(&self, stream: u32) -> usize {
+        let mut heads = self.heads();
+        let own = std::iter::from_fn(|| heads.pop_back()).find(|(of, _)| *of == stream.to_be_bytes());
+        own.map_or(0, |(_, length)| length + FRAMES_OF_REQUEST * FRAME)
+    }
+
+    pub(super) fn pay(&self, part: usize) {
+        self.debt.store(self.debt.load(Relaxed).saturating_sub(part), Relaxed);
     }
 
     pub(super) fn clear_debt(&self) {
@@ -120,8 +152,7 @@ impl Costs<'_> {
     /// An error ends the connection.
     fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
         self.ends_head = frame.flags & END_HEADERS != 0;
-        let decoded = if matches!(frame.kind, HEADERS | CONTINUATION) { frame.length } else { 0 };
-        self.portions.debt.fetch_add(FRAME + decoded, Relaxed);
+        self.portions.owe(frame);
         match frame.kind {
             DATA => _ = self.portions.frames.fetch_add(DATA_WEIGHT, Relaxed),
             HEADERS | REPRIORITISE => _ = self.portions.frames.fetch_add(1, Relaxed),
@@ -226,11 +257,11 @@ mod tests {
             let _ = std::pin::pin!(input.read_to_end(&mut got)).poll(&mut Context::from_waker(Waker::noop()));
             got.len() / head.len()
         };
-        assert_eq!([heads(), heads()], [4, 4]);
-        portions.pay();
-        assert_eq!(heads(), 6);
+        assert_eq!([heads(), heads()], [8, 8]);
+        portions.pay(portions.debt_of(1));
+        assert_eq!(heads(), 9);
         portions.clear_debt();
-        assert_eq!(heads(), 11);
+        assert_eq!(heads(), 18);
     }
 
     #[tokio::test]

@@ -71,6 +71,21 @@ async fn streams_are_served_side_by_side_and_end_with_their_clients() {
 }
 
 #[tokio::test]
+async fn large_heads_are_served_and_of_many_headers_only_cookies() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Web, "h2-headers", OPEN)).await;
+    let mut client = connect(server.addr()).await;
+    for (name, count, status) in
+        [("x", 100, 200), ("x", 101, 431), ("cookie", 180, 200), ("cookie", 300, 431)].repeat(5)
+    {
+        let request = Request::get("http://test/instance");
+        let request = (0..count).fold(request, |request, n| request.header(name, format!("a={n:080}")));
+        let (answer, _) = client.send_request(request.body(()).unwrap(), true).unwrap();
+        assert_eq!(soon("an answer", answer).await.unwrap().status(), status, "{count} of {name}");
+    }
+}
+
+#[tokio::test]
 async fn an_answer_that_breaks_off_resets_its_stream_alone() {
     let node = Node::new();
     let server = serve(&node, load(Guest::Turns, "h2-trap", OPEN)).await;
