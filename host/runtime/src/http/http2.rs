@@ -1,7 +1,7 @@
 //! HTTP/2, on h2 itself. A client can stall one stream by flow control while its socket stays lively, and hyper would neither
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
-use super::connections::{Connection, Side};
+use super::connections::{Connection, Queued, Side};
 use super::paced::Rounds;
 use super::portioned::{Portioned, Portions};
 use super::received::Received;
@@ -127,7 +127,7 @@ async fn serve_streams(
             next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
                 let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
                 rounds.count_streams(taken.len() + refused);
-                let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_none());
+                let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_err());
                 for arrival in taken {
                     let (worker, connection, rounds, heads) = (worker.clone(), connection.clone(), rounds.clone(), heads.clone());
                     streams.spawn(async move {
@@ -161,7 +161,7 @@ struct Arrivals {
 struct Arrival {
     request: Request<Received>,
     respond: SendResponse<Bytes>,
-    room: Option<Connection>,
+    room: Result<Connection, Queued>,
     /// What it [pays](Portions::pay) when it has ended.
     debt: usize,
 }
@@ -196,12 +196,12 @@ fn poll_arrivals(
             arrivals.refused += 1;
             continue;
         }
-        let room = connection.room_for_stream();
-        if room.is_none() && !connection.close_for_stream() {
+        let Some(room) = connection.room_for_stream().map(Ok).or_else(|| connection.queue_stream().map(Err))
+        else {
             respond.send_reset(Reason::REFUSED_STREAM);
             arrivals.refused += 1;
             continue;
-        }
+        };
         let length = content_length(request.headers());
         arrivals.taken.push(Arrival {
             debt: portions.debt_of(respond.stream_id().as_u32()),
@@ -221,10 +221,11 @@ async fn admit(
     heads: Arc<SentHeads>,
     arrival: Arrival,
 ) {
-    let Arrival { request, mut respond, mut room, .. } = arrival;
-    if room.is_none() {
-        room = connection.admit_stream().await;
-    }
+    let Arrival { request, mut respond, room, .. } = arrival;
+    let room = match room {
+        Ok(room) => Some(room),
+        Err(_queued) => connection.admit_stream().await,
+    };
     let Some(room) = room.map(Arc::new) else {
         return respond.send_reset(Reason::REFUSED_STREAM);
     };
@@ -405,7 +406,7 @@ mod tests {
             .unwrap()
             .unwrap()
             .taken;
-        assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_some()).count(), 4 + 1);
+        assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_ok()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);
     }

@@ -20,7 +20,7 @@ const FEW: usize = 8;
 pub(super) struct Client {
     /// The same whenever it comes.
     pub(super) id: ClientId,
-    /// Its connections, its streams, and guests that go on after answering it.
+    /// Its connections, its streams with the [`Queued`] ones, and guests that go on after answering it.
     pub(super) open: AtomicUsize,
     /// Its connections alone.
     pub(super) sockets: AtomicUsize,
@@ -121,6 +121,22 @@ impl Client {
     /// The same if those in the lobby were open too.
     pub(super) fn size_with_waiting(&self) -> u32 {
         size(self.open() + self.waiting.load(Ordering::Relaxed))
+    }
+}
+
+/// A stream that waits for room. It counts already, or a client would push out a hundred streams of others as one that has none.
+pub(in crate::http) struct Queued(Arc<Client>);
+
+impl Queued {
+    pub(super) fn of(client: &Arc<Client>) -> Queued {
+        client.open.fetch_add(1, Ordering::Relaxed);
+        Queued(client.clone())
+    }
+}
+
+impl Drop for Queued {
+    fn drop(&mut self) {
+        self.0.open.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -13,6 +13,7 @@ mod state;
 use super::spare::Spare;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
+pub(super) use client::Queued;
 use client::{Client, Clients, is_far_more};
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
@@ -317,8 +318,13 @@ impl Connection {
         Spare { all: self.all.spare.clone(), client: self.state.client.spare.clone() }
     }
 
+    /// Lets one of its streams wait for room, if something gives way to it.
+    pub(super) fn queue_stream(&self) -> Option<Queued> {
+        self.close_for_stream().then(|| Queued::of(&self.state.client))
+    }
+
     /// Closes something for one of its streams. False if nothing gives way.
-    pub(super) fn close_for_stream(&self) -> bool {
+    fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
         self.all.search(Search::new(Need::Stream, None, client.size()), client.open(), || {
             self.all.close_slow(client, Client::open, |state| state.kind.has_room(), State::stale_since)
@@ -344,7 +350,7 @@ impl Connection {
         )
     }
 
-    /// The same for a stream for which something [was closed](Self::close_for_stream). Only these queue for room: thousands would stand
+    /// The same for a stream for which something [was closed](Self::queue_stream). Only these queue for room: thousands would stand
     /// before the next connection, and without the queue whoever has lost the room would be back first.
     pub(super) async fn admit_stream(&self) -> Option<Connection> {
         for attempt in 0..ATTEMPTS {

@@ -1,6 +1,6 @@
 //! Searches for somebody who gives way. Each walks all connections several times under their lock, and clients choose how often.
 //! So one that has found nobody answers for a moment for those like it whose clients have no less,
-//! and those of large clients have a ration of time.
+//! and those of large clients have a ration of time. So have all for streams: one packet brings a hundred, from any address.
 
 use crate::grant::ModuleGrant;
 use std::collections::HashMap;
@@ -86,7 +86,7 @@ impl Searches {
         if !found {
             (last.fruitless, last.least) = (now + REST, has);
         }
-        if search.size >= LARGE {
+        if search.size >= LARGE || search.need == Need::Stream {
             // No more than a rest: the system may have run something else meanwhile.
             last.spent = last.spent.max(now) + PARTS * REST.min(now - began);
         }
@@ -104,7 +104,7 @@ mod tests {
         let (searches, now) = (Searches::default(), Cell::new(Instant::now()));
         let run = |size, found| {
             searches.run(
-                Search::new(Need::Stream, None, size),
+                Search::new(Need::Connection, None, size),
                 0,
                 || now.get(),
                 || {
@@ -125,5 +125,17 @@ mod tests {
         let (searches, now) = (Searches::default(), Instant::now());
         let run = |has, found| searches.run(Search::new(Need::Connection, None, 0), has, || now, || found);
         assert_eq!([run(6, false), run(7, true), run(0, true), run(6, true)], [false, false, true, false]);
+    }
+
+    #[test]
+    fn the_streams_of_small_clients_have_a_ration_too() {
+        let (searches, now) = (Searches::default(), Cell::new(Instant::now()));
+        let find = || {
+            now.set(now.get() + Duration::from_millis(1));
+            true
+        };
+        let run = |size| searches.run(Search::new(Need::Stream, None, size), 0, || now.get(), find);
+        let found = [1, 0].map(|size| (0..1000).filter(|_| run(size)).count());
+        assert!(matches!(found, [50..60, 50..60]), "{found:?}");
     }
 }

@@ -645,3 +645,25 @@ async fn the_socket_of_a_slow_upload_stays_while_a_far_larger_client_is_there() 
     drop(upload);
     assert!(is_closed());
 }
+
+#[tokio::test]
+async fn a_burst_of_streams_does_not_push_out_all_of_another_client() {
+    let all = Connections::new(32);
+    let (page, burst) = (all.admit(HERE).await, all.admit([10, 0, 0, 1].into()).await);
+    for socket in [&page, &burst] {
+        socket.state.idle.store(BUSY, Ordering::Relaxed);
+    }
+    let mut parts: Vec<_> = std::iter::from_fn(|| page.room_for_stream()).collect();
+    for part in &parts {
+        // However slowly this test runs.
+        part.state.idle.store(BUSY / 2, Ordering::Relaxed);
+    }
+    let mut queued = Vec::new();
+    while let Some(stream) = burst.queue_stream() {
+        queued.push(stream);
+        parts.retain(|part| !part.state.closing.load(Ordering::Relaxed));
+    }
+    assert_eq!((parts.len(), queued.len()), (7, 24));
+    queued.clear();
+    assert_eq!(burst.state.client.open(), 1);
+}
