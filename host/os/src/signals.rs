@@ -18,6 +18,18 @@ impl Signal {
     /// SIGUSR1.
     pub const USER: Self = Self(SignalKind::user_defined1());
 
+    /// Whether the process was started to ignore it, as by `nohup`. A [`Listener`] would undo that.
+    #[must_use]
+    #[expect(unsafe_code, reason = "rustix has no stable call for it")]
+    pub fn is_ignored(self) -> bool {
+        // SAFETY: zeros are a valid `sigaction`, and without a new action the call only writes the present one there.
+        unsafe {
+            let mut action: libc::sigaction = std::mem::zeroed();
+            libc::sigaction(self.0.as_raw_value(), std::ptr::null(), &raw mut action);
+            action.sa_sigaction == libc::SIG_IGN
+        }
+    }
+
     /// The exit status that shells report of a process that it ended.
     #[must_use]
     pub fn exit_status(self) -> i32 {

@@ -202,8 +202,11 @@ fn a_node_that_is_behind_is_called_so() {
     }
 }
 
-#[test]
-fn a_tool_that_is_interrupted_leaves_no_copy_of_rows() {
+#[tokio::test]
+async fn a_tool_that_is_interrupted_leaves_no_copy_of_rows() {
+    use numax_os::signals::{Listener, Signal};
+    // Children would inherit it if the tests run under `nohup`.
+    let _heard = Signal::HANGUP.is_ignored().then(|| Listener::new(&[Signal::HANGUP]).unwrap());
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     // More names than a pipe takes, so that it waits for whoever reads them.
@@ -226,6 +229,21 @@ fn a_tool_that_is_interrupted_leaves_no_copy_of_rows() {
         assert_eq!(keys.end().code, Some(code), "{signal}");
         assert_eq!(copies(), 0, "{signal}");
     }
+    let mut nohup = std::process::Command::new("nohup");
+    nohup.current_dir(folder).args([
+        env!("CARGO_BIN_EXE_numax"),
+        "keys",
+        "--data",
+        "a",
+        "--scratch",
+        "scratch",
+    ]);
+    let mut detached = Running::of(folder, "keys", nohup);
+    detached.out();
+    detached.signal("HUP");
+    std::thread::sleep(std::time::Duration::from_millis(200));
+    detached.signal("TERM");
+    assert_eq!(detached.end().code, Some(143));
     // One that is killed leaves it to the next.
     let mut killed = Running::start(folder, "keys", &["keys", "--data", "a", "--scratch", "scratch"]);
     killed.out();

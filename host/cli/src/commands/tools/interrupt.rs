@@ -10,9 +10,11 @@ use numax_rest::scratch;
 pub(super) fn clean_up_on_signals() {
     let wait = || {
         let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
-        let ended = runtime.block_on(async {
-            Some(Listener::new(&[Signal::INTERRUPT, Signal::TERMINATE, Signal::HANGUP]).ok()?.recv().await)
-        });
+        let mut signals = vec![Signal::INTERRUPT, Signal::TERMINATE];
+        if !Signal::HANGUP.is_ignored() {
+            signals.push(Signal::HANGUP);
+        }
+        let ended = runtime.block_on(async { Some(Listener::new(&signals).ok()?.recv().await) });
         if let Some(signal) = ended {
             scratch::remove_all();
             std::process::exit(signal.exit_status());
