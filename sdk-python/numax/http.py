@@ -24,6 +24,26 @@ def _truth(word: str) -> bool:
     return word.lower() not in ("false", "0", "off")
 
 
+class _Chunks:
+    """A body that goes on failing once it was cut off. A generator would say that it has ended, and half of it would pass for all."""
+
+    def __init__(self, chunks: Iterable[bytes]) -> None:
+        self._rest = iter(chunks)
+        self._failure: HttpError | None = None
+
+    def __iter__(self) -> _Chunks:
+        return self
+
+    def __next__(self) -> bytes:
+        if self._failure is not None:
+            raise self._failure
+        try:
+            return next(self._rest)
+        except HttpError as failure:
+            self._failure = failure
+            raise
+
+
 class Request:
     """An HTTP request."""
 
@@ -39,7 +59,7 @@ class Request:
         self.route = ["GET" if method == "HEAD" else method, *(unquote(part) for part in path.split("/") if part)]
         """The method and the decoded segments of the path, to match: `case ["PUT", "todos", key]`. A HEAD is a GET."""
         self._query = parse_qsl(query, keep_blank_values=True)
-        self._chunks = iter(chunks)
+        self._chunks = _Chunks(chunks)
         self._body: Value | None = None
 
     def query(self, name: str, kind: Callable[[str], T] = str, default: Any = None) -> Any:  # type: ignore[assignment]

@@ -18,6 +18,15 @@ class Values(unittest.TestCase):
         self.assertEqual((answer.json(), answer.headers["x-kind"]), ([False, {"title": "green tea"}], "list"))
         self.assertEqual(node.http("GET", "/?done=perhaps").status, 400)
 
+    def test_a_body_that_was_cut_off_never_passes_for_whole(self) -> None:
+        def cut_off() -> Any:
+            yield b"half"
+            raise numax.HttpError(400, "cut off")
+
+        request = numax.Request("POST", "/", chunks=cut_off())
+        for read in (request.json, request.text, lambda: list(request.chunks())):
+            self.assertRaisesRegex(numax.HttpError, "cut off", read)
+
     def test_what_would_end_the_instance_is_refused(self) -> None:
         for by in (-1, 2**64):
             self.assertRaises(Invalid, Counter("a").increment, by)

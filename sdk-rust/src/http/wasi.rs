@@ -60,12 +60,14 @@ pub(super) struct Incoming<M> {
     stream: InputStream,
     _body: raw::IncomingBody,
     _message: M,
+    /// Why it was cut off. The stream says so once, and then that it has ended.
+    failure: Option<String>,
 }
 
 impl<M> Incoming<M> {
     pub(super) fn new(body: Result<raw::IncomingBody, ()>, message: M) -> Option<Self> {
         let body = body.ok()?;
-        Some(Self { stream: body.stream().ok()?, _body: body, _message: message })
+        Some(Self { stream: body.stream().ok()?, _body: body, _message: message, failure: None })
     }
 
     /// Adds a part of at most so many bytes; false at the end.
@@ -75,8 +77,12 @@ impl<M> Incoming<M> {
                 bytes.extend(part);
                 Ok(true)
             }
-            Err(StreamError::Closed) => Ok(false),
-            Err(StreamError::LastOperationFailed(e)) => Err(io::Error::other(e.to_debug_string())),
+            Err(StreamError::Closed) => {
+                self.failure.as_deref().map_or(Ok(false), |why| Err(io::Error::other(why)))
+            }
+            Err(StreamError::LastOperationFailed(e)) => {
+                Err(io::Error::other(self.failure.insert(e.to_debug_string()).as_str()))
+            }
         }
     }
 }
