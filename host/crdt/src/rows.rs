@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{codec::CodecError, id::Origin, kind::Kind};
+use crate::{codec::CodecError, family::text::Folds, id::Origin, kind::Kind};
 
 /// The rows of **one** (kind, key), ordered by their subkey.
 ///
@@ -60,8 +60,8 @@ pub trait RowsMut: Rows {
     /// The same; gives it one when it has none.
     fn intern(&mut self, origin: &Origin) -> u32;
 
-    /// Bytes of texts that have been folded while others wait for these rows.
-    fn folded(&mut self) -> &mut u64;
+    /// The folds of texts while others wait for these rows.
+    fn folds(&mut self) -> &mut Folds;
 }
 
 /// A range of names, and the direction in which it is read.

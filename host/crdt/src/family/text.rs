@@ -7,10 +7,13 @@
 //!
 //! A text exists from the first edit on, also while it is empty: nothing tells that without putting it together.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 
 use super::{ENTRY, HEAD};
 use crate::{
+    Key,
     codec::{CodecError, Reader, put_varint},
     id::Dot,
     kind::{Kind, OpKind},
@@ -97,6 +100,12 @@ impl Head {
         self.state_bytes + self.update_bytes
     }
 
+    /// The same with one more update.
+    fn with(self, key: &Key, update: &[u8]) -> Self {
+        let bytes = update.len() as u64 + (key.as_bytes().len() as u64).saturating_sub(SHORT_NAME);
+        Self { next: self.next + 1, update_bytes: self.update_bytes + bytes, ..self }
+    }
+
     fn most_rows(self) -> u64 {
         FOLD_ROWS.min(FEW_ROWS + (self.state_bytes >> 8)) + (self.state_bytes >> 10)
     }
@@ -135,15 +144,54 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     head.last = (rows.intern(&dot.origin), dot.seq);
     // A copy, so that the row does not keep the whole batch in memory.
     rows.add(&update_key(head.next), Bytes::copy_from_slice(&put.value))?;
-    head.next += 1;
-    head.update_bytes += put.value.len() as u64 + (op.key.as_bytes().len() as u64).saturating_sub(SHORT_NAME);
-    if head.is_due(*rows.folded()) {
-        *rows.folded() += head.stored();
-        let state = gather(rows, head, head.first)?.union()?;
+    head = head.with(&op.key, &put.value);
+    if head.is_due(rows.folds().bytes) {
+        rows.folds().bytes += head.stored();
+        let gathered = gather(rows, head, head.first)?;
+        let state = match rows.folds().ahead.remove(&op.key) {
+            Some(fold) if fold.of == gathered => fold.state,
+            _ => gathered.union()?.store(),
+        };
         head = store(rows, head, &state)?;
     }
     rows.put(HEAD, head.encode())?;
     Ok(Some(OpKind::Edit))
+}
+
+/// The folds of those who hold up all other writers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Folds {
+    /// Bytes of the texts that have been folded.
+    pub bytes: u64,
+    /// Folds that need not be made again.
+    pub ahead: BTreeMap<Key, Fold>,
+}
+
+/// A fold that was made while nobody waited for it. It is of use if the text has exactly these rows when it is due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fold {
+    of: Gathered,
+    state: Vec<u8>,
+}
+
+/// Bytes that an update makes due for a fold, after so many of other texts; mostly none.
+///
+/// # Errors
+/// See [`read`].
+pub fn due(rows: &dyn Rows, key: &Key, update: &[u8], folded: u64) -> Result<Option<u64>, ApplyError> {
+    let head = Head::read(rows)?.unwrap_or_default().with(key, update);
+    Ok(head.is_due(folded).then(|| head.stored()))
+}
+
+/// Folds a text with an update that has not been applied yet.
+///
+/// # Errors
+/// See [`read`]; also if it is folded meanwhile.
+pub fn fold_ahead(rows: &dyn Rows, update: Bytes) -> Result<Fold, ApplyError> {
+    let head = Head::read(rows)?.unwrap_or_default();
+    let mut of = gather(rows, head, head.first)?;
+    of.updates.push(update);
+    Ok(Fold { state: of.union()?.store(), of })
 }
 
 /// Writes a whole text where there is none yet.
@@ -153,13 +201,12 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
 pub fn begin(rows: &mut dyn RowsMut, state: &State, last: Dot) -> Result<(), ApplyError> {
     let last = (rows.intern(&last.origin), last.seq);
     // A reader who has read nothing is before it.
-    let head = store(rows, Head { first: 1, next: 1, last, ..Head::default() }, state)?;
+    let head = store(rows, Head { first: 1, next: 1, last, ..Head::default() }, &state.store())?;
     Ok(rows.put(HEAD, head.encode())?)
 }
 
-/// Puts a state in the place of all rows but the head, which it answers.
-fn store(rows: &mut dyn RowsMut, head: Head, state: &State) -> Result<Head, ApplyError> {
-    let bytes = Bytes::from(state.store());
+/// Puts a stored state in the place of all rows but the head, which it answers.
+fn store(rows: &mut dyn RowsMut, head: Head, bytes: &[u8]) -> Result<Head, ApplyError> {
     let mut parts = 0;
     for part in bytes.chunks(PART) {
         rows.put(&part_key(parts), Bytes::copy_from_slice(part))?;
@@ -175,6 +222,7 @@ fn store(rows: &mut dyn RowsMut, head: Head, state: &State) -> Result<Head, Appl
 }
 
 /// Rows of a text, as they are stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Gathered {
     state: Vec<u8>,
     updates: Vec<Bytes>,
@@ -208,7 +256,7 @@ fn gather(rows: &dyn Rows, head: Head, from: u64) -> Result<Gathered, ApplyError
 }
 
 impl Gathered {
-    fn union(self) -> Result<State, ApplyError> {
+    fn union(&self) -> Result<State, ApplyError> {
         let updates: Result<Vec<State>, _> = self.updates.iter().map(|update| load_state(update)).collect();
         let all = State::union(updates?);
         if self.state.is_empty() {
@@ -267,7 +315,7 @@ pub fn stored_bytes(rows: &dyn Rows) -> Result<u64, ApplyError> {
 mod tests {
     use super::*;
     use crate::{id::Origin, text::Document};
-    use std::{cell::Cell, collections::BTreeMap};
+    use std::cell::Cell;
 
     /// Rows that become others after so many reads.
     struct Changing([BTreeMap<Vec<u8>, Bytes>; 2], Cell<u32>);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use numax_crdt::family::text::Folds;
 use numax_crdt::{
     Batch, Dot, Hlc, Key, Kind, Op, OpKind, Origin, Put, Range, RowError, RowFacts, RowName, Rows,
     RowsInOrder, RowsMut, VersionVector, Write, apply,
@@ -17,7 +18,7 @@ pub struct Store {
     rows: BTreeMap<(Kind, Key), BTreeMap<Bytes, Bytes>>,
     origins: Vec<Origin>,
     /// By the last batch.
-    pub folded: u64,
+    pub folds: Folds,
 }
 
 /// The rows of one value.
@@ -36,7 +37,7 @@ impl Store {
 
     /// Applies a batch and answers what watchers are told. Heads are a row that every batch writes.
     pub fn apply(&mut self, batch: &Batch) -> Vec<Option<OpKind>> {
-        self.folded = 0;
+        self.folds.bytes = 0;
         let put = Put { hlc: Hlc::ZERO, value: Bytes::new() };
         let heads = Op {
             kind: Kind::Heads,
@@ -162,8 +163,8 @@ impl RowsMut for View<'_> {
         })
     }
 
-    fn folded(&mut self) -> &mut u64 {
-        &mut self.store.folded
+    fn folds(&mut self) -> &mut Folds {
+        &mut self.store.folds
     }
 }
 

@@ -249,7 +249,7 @@ fn a_batch_that_makes_many_texts_due_folds_few_and_later_ones_the_rest() {
             heads: Vec::new(),
             ops,
         });
-        folded.push(store.folded);
+        folded.push(store.folds.bytes);
     }
     assert!(folded.iter().all(|bytes| *bytes < 1_200_000), "{folded:?}");
     assert_eq!(folded.iter().sum::<u64>() / 1_000_000, 6, "{folded:?}");

@@ -56,6 +56,7 @@ impl Core {
         let (dot, bytes) = (whole.dot(), whole.encode());
         let position = group.push(Some((dot, &bytes)), Source::Own, &batch.local)?;
         let mut changes = Changes::default();
+        self.now.staging.folds.ahead = batch.folds;
         self.now.apply(dot, &whole.heads, &whole.ops, None, &mut changes)?;
         if let Some(incoming) = &mut self.incoming {
             incoming.take(&whole, true)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, Kind, Origin, limits::MAX_VALUE};
+use numax_crdt::{Dot, Key, Kind, Origin, family::text::Fold, limits::MAX_VALUE};
 
 use super::{Draft, WriterId};
 use crate::{
@@ -20,6 +20,7 @@ pub struct LocalBatch {
     pub(crate) local: Vec<LocalWrite>,
     /// The texts that it edits, until it is visible.
     pub(crate) holds: Holds,
+    pub(crate) folds: BTreeMap<Key, Fold>,
     bytes: usize,
     replaces: usize,
 }
@@ -85,6 +86,7 @@ impl LocalBatch {
             ops,
             local,
             holds,
+            folds: BTreeMap::new(),
             bytes: draft.usage.bytes(),
             replaces: draft.usage.replaces(),
         }
@@ -116,7 +118,15 @@ impl LocalBatch {
 
     fn row(writer: WriterId, kind: Kind, key: Key, what: What) -> Self {
         let ops = vec![LocalOp { kind, key, what }];
-        Self { writer, ops, local: Vec::new(), holds: Holds::default(), bytes: 0, replaces: 0 }
+        Self {
+            writer,
+            ops,
+            local: Vec::new(),
+            holds: Holds::default(),
+            folds: BTreeMap::new(),
+            bytes: 0,
+            replaces: 0,
+        }
     }
 
     /// Whether there is nothing to commit.

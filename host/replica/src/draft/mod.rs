@@ -10,6 +10,7 @@
 
 mod batch;
 mod counters;
+mod folds;
 mod kv;
 mod list;
 mod page;
@@ -33,6 +34,7 @@ use usage::{Cost, Usage};
 use crate::{
     reader::Reader,
     rows::{
+        leases::Lease,
         scan::{Page as RowPage, Want},
         view::{Access, Supplied, View},
     },
@@ -331,7 +333,7 @@ impl std::fmt::Debug for Miss {
 /// What [`Miss::load`] found.
 #[derive(Debug)]
 pub struct Loaded {
-    pages: Vec<(Want, (u64, RowPage))>,
+    pages: Vec<(Want, (std::sync::Arc<Lease>, RowPage))>,
 }
 
 /// `Ok` when a guest may name the key.

@@ -33,7 +33,7 @@ const EMPTY: u64 = 4 << 10;
 /// The same for each of its items.
 const PIECE: usize = 128;
 /// The same for each byte of an update or a stored text that has as many items as it can.
-const UNFOLDED: u64 = 32;
+pub(super) const UNFOLDED: u64 = 32;
 
 /// A text that the turn holds.
 #[derive(Debug)]

@@ -68,6 +68,14 @@ impl Want {
         }
     }
 
+    /// Whether some of these rows are among what it wants.
+    pub(crate) fn meets(&self, rows: &Overlay) -> bool {
+        match self {
+            Self::Row(row) => rows.get(row).is_some(),
+            Self::Rows { range, .. } => rows.range(range).next().is_some(),
+        }
+    }
+
     /// Reads it, but no further rows when it has `enough` bytes; blocks.
     pub(crate) fn read(&self, engine: &dyn KvRead, enough: usize) -> Result<Page, KvError> {
         match self {

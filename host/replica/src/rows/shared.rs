@@ -12,6 +12,7 @@ use numax_store::{KvBackend, KvError};
 use super::{
     cache::Cache,
     closed::ClosedEngine,
+    leases::{Lease, Leases},
     name,
     origins::Origins,
     overlay::{Cell, Overlay},
@@ -28,6 +29,7 @@ const CACHE_CHUNK: usize = 256;
 pub(crate) struct Shared {
     engine: RwLock<Arc<dyn KvBackend>>,
     state: RwLock<State>,
+    leases: Leases,
     /// The version vector that peers see.
     advertised: RwLock<VersionVector>,
     /// During a state transfer that vector is ahead of the rows. This is what they have.
@@ -71,6 +73,7 @@ impl Shared {
         Self {
             engine: RwLock::new(engine),
             state: RwLock::new(state),
+            leases: Leases::default(),
             advertised: RwLock::default(),
             rows_in_transfer: RwLock::default(),
             writer: Mutex::new(Writer { node: config.node, random, origin: None, places }),
@@ -240,6 +243,7 @@ impl Shared {
 
     fn replace_state(&self, state: &mut State, other: &Self) {
         // What a reader has loaded by now must not get among these rows.
+        self.leases.revoke(|_| true);
         let epoch = state.epoch + 1;
         *state = State { epoch, ..std::mem::take(&mut *other.state_mut()) };
     }
@@ -283,15 +287,18 @@ impl Shared {
         cell
     }
 
-    /// Reads from the engine what a reader wants, or `enough` bytes of it; blocks. Returns the epoch in which it counts.
-    pub(crate) fn load(&self, want: &Want, enough: usize) -> Result<(u64, Page), KvError> {
-        let epoch = self.state().epoch;
+    /// Reads from the engine what a reader wants, or `enough` bytes of it; blocks.
+    pub(crate) fn load(&self, want: &Want, enough: usize) -> Result<(Arc<Lease>, Page), KvError> {
+        let (epoch, lease) = {
+            let state = self.state();
+            (state.epoch, self.leases.grant(want, &state))
+        };
         let page = want.read(&*self.engine(), enough).inspect_err(|error| self.note(error))?;
         let mut state = self.state_mut();
         if state.epoch == epoch && !state.caching {
             want.keep(&page, &mut state);
         }
-        Ok((epoch, page))
+        Ok((lease, page))
     }
 
     /// Freezes the active overlay, also an empty one, to be written to the engine; none when a frozen one is left.
@@ -314,6 +321,8 @@ impl Shared {
         };
         // A flush that is tried again after its rows came here finds none.
         let Some(frozen) = frozen else { return };
+        // Who gets one from here on finds these rows in the engine.
+        self.leases.revoke(|want| want.meets(&frozen));
         let rows: Vec<(&Bytes, &Cell)> = frozen.iter().collect();
         for chunk in rows.chunks(CACHE_CHUNK) {
             let mut state = self.state_mut();

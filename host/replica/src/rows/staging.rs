@@ -6,7 +6,7 @@ use std::{cell::RefCell, collections::BTreeSet, convert::Infallible, hash::Build
 use bytes::Bytes;
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
-use numax_crdt::{Key, Kind, Origin, RowError, Rows, RowsMut, limits::CROWDED_ROW};
+use numax_crdt::{Key, Kind, Origin, RowError, Rows, RowsMut, family::text::Folds, limits::CROWDED_ROW};
 use numax_store::{KvError, Table, footprint};
 
 use super::{
@@ -30,8 +30,8 @@ pub(crate) struct Staging {
     new_origins: Vec<Origin>,
     /// Numbers that were asked for in this group.
     numbers: HashMap<Origin, u32>,
-    /// See [`RowsMut::folded`].
-    folded: u64,
+    /// See [`RowsMut::folds`].
+    pub(crate) folds: Folds,
     /// For names that are being built.
     scratch: Vec<u8>,
     /// Rows that have become too large, by name; see [`CROWDED_ROW`].
@@ -217,7 +217,7 @@ impl Staging {
         self.undo.clear();
         self.new_origins.clear();
         self.numbers.clear();
-        self.folded = 0;
+        self.folds = Folds::default();
     }
 }
 
@@ -284,7 +284,7 @@ impl RowsMut for StagedRows<'_> {
         self.staging.intern(self.shared, origin)
     }
 
-    fn folded(&mut self) -> &mut u64 {
-        &mut self.staging.folded
+    fn folds(&mut self) -> &mut Folds {
+        &mut self.staging.folds
     }
 }

@@ -25,7 +25,7 @@ pub(crate) struct State {
     pub(super) cache: Cache<Cell>,
     pub(crate) ranges: RangeCache,
     pub(crate) origins: Origins,
-    /// Counts the times that frozen rows were dropped: what was read from the engine counts only within one epoch,
+    /// Counts the times that frozen rows were dropped: what was read from the engine is cached only within one epoch,
     /// because only then everything newer is in an overlay.
     pub(crate) epoch: u64,
     /// Frozen rows are being moved to the caches: nothing that a reader loaded may get there now.

@@ -1,11 +1,12 @@
 //! Reading committed rows of one value without blocking: what is not in memory is noted, to be loaded elsewhere.
 
-use std::{cell::RefCell, collections::HashSet};
+use std::{cell::RefCell, collections::HashSet, sync::Arc};
 
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Origin, Range, RowError, Rows, RowsInOrder};
 
 use super::{
+    leases::Lease,
     map::HashMap,
     name::{self, NameBuffer},
     overlay::Cell,
@@ -14,8 +15,8 @@ use super::{
     state::State,
 };
 
-/// Pages that a reader was given, each with the epoch in which it counts.
-pub(crate) type Supplied = HashMap<Want, (u64, Page)>;
+/// Pages that a reader was given.
+pub(crate) type Supplied = HashMap<Want, (Arc<Lease>, Page)>;
 
 /// How a read reaches the engine.
 pub(crate) struct Access<'a> {
@@ -44,8 +45,11 @@ impl<'a> Access<'a> {
     pub(crate) fn wants(self) -> Vec<Want> {
         let mut wants = self.missed.into_inner();
         if wants.iter().any(|want| self.supplied.contains_key(want)) {
-            let (epoch, missed) = (self.shared.state().epoch, wants.iter().collect::<HashSet<_>>());
-            let stale = self.supplied.iter().filter(|(want, (of, _))| *of != epoch && !missed.contains(want));
+            let missed = wants.iter().collect::<HashSet<_>>();
+            let stale = self
+                .supplied
+                .iter()
+                .filter(|(want, (lease, _))| !lease.holds(&self.shared.state()) && !missed.contains(want));
             let stale: Vec<_> = stale.map(|(want, _)| want.clone()).collect();
             wants.extend(stale);
         }
@@ -73,7 +77,7 @@ impl<'a> Access<'a> {
     }
 
     fn supplied(&self, state: &State, want: &Want) -> Option<&'a Page> {
-        self.supplied.get(want).filter(|(epoch, _)| *epoch == state.epoch).map(|(_, page)| page)
+        self.supplied.get(want).filter(|(lease, _)| lease.holds(state)).map(|(_, page)| page)
     }
 
     /// Up to `limit` rows of a range of names within one table, in its direction, and what is left of it; none at its end.
@@ -110,9 +114,9 @@ impl<'a> Access<'a> {
             return Err(RowError::Miss);
         }
         loop {
-            let (epoch, page) = self.shared.load(&want, self.enough).map_err(|error| row_error(&error))?;
+            let (lease, page) = self.shared.load(&want, self.enough).map_err(|error| row_error(&error))?;
             let state = self.shared.state();
-            if state.epoch == epoch {
+            if lease.holds(&state) {
                 return Ok(scan::merge(&state, range, &page, limit, keep));
             }
         }

@@ -168,7 +168,7 @@ fn a_read_of_many_pages_ends_though_others_flush_all_the_time() {
         calls += 1;
         assert!(calls < 1000, "it begins anew for ever");
         if calls % 4 == 0 {
-            node.commit(|draft| draft.counter_increment(&key("n"), 1).unwrap());
+            node.commit(|draft| drop(draft.list_insert(&list, &Place::Last, bytes("card")).unwrap()));
             node.core.flush(true).unwrap();
         }
         draft.list_entries(&list, None, None, false, 100)
@@ -197,4 +197,20 @@ fn a_load_brings_no_more_than_it_has_announced_however_much_is_missed() {
         assert!(draft.memory() <= most, "{} bytes, announced were {most}", draft.memory());
     }
     assert!(draft.memory() > 40 << 20, "it has not met the large elements");
+}
+
+#[test]
+fn a_flush_makes_stale_only_the_pages_into_which_it_writes() {
+    for (written, want) in [("b/1", (1, 0)), ("a/2", (2, 1))] {
+        let mut node = Node::with(CoreConfig { cache_rows: 0, ..config(1, Durability::Fsync) });
+        node.commit(|draft| draft.register_set(&key("a/1"), bytes("x")).unwrap());
+        node.core.flush(true).unwrap();
+        let (mut draft, mut misses) = (Draft::new(node.core.reader(), 1), 0);
+        let range = Range { from: bytes("a/"), to: Some(bytes("a0")), back: false };
+        let keys = |draft: &mut Draft| draft.keys(Kind::Register, &range, 10);
+        patient(&mut draft, &mut 0, keys);
+        node.commit(|draft| draft.register_set(&key(written), bytes("y")).unwrap());
+        node.core.flush(true).unwrap();
+        assert_eq!((patient(&mut draft, &mut misses, keys).items.len(), misses), want, "{written}");
+    }
 }

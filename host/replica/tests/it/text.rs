@@ -583,3 +583,28 @@ fn documents_in_memory_are_bounded_and_change_nothing() {
         assert_eq!(read(&node, &format!("t{n}")), "xxx");
     }
 }
+
+#[test]
+fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
+    for between in ["", "far "] {
+        let (mut node, mut other, paste) = (Node::new(1), Node::new(2), "x".repeat(100_000));
+        other.ingest(vec![node.commit(|draft| draft.text_insert(&key("t"), 0, "a").unwrap()).bytes.clone()]);
+        let reader = node.core.reader();
+        assert_eq!(
+            node.batch(|draft| draft.text_insert(&key("t"), 1, "b").unwrap()).fold_weight(&reader),
+            None
+        );
+        let batch = node.batch(|draft| draft.text_insert(&key("t"), 1, &paste).unwrap());
+        assert!(batch.fold_weight(&reader).is_some());
+        let batch = batch.with_folds(&reader);
+        if !between.is_empty() {
+            node.ingest(vec![
+                other.commit(|draft| draft.text_insert(&key("t"), 0, between).unwrap()).bytes.clone(),
+            ]);
+        }
+        let outcome = node.core.run_group(vec![Request::Commit(batch)], 0);
+        other.ingest(vec![outcome.applied[0].bytes.clone()]);
+        assert_eq!(read(&node, "t"), format!("{between}a{paste}"));
+        assert_eq!(node.core.state_hash().unwrap(), other.core.state_hash().unwrap());
+    }
+}

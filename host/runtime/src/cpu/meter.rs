@@ -3,9 +3,8 @@
 use super::nanos;
 use super::offload::{Place, Size};
 use super::processors::{Processors, Slice};
-use super::stopwatch::Stopwatch;
+use super::stopwatch::{Stopwatch, metered_time};
 use crate::fair::ClientId;
-use numax_os::process::thread_time;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -118,7 +117,7 @@ impl CpuMeter {
     /// # Errors
     /// The quota, if it is used up.
     pub(crate) fn check(&self) -> Result<(), Duration> {
-        let (now, call) = (thread_time(), self.call());
+        let (now, call) = (metered_time(), self.call());
         self.long.store(true, Ordering::Relaxed);
         let used = call.used + self.since_poll_began(now);
         self.quota.filter(|quota| used > *quota).map_or(Ok(()), Err)
@@ -151,14 +150,22 @@ impl CpuMeter {
         size: Size,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JoinError> {
+        let (done, time) = self.offload_unpaid(size, work).await?;
+        self.call().used += time;
+        Ok(done)
+    }
+
+    /// The same in the module's time alone; says how much that was.
+    pub(crate) async fn offload_unpaid<T: Send + 'static>(
+        &self,
+        size: Size,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<(T, Duration), JoinError> {
         self.long.store(true, Ordering::Relaxed);
         self.call().queues = true;
-        let (done, mut call) =
-            (self.processors.offload(self.client(), self.elsewhere(size).await, work).await, self.call());
-        call.queues = false;
-        let (done, time) = done?;
-        call.used += time;
-        Ok(done)
+        let done = self.processors.offload(self.client(), self.elsewhere(size).await, work).await;
+        self.call().queues = false;
+        done
     }
 
     fn poll_begins(&self) {

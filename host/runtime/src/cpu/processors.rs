@@ -115,6 +115,11 @@ impl Processors {
         }
     }
 
+    /// Does work in this module's time, though a call of another may be running.
+    pub(crate) fn pay_for(&self, work: impl FnOnce()) {
+        self.spent.fetch_add(nanos(super::stopwatch::unmetered(work)), Ordering::Relaxed);
+    }
+
     /// Whether the module's calls are better kept away from those of others.
     pub(crate) fn is_heavy(&self) -> bool {
         self.heavy.load(Ordering::Relaxed) > 0

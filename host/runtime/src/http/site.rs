@@ -257,8 +257,10 @@ impl IdlePool for Site {
     }
 
     fn let_one_go(&self) -> bool {
-        let longest = self.idle().pop_front();
-        longest.is_some()
+        let Some(longest) = self.idle().pop_front() else { return false };
+        // To free its memory can take longer than the quota of the call that needs the room.
+        self.grant().processors().pay_for(|| drop(longest));
+        true
     }
 }
 

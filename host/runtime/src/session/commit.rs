@@ -6,7 +6,7 @@ use crate::error::RunError;
 use crate::grant::Holder;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Op};
-use numax_replica::Draft;
+use numax_replica::{Draft, LocalBatch, Reader};
 
 impl Session {
     /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
@@ -67,15 +67,9 @@ impl Session {
         let (stored, weight) = (open.draft.stored(), open.draft.weight());
         let added_at = open.draft.stored_at_last_addition();
         let batch = match open.draft.holds_texts() {
-            // Edits are placed now.
             true => {
-                let batch = self
-                    .apart(Size::Small, Draft::take)
-                    .await
-                    .map_err(|error| self.stopped(&error.to_string()))?;
-                // What took longer than a call may would do so wherever the document is loaded.
-                self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
-                batch
+                let reader = open.reader.clone();
+                self.take_with_texts(reader).await?
             }
             false => open.draft.take(),
         };
@@ -98,6 +92,22 @@ impl Session {
             }
             Err(e) => Err(self.stopped(&e.to_string())),
         }
+    }
+
+    /// Takes the batch of a turn that holds documents: places its edits, and makes the folds that they bring about.
+    async fn take_with_texts(&mut self, reader: Reader) -> Result<LocalBatch, RunError> {
+        let take = move |draft: &mut Draft| {
+            let batch = draft.take();
+            (batch.fold_weight(&reader), batch, reader)
+        };
+        let (weight, batch, reader) =
+            self.apart(Size::Small, take).await.map_err(|error| self.stopped(&error.to_string()))?;
+        // What took longer than a call may would do so wherever the document is loaded.
+        self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
+        let Some(weight) = weight else { return Ok(batch) };
+        // Not out of the call's quota: each next edit would meet the same fold, and fail too.
+        let folding = self.cpu.offload_unpaid(Size::of_document(weight), move || batch.with_folds(&reader));
+        Ok(folding.await.map_err(|error| self.stopped(&error.to_string()))?.0)
     }
 
     /// Gives back the memory of the batch and the locks.
