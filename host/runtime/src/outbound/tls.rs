@@ -36,7 +36,14 @@ impl Tls {
             .clone()
             .handshake(network.cpu.client(), connector.connect(name, stream));
         secured.await.ok_or(Error::TlsProtocolError)?.map_err(|error| match error.downcast() {
-            Ok(rustls::Error::InvalidCertificate(_)) => Error::TlsCertificateError,
+            Ok(rustls::Error::InvalidCertificate(why)) => {
+                // The guest's error has no place for it. It can list all names that the server claims.
+                let why: String = why.to_string().chars().take(200).collect();
+                if network.grant.may_log_bytes(why.len()) {
+                    tracing::warn!(module = network.grant.name(), %host, why, "a server's certificate is refused");
+                }
+                Error::TlsCertificateError
+            }
             _ => Error::TlsProtocolError,
         })
     }
