@@ -2,6 +2,7 @@
 // line that asked for it: without this a call would end the engine, and a random number would be the same in every instance.
 
 import { refuse } from './errors.js';
+import { endRegistration } from './values.js';
 
 const kept = [];
 
@@ -47,4 +48,5 @@ export function built(lines) {
   nameSources(lines);
   for (const restore of kept) restore();
   refuse(undefined);
+  endRegistration();
 }

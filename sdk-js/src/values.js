@@ -107,3 +107,14 @@ export function json(x) {
   if (text === undefined) throw new TypeError(`${shown(x)} has no form in JSON`);
   return value(bytes(text, 'what becomes JSON'));
 }
+
+let isBuilt = false;
+
+/** The top level has run. */
+export const endRegistration = () => void (isBuilt = true);
+
+/** A function for the host to call. */
+export function registered(f, what) {
+  if (isBuilt) throw new Error(`register ${what} at the top level of the module: from here it would never be called`);
+  return callable(f, what);
+}

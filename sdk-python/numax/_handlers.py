@@ -20,6 +20,7 @@ module: Any = None
 @cache
 def settle() -> None:
     """Replaces what an instance has inherited from the build: the seed of `random`, the arguments and the environment."""
+    events.is_built = True
     random.seed()
     sys.argv[:] = _host.environment.get_arguments()
     os.environ.clear()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
-from urllib.parse import SplitResult, urlsplit
+from urllib.parse import SplitResult, quote, urlsplit
 
 from componentize_py_types import Err
 from wit_world.imports import http_types as _types
@@ -51,7 +51,7 @@ def _begin(url: SplitResult, method: str, headers: dict[str, str], timeout: floa
     request.set_method(_types.Method_Other(method))
     request.set_scheme(_types.Scheme_Other(url.scheme))
     request.set_authority(url.netloc)
-    request.set_path_with_query((url.path or "/") + (url.query and f"?{url.query}"))
+    request.set_path_with_query(quote((url.path or "/") + (url.query and f"?{url.query}"), safe="%/?:@!$&'()*+,;=[]"))
     options = _types.RequestOptions()
     for limit in (options.set_connect_timeout, options.set_first_byte_timeout, options.set_between_bytes_timeout):
         limit(int(timeout * 1e9))

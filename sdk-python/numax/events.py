@@ -43,16 +43,25 @@ _timers: dict[str, tuple[Callable[[], Any], Callable[[str], None]]] = {}
 _watched: list[tuple[Named, Callable[[list[Change]], Any]]] = []
 _subscribed: list[tuple[str, Callable[[Message], Any]]] = []
 _peers: list[Callable[[Peer], Any]] = []
+is_built = False
+"""The top level has run."""
+
+
+def _at_top_level(name: str) -> None:
+    if is_built:
+        raise RuntimeError(f"call {name}() at the top level of the module: a function that is registered later would never be called")
 
 
 def every(seconds: float, f: Callable[[], Any]) -> None:
     """Calls `f` on every node that runs the module, so many seconds after its last call has ended."""
+    _at_top_level("every")
     period = unsigned(round(seconds * 1000), 32, "the period in milliseconds")
     _timers[f"every {period} ms ({len(_timers) + 1})"] = f, lambda name: _host.timers.every(name, period)
 
 
 def cron(expression: str, f: Callable[[], Any], scope: str = "one-node") -> None:
     """Calls `f` by a cron expression of five fields, in UTC, on "one-node" or "every-node"."""
+    _at_top_level("cron")
     when = text(expression, "a cron expression")
     if scope not in ("one-node", "every-node"):
         raise ValueError(f"scope must be 'one-node' or 'every-node', not {scope!r}")
@@ -65,16 +74,19 @@ def cron(expression: str, f: Callable[[], Any], scope: str = "one-node") -> None
 
 def watch(values: Named, f: Callable[[list[Change]], Any]) -> None:
     """Calls `f` when these values change; not for what this instance wrote itself. After an exception they come again."""
+    _at_top_level("watch")
     _watched.append((values, f))
 
 
 def subscribe(topics: str, f: Callable[[Message], Any]) -> None:
     """Calls `f` for messages on these topics: `*` stands for one segment, a last `>` for the rest."""
+    _at_top_level("subscribe")
     _subscribed.append((text(topics, "a pattern of topics"), f))
 
 
 def on_peer(f: Callable[[Peer], Any]) -> None:
     """Calls `f` when a member comes or goes."""
+    _at_top_level("on_peer")
     _peers.append(f)
 
 

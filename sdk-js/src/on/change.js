@@ -2,11 +2,11 @@
 
 import { changes } from '#host';
 import { call } from '../errors.js';
-import { callable, named } from '../values.js';
+import { named, registered } from '../values.js';
 
 const noted = [];
 
-export const watch = (values, f) => void noted.push({ ...named(values), f: callable(f, 'what hears of changes') });
+export const watch = (values, f) => void noted.push({ ...named(values), f: registered(f, 'what hears of changes') });
 
 const fits = ({ family, pattern }, { family: changed, key }) =>
   family === changed && (pattern.endsWith('*') ? key.startsWith(pattern.slice(0, -1)) : key === pattern);

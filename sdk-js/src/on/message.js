@@ -2,12 +2,12 @@
 
 import { messaging } from '#host';
 import { call } from '../errors.js';
-import { callable, string, value } from '../values.js';
+import { registered, string, value } from '../values.js';
 
 const noted = [];
 
 export const subscribe = (topics, f) =>
-  void noted.push({ topics: string(topics, 'a pattern of topics').split('.'), f: callable(f, 'what hears of messages') });
+  void noted.push({ topics: string(topics, 'a pattern of topics').split('.'), f: registered(f, 'what hears of messages') });
 
 const fits = (topics, topic) =>
   (topics.at(-1) === '>' ? topic.length >= topics.length : topic.length === topics.length) &&

@@ -1,10 +1,10 @@
 // Functions that are called when members of the cluster come and go.
 
-import { callable, peer } from '../values.js';
+import { peer, registered } from '../values.js';
 
 const noted = [];
 
-export const onPeer = (f) => void noted.push(callable(f, 'what hears of members'));
+export const onPeer = (f) => void noted.push(registered(f, 'what hears of members'));
 
 /** `peer-handler`. */
 export const handler = {

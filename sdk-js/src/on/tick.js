@@ -3,12 +3,12 @@
 
 import { timers } from '#host';
 import { call } from '../errors.js';
-import { callable, string, u32 } from '../values.js';
+import { registered, string, u32 } from '../values.js';
 
 export const noted = [];
 
 /** `start` tells the host of a timer of this name. */
-const note = (when, f, start) => noted.push({ name: `${when} (${noted.length + 1})`, f: callable(f, 'what a timer calls'), start });
+const note = (when, f, start) => noted.push({ name: `${when} (${noted.length + 1})`, f: registered(f, 'what a timer calls'), start });
 
 export function every(milliseconds, f) {
   const period = u32(milliseconds, 'the period in milliseconds');

@@ -269,12 +269,14 @@ fn all_that_a_module_in_javascript_is_made_of_is_followed() {
              export function init() {{ {init} }}\nexport default {{ fetch: () => new Response(`${{a}} ${{b}} ${{env.WORD}}`) }};\n"
         )
     };
+    fs::create_dir(shop.join("reports")).unwrap();
     write("main.js", &main(""));
     write("public/shared.js", "export default 'one';");
     write("../beside.js", "export default 'two';");
     write(
         "policy.toml",
-        "[capabilities]\nnetwork.serve = true\nenv = [\"WORD\"]\n[http]\nfiles = \"public\"\n",
+        "[capabilities]\nnetwork.serve = true\nenv = [\"WORD\"]\n\
+         fs = [{ host = \"reports\", guest = \"/reports\", write = true }]\n[http]\nfiles = \"public\"\n",
     );
     write("numax.toml", "[[module]]\npath = \"dist/shop.wasm\"\nenv = { WORD = \"three\" }\n");
     let mut command = numax(folder);
@@ -283,6 +285,12 @@ fn all_that_a_module_in_javascript_is_made_of_is_followed() {
     let (mut keys, address) = (dev.stdin(), &addresses(&mut dev, folder)[0]);
     until(address, "GET /words", "one two three");
     assert!(made(folder, "status --data shop/.numax/data").expect(0, &[]).out.contains(address));
+    write("reports/status.json", "{}");
+    std::thread::sleep(Duration::from_secs(2));
+    assert!(
+        !fs::read_to_string(folder.join("dev.log")).unwrap().contains("status.json"),
+        "its data is no source"
+    );
     write("public/shared.js", "export default 'uno';");
     until(address, "GET /words", "uno two");
     write("../beside.js", "export default 'due';");
@@ -290,7 +298,8 @@ fn all_that_a_module_in_javascript_is_made_of_is_followed() {
     write("numax.toml", "[netwrok]\n");
     dev.line("the last settings stay");
 
-    write("main.js", &main("throw new Error('not today');"));
+    write("main.js", &main("every(1000, () => {});").replace("{ env }", "{ env, every }"));
+    dev.line("would never be called");
     dev.line("does not run, and the last version goes on");
     keys.write_all(b"2").unwrap();
     dev.line("node 2 has no module until the next save");

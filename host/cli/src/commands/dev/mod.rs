@@ -18,6 +18,7 @@ use numax_guest::watch::Files;
 use numax_guest::{BuildError, BuildOptions, BuildOutput, Progress, Project, build, files};
 use numax_node::ModuleError;
 use numax_node::config::{Inputs, ModuleConfig, NodeConfig, load};
+use numax_policy::Policy;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -384,7 +385,7 @@ impl<'a> Session<'a> {
 
 /// Builds at once, and then whenever files have changed since the last build began.
 fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) {
-    let mut changed = Vec::new();
+    let (mut changed, mut data) = (Vec::new(), Vec::new());
     loop {
         let (mut files, began) = (Files::of(vec![project.dir.clone()]), Instant::now());
         let _ = tell.send(Build::Begins(changed));
@@ -405,6 +406,8 @@ fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) 
         files.accept(&project.dir.join("Cargo.lock"));
         let output = built.as_ref().ok().cloned();
         output.iter().for_each(|output| files.and(&output.sources));
+        // After a build that fails the last version goes on writing.
+        data = output.as_ref().map_or(data, |output| data_folders(project, output));
         let (_newest, outdated) = oneshot::channel();
         if tell
             .send(Build::Done { built, said: said.iter().collect(), took: began.elapsed(), outdated })
@@ -422,10 +425,24 @@ fn build_always(project: &Project, colour: bool, tell: &UnboundedSender<Build>) 
                 Some(output) if only_served(project, output, &changed) => {
                     drop(tell.send(Build::Served(changed)))
                 }
+                _ if changed.iter().all(|file| data.iter().any(|folder| file.starts_with(folder))) => {}
                 _ => break changed,
             }
         };
     }
+}
+
+/// The folders within the project into which the module may write: each write would build it again.
+fn data_folders(project: &Project, output: &BuildOutput) -> Vec<PathBuf> {
+    let (Ok(policy), Ok(root)) = (Policy::load_beside(&output.wasm), project.dir.canonicalize()) else {
+        return Vec::new();
+    };
+    let writable =
+        policy.fs().iter().filter(|grant| grant.write).flat_map(|grant| grant.path().canonicalize());
+    writable
+        .filter(|folder| *folder != root)
+        .flat_map(|folder| folder.strip_prefix(&root).map(|within| project.dir.join(within)))
+        .collect()
 }
 
 /// Puts the files that the node serves beside the component, and says whether only those have changed, and none of them is in
