@@ -22,6 +22,7 @@ mod stopwatch;
 pub(crate) use meter::{CpuMeter, metered};
 pub(crate) use offload::Size;
 pub(crate) use processors::Processors;
+pub(crate) use stopwatch::Stopwatch;
 
 use std::time::Duration;
 

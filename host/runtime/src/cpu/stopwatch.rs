@@ -25,7 +25,7 @@ pub(super) fn unmetered(work: impl FnOnce()) -> Duration {
 
 /// Processor time of one poll, exact to [`Stopwatch::EXACT`]. The thread's clock takes a system call, so what is shorter than
 /// that is measured by the wall's.
-pub(super) struct Stopwatch {
+pub(crate) struct Stopwatch {
     began: Instant,
     /// The thread's clock, a moment before.
     pub(super) before: Duration,
@@ -34,7 +34,7 @@ pub(super) struct Stopwatch {
 impl Stopwatch {
     const EXACT: Duration = Duration::from_micros(250);
 
-    pub(super) fn start() -> Stopwatch {
+    pub(crate) fn start() -> Stopwatch {
         thread_local!(static READ: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) });
         let began = Instant::now();
         let fresh = READ.get().filter(|(at, _)| began.saturating_duration_since(*at) < Self::EXACT);
@@ -43,7 +43,7 @@ impl Stopwatch {
         Stopwatch { began, before: read.1 }
     }
 
-    pub(super) fn stop(self) -> Duration {
+    pub(crate) fn stop(self) -> Duration {
         let wall = self.began.elapsed();
         if wall < Self::EXACT { wall } else { wall.min(metered_time().saturating_sub(self.before)) }
     }

@@ -17,8 +17,6 @@ const FIRST: usize = 6;
 
 pub(super) const DATA: u8 = 0;
 pub(super) const HEADERS: u8 = 1;
-/// The frame; [`PRIORITY`] is the flag.
-pub(super) const REPRIORITISE: u8 = 2;
 pub(super) const SETTINGS: u8 = 4;
 /// No client may send it. h2 decodes it before it says so, and takes a malformed one for a stream to refuse.
 pub(super) const PUSH_PROMISE: u8 = 5;

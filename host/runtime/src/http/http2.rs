@@ -30,9 +30,6 @@ use wasmtime_wasi_http::WasiBody;
 /// Streams of one connection at a time: the least that RFC 9113 recommends.
 const STREAMS: u32 = 100;
 
-/// Streams that a client may open without a pause. More than [`STREAMS`] only come if they are reset as fast.
-const BURST: u32 = 4 * STREAMS;
-
 /// Streams that h2 may keep of one connection. It keeps those that were cancelled while they waited for the connection's window
 /// until that opens, which a client need never do.
 const KEPT: usize = 10 * STREAMS as usize;
@@ -58,29 +55,14 @@ pub(super) async fn serve(
     rounds: &Arc<Rounds>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
-    let ((input, output), portions) = (tokio::io::split(stream), Portions::with_credit());
+    let ((input, output), portions) = (tokio::io::split(stream), Portions::default());
     let stream = tokio::io::join(Portioned::new(input, &portions, connection.spare()), output);
     let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &portions, stop));
-    let (client, mut round) = (connection.asker().client(), pin!(None));
-    poll_fn(|cx| {
+    let portion = poll_fn(|cx| {
         portions.begin();
-        let served = serving.as_mut().poll(cx);
-        if !portions.is_in_debt() {
-            round.set(None);
-        } else if round.is_none() {
-            round.set(Some(async move {
-                let _place = worker.debtors.acquire(client).await;
-                tokio::task::yield_now().await;
-            }));
-        }
-        if round.as_mut().as_pin_mut().is_some_and(|round| round.poll(cx).is_ready()) {
-            round.set(None);
-            portions.clear_debt();
-            cx.waker().wake_by_ref();
-        }
-        served
-    })
-    .await
+        serving.as_mut().poll(cx)
+    });
+    worker.scheduler.share(connection.asker().client(), pin!(portion)).await
 }
 
 /// Takes streams until the connection ends. It is asked to when it is [full](Portions::is_full).
@@ -113,10 +95,7 @@ async fn serve_streams(
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
             biased;
-            Some(debt) = streams.join_next() => {
-                portions.pay(debt.unwrap_or(0));
-                continue;
-            }
+            Some(_) = streams.join_next() => continue,
             () = stop.cancelled(), if !ending => {}
             () = idle, if streams.is_empty() => match ending {
                 // The end of an answer still waits in h2 or TLS, for as long as the socket's clock lets it.
@@ -124,21 +103,10 @@ async fn serve_streams(
                 true => return Ok(()),
                 false => {}
             },
-            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
-                let Some(Arrivals { taken, refused }) = next.transpose()? else { return Ok(()) };
-                rounds.count_streams(taken.len() + refused);
-                let is_crowding = refused > 0 || taken.iter().any(|arrival| arrival.room.is_err());
-                for arrival in taken {
-                    let (worker, connection, rounds, heads) = (worker.clone(), connection.clone(), rounds.clone(), heads.clone());
-                    streams.spawn(async move {
-                        let debt = arrival.debt;
-                        admit(worker, connection, rounds, heads, arrival).await;
-                        debt
-                    });
-                }
-                if is_crowding {
-                    // It may ask again at once, on each of hundreds of connections.
-                    rounds.next_for_connection().await;
+            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, worker.config.max_headers, cx)) => {
+                let Some(arrivals) = next.transpose()? else { return Ok(()) };
+                for arrival in arrivals {
+                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival));
                 }
                 if ending || !portions.is_full() {
                     continue;
@@ -150,20 +118,11 @@ async fn serve_streams(
     }
 }
 
-/// What has come at once.
-#[derive(Default)]
-struct Arrivals {
-    taken: Vec<Arrival>,
-    refused: usize,
-}
-
 /// A new stream. If it has no room yet, something idle was told to give it some.
 struct Arrival {
     request: Request<Received>,
     respond: SendResponse<Bytes>,
     room: Result<Connection, Queued>,
-    /// What it [pays](Portions::pay) when it has ended.
-    debt: usize,
 }
 
 /// Takes all new streams at once, and refuses those for which there is no room. h2 decodes every head that the socket has, to
@@ -171,21 +130,18 @@ struct Arrival {
 fn poll_arrivals(
     h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
     connection: &Connection,
-    portions: &Portions,
     max_headers: usize,
     cx: &mut Context<'_>,
-) -> Poll<Option<Result<Arrivals, Error>>> {
-    let mut arrivals = Arrivals::default();
-    for _ in 0..BURST {
-        if h2.num_wired_streams() > KEPT {
-            break;
-        }
+) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
+    let (mut arrivals, mut any) = (Vec::new(), false);
+    while h2.num_wired_streams() <= KEPT {
         let (request, mut respond) = match h2.poll_accept(cx)? {
             Poll::Ready(Some(stream)) => stream,
             Poll::Ready(None) => return Poll::Ready(None),
-            Poll::Pending if arrivals.taken.is_empty() && arrivals.refused == 0 => return Poll::Pending,
+            Poll::Pending if !any => return Poll::Pending,
             Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
         };
+        any = true;
         let (fields, cookies) = (request.headers().len(), request.headers().get_all(COOKIE).iter().count());
         // At once, as in HTTP/1: thousands of them are hundreds of kilobytes while their request waits. Cookies become one header.
         if fields - cookies.min(COOKIES).saturating_sub(1) > max_headers {
@@ -193,18 +149,15 @@ fn poll_arrivals(
             *refusal.status_mut() = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
             // It fails if the client has cancelled the stream.
             let _ = respond.send_response(refusal, true);
-            arrivals.refused += 1;
             continue;
         }
         let Some(room) = connection.room_for_stream().map(Ok).or_else(|| connection.queue_stream().map(Err))
         else {
             respond.send_reset(Reason::REFUSED_STREAM);
-            arrivals.refused += 1;
             continue;
         };
         let length = content_length(request.headers());
-        arrivals.taken.push(Arrival {
-            debt: portions.debt_of(respond.stream_id().as_u32()),
+        arrivals.push(Arrival {
             request: request.map(|stream| Received::new(stream, length)),
             respond,
             room,
@@ -221,7 +174,7 @@ async fn admit(
     heads: Arc<SentHeads>,
     arrival: Arrival,
 ) {
-    let Arrival { request, mut respond, room, .. } = arrival;
+    let Arrival { request, mut respond, room } = arrival;
     let room = match room {
         Ok(room) => Some(room),
         Err(_queued) => connection.admit_stream().await,
@@ -401,11 +354,7 @@ mod tests {
         }
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
-        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, &Portions::default(), 100, cx))
-            .await
-            .unwrap()
-            .unwrap()
-            .taken;
+        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, 100, cx)).await.unwrap().unwrap();
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_ok()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);

@@ -26,6 +26,7 @@ mod reply;
 mod request;
 mod router;
 mod routes;
+mod scheduler;
 mod script;
 mod server;
 mod site;

@@ -44,13 +44,10 @@ const READS: usize = 4;
 /// Connections of one client that get a portion in a round of a worker, and streams that begin.
 const PER_ROUND: usize = 4;
 
-/// New streams that take as much of a round as a portion: each is decoded and admitted, and may be cancelled at once.
-const STREAMS_PER_PLACE: usize = 8;
-
 /// Rounds that a step of a handshake costs a client which makes several at once: a signature takes as long as many portions.
 const HANDSHAKE: usize = 16;
 
-/// Rounds that one connection pays for streams and handshakes at most.
+/// Rounds that one connection pays for handshakes at most.
 const MOST_OWED: usize = 64;
 
 /// One client's places in the rounds of one worker.
@@ -74,7 +71,7 @@ impl Default for Rounds {
 
 impl Rounds {
     /// Lets all other tasks of the worker run, in a round that few other connections of the client wait for.
-    pub(super) async fn next_for_connection(&self) {
+    async fn next_for_connection(&self) {
         let _place = self.portions.acquire().await;
         for _ in 0..=self.owed.swap(0, Relaxed).min(MOST_OWED) {
             tokio::task::yield_now().await;
@@ -93,17 +90,11 @@ impl Rounds {
         }
     }
 
-    /// The same for a new connection of TLS or HTTP/2, if it has many: the one is dear to set up, and what the other reads at will can be a
-    /// hundred streams.
+    /// The same for a new connection of TLS, if it has many: that is dear to set up.
     pub(super) async fn next_for_newcomer(self: &Arc<Self>) {
         if self.has_many_connections() {
             self.next_for_connection().await;
         }
-    }
-
-    /// So many streams have come at once, for which its connections wait longer.
-    pub(super) fn count_streams(&self, streams: usize) {
-        self.owed.fetch_add(streams / STREAMS_PER_PLACE, Relaxed);
     }
 
     /// Whether none of its connections waits for a portion.
@@ -329,25 +320,6 @@ mod tests {
         }
         let another = tokio::spawn(async move { begun.load(Relaxed) });
         assert!(another.await.unwrap() < 500);
-    }
-
-    #[tokio::test]
-    async fn a_client_whose_new_connections_bring_many_streams_gets_few_in_a_round() {
-        let (rounds, streams) = (Arc::new(Rounds::default()), Arc::new(AtomicUsize::new(0)));
-        for (rounds, streams) in vec![(rounds.clone(), streams.clone()); 1000] {
-            tokio::spawn(async move {
-                rounds.next_for_newcomer().await;
-                rounds.count_streams(100);
-                streams.fetch_add(100, Relaxed);
-            });
-        }
-        let another = tokio::spawn(async move {
-            for _ in 0..100 {
-                tokio::task::yield_now().await;
-            }
-            streams.load(Relaxed)
-        });
-        assert!(another.await.unwrap() < 100 * 100);
     }
 
     #[tokio::test]

@@ -1,112 +1,66 @@
-//! The input of an HTTP/2 connection, a few frames of bodies at a time.
+//! The input of an HTTP/2 connection, a few frames at a time.
 //!
 //! h2 reads all that the socket has, and notes each frame of a body in a table that never shrinks: ten bytes on the wire take 240 there,
 //! for as long as the connection lasts. So its input pauses until those who [copy](super::received) them out have had their turn.
-//! Other frames that cost h2 far more than their bytes are counted on the same way.
-//!
-//! Each byte of a head can be a header of its own, and frames that ask for nothing are in no module's time. So all but bodies is a debt of
-//! the connection, and a request that has ended pays for its own head. Of the connections that owe more than a little, a worker reads one in
-//! each round, from however many addresses they come.
+//! Other frames that cost h2 far more than their bytes are counted on the same way, so that no poll is long: the
+//! [scheduler](super::scheduler) cannot interrupt one.
 
 use super::frames::{
-    CONTINUATION, DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, REPRIORITISE,
-    SETTINGS,
+    CONTINUATION, DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, SETTINGS,
 };
 use super::pinned::{Fit, NO_TABLE, Pinned};
 use super::spare::{Borrowed, Spare};
-use std::collections::VecDeque;
 use std::io::{Error, Result};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
 
-/// Frames of bodies that h2 gets in one poll of its task.
-const FRAMES: usize = 128;
+/// What h2 gets in one poll of its task, in bytes of heads. Each can be a header of its own: a millisecond of decoding.
+const PORTION: usize = 8 << 10;
 
-/// A frame of a body counts as so many that can open a stream. h2 keeps each stream that it refuses until its reset has left.
-const DATA_WEIGHT: usize = 4;
+/// What a frame counts beside those: of a head, which can unfold to the largest there is; of a body; any other.
+const HEAD: usize = PORTION / 32;
+const BODY: usize = PORTION / 128;
+const OTHER: usize = PORTION / 512;
 
 /// Frames for which h2 walks all streams of their connection: so many may come at once, and then one in so much time. Clients that tune
 /// their window send fewer.
 const WALKS: u32 = 256;
 const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 
-/// What a connection may owe, in bytes of heads: as much as most servers allow for one, and a millisecond of decoding at most.
-const CREDIT: usize = 8 << 10;
-
-/// What each frame adds to that, and how many a request pays for: its head, a short body, an update of the window.
-const FRAME: usize = 16;
-const FRAMES_OF_REQUEST: usize = 4;
-
-/// Bytes from which on a frame of a body adds nothing: the [pace](super::paced) of input lets few of those come.
-const PIECE_OF_BODY: usize = 1 << 10;
-
 /// What the input shares with the task that serves its connection.
-#[derive(Default)]
 pub(super) struct Portions {
-    /// Frames in the present poll of that task, those of bodies [`DATA_WEIGHT`] times.
-    frames: AtomicUsize,
+    /// Of the portion of the present poll of that task.
+    left: AtomicUsize,
     full: AtomicBool,
-    debt: AtomicUsize,
-    /// Stream and length of the last heads of which no request has come yet.
-    heads: Mutex<VecDeque<([u8; 4], usize)>>,
-    /// None: it may owe anything.
-    credit: Option<usize>,
+}
+
+impl Default for Portions {
+    /// Without a limit until one [begins](Portions::begin).
+    fn default() -> Portions {
+        Portions { left: usize::MAX.into(), full: false.into() }
+    }
 }
 
 impl Portions {
-    pub(super) fn with_credit() -> Portions {
-        Portions { credit: Some(CREDIT), ..Portions::default() }
-    }
-
-    /// Whether its input waits, with the frame that has brought this about. Whoever lowers the debt has to poll it again.
-    pub(super) fn is_in_debt(&self) -> bool {
-        self.credit.is_some_and(|credit| self.debt.load(Relaxed) > credit)
-    }
-
-    fn heads(&self) -> MutexGuard<'_, VecDeque<([u8; 4], usize)>> {
-        self.heads.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn owe(&self, frame: &Frame<'_>) {
-        let debt = match frame.kind {
-            HEADERS | CONTINUATION => FRAME + frame.length,
-            DATA if frame.length >= PIECE_OF_BODY => 0,
-            _ => FRAME,
-        };
-        self.debt.fetch_add(debt, Relaxed);
-        if frame.kind == HEADERS {
-            let mut heads = self.heads();
-            heads.truncate(CREDIT / FRAME);
-            heads.push_front((frame.stream, frame.length));
-        }
-    }
-
-    /// The part of the debt that is for a new request. To be asked in the order of their arrival.
-    pub(super) fn debt_of(&self, stream: u32) -> usize {
-        let mut heads = self.heads();
-        let own = std::iter::from_fn(|| heads.pop_back()).find(|(of, _)| *of == stream.to_be_bytes());
-        own.map_or(0, |(_, length)| length + FRAMES_OF_REQUEST * FRAME)
-    }
-
-    pub(super) fn pay(&self, part: usize) {
-        self.debt.store(self.debt.load(Relaxed).saturating_sub(part), Relaxed);
-    }
-
-    pub(super) fn clear_debt(&self) {
-        self.debt.store(0, Relaxed);
-    }
-
     /// The task is polled anew.
     pub(super) fn begin(&self) {
-        self.frames.store(0, Relaxed);
+        self.left.store(PORTION, Relaxed);
+    }
+
+    fn count(&self, frame: &Frame<'_>) {
+        let weight = match frame.kind {
+            HEADERS | CONTINUATION => HEAD + frame.length,
+            DATA => BODY,
+            _ => OTHER,
+        };
+        self.left.store(self.left.load(Relaxed).saturating_sub(weight), Relaxed);
     }
 
     fn is_over(&self) -> bool {
-        self.frames.load(Relaxed) >= FRAMES * DATA_WEIGHT || self.is_in_debt()
+        self.left.load(Relaxed) == 0
     }
 
     /// Whether the connection should be asked to end.
@@ -152,12 +106,7 @@ impl Costs<'_> {
     /// An error ends the connection.
     fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
         self.ends_head = frame.flags & END_HEADERS != 0;
-        self.portions.owe(frame);
-        match frame.kind {
-            DATA => _ = self.portions.frames.fetch_add(DATA_WEIGHT, Relaxed),
-            HEADERS | REPRIORITISE => _ = self.portions.frames.fetch_add(1, Relaxed),
-            _ => {}
-        }
+        self.portions.count(frame);
         match frame.kind {
             SETTINGS | GOAWAY => {
                 let now = Instant::now();
@@ -189,9 +138,7 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
         let before = buf.filled().len();
         loop {
             if costs.portions.is_over() {
-                if !costs.portions.is_in_debt() {
-                    cx.waker().wake_by_ref();
-                }
+                cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
             let mut left = input.buffer();
@@ -230,14 +177,12 @@ mod tests {
 
     #[test]
     fn tiny_frames_come_in_portions_and_all_arrive() {
-        for (kind, portion) in
-            [(DATA, FRAMES), (HEADERS, FRAMES * DATA_WEIGHT), (REPRIORITISE, FRAMES * DATA_WEIGHT)]
-        {
-            let tiny = frame(kind, END_HEADERS, 1, b"x").repeat(2000);
-            let sent = [vec![0; PREFACE], frame(HEADERS, END_HEADERS, 1, &[0; 20_000]), tiny].concat();
+        for (kind, bytes, portion) in [(DATA, 1, 128), (HEADERS, 1, 32), (HEADERS, 1000, 7), (0xf0, 1, 512)] {
+            let sent = [vec![0; PREFACE], frame(kind, END_HEADERS, 1, &vec![0; bytes]).repeat(2000)].concat();
             let (portions, mut got, mut polls) = (Portions::default(), Vec::new(), 1);
+            portions.begin();
             {
-                let mut input = Portioned::new(&sent[..], &portions, Spare::of(0));
+                let mut input = Portioned::new(&sent[..], &portions, Spare::of(1000));
                 let mut reading = std::pin::pin!(input.read_to_end(&mut got));
                 while reading.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
                     portions.begin();
@@ -246,22 +191,6 @@ mod tests {
             }
             assert!(got == sent && polls == 2000_usize.div_ceil(portion), "{polls} polls");
         }
-    }
-
-    #[test]
-    fn heads_are_read_as_far_as_requests_pay_for_them() {
-        let head = frame(HEADERS, END_HEADERS, 1, &[0x95; 1000]);
-        let (sent, portions) = ([vec![0; PREFACE], head.repeat(20)].concat(), Portions::with_credit());
-        let (mut input, mut got) = (Portioned::new(&sent[..], &portions, Spare::of(0)), Vec::new());
-        let mut heads = || {
-            let _ = std::pin::pin!(input.read_to_end(&mut got)).poll(&mut Context::from_waker(Waker::noop()));
-            got.len() / head.len()
-        };
-        assert_eq!([heads(), heads()], [8, 8]);
-        portions.pay(portions.debt_of(1));
-        assert_eq!(heads(), 9);
-        portions.clear_debt();
-        assert_eq!(heads(), 18);
     }
 
     #[tokio::test]

@@ -140,7 +140,6 @@ pub(super) async fn serve(
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
         if is_http2 {
             last.is_http_2.store(true, Ordering::Relaxed);
-            rounds.next_for_newcomer().await;
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
         let served = serve_http1(&worker, stream, &connection, &rounds, &last, &stop).await;

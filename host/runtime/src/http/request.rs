@@ -10,10 +10,11 @@ use super::heavy::{HeavyThreads, schedule};
 use super::paced::{Readers, Rounds};
 use super::reply::{EVENTS, failed, for_event_source, forbidden, plain, refused};
 use super::routes::Routes;
+use super::scheduler::Scheduler;
 use super::site::{Head, Site, last_words, withdrawn};
 use super::tls::Certificate;
 use crate::error::RunError;
-use crate::fair::{ClientId, FairQueue};
+use crate::fair::ClientId;
 use crate::grant::{ModuleGrant, Quota};
 use crate::in_use::InUse;
 use crate::runtime::FRAME;
@@ -54,8 +55,7 @@ pub(super) struct Worker {
     pub(super) busy: Arc<Seldom>,
     pub(super) buffers: Arc<Buffers>,
     pub(super) rounds: InUse<ClientId, Rounds>,
-    /// For the connection of HTTP/2 whose [debt](super::portioned::Portions::is_in_debt) is cleared in this round.
-    pub(super) debtors: FairQueue,
+    pub(super) scheduler: Scheduler,
     pub(super) heavy: Option<Arc<HeavyThreads>>,
     pub(super) certificate: Option<Arc<Certificate>>,
 }

@@ -7,9 +7,9 @@ use super::protocol;
 use super::request::Worker;
 use super::router::Router;
 use super::routes::Routes;
+use super::scheduler::Scheduler;
 use super::tls::Certificate;
 use crate::error::StartError;
-use crate::fair::FairQueue;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use numax_os::ports::{self, OwnPort};
@@ -129,7 +129,7 @@ impl HttpServer {
                 busy: busy.clone(),
                 buffers: buffers.clone(),
                 rounds: Default::default(),
-                debtors: FairQueue::new(1),
+                scheduler: Scheduler::default(),
                 heavy: heavy.clone(),
                 certificate: certificate.clone(),
             };
@@ -294,6 +294,8 @@ fn hand_over((stream, connection): (std::net::TcpStream, Connection), workers: &
 async fn serve(worker: Arc<Worker>, mut inbox: mpsc::UnboundedReceiver<Accepted>, stop: CancellationToken) {
     let connections = TaskTracker::new();
     tokio::spawn(sweep(worker.clone()));
+    let scheduling = worker.clone();
+    tokio::spawn(async move { scheduling.scheduler.run().await });
     while let Some((stream, connection, load)) = inbox.recv().await {
         // A token of its own: each poll locks it.
         let (worker, stop) = (worker.clone(), stop.child_token());

@@ -1,0 +1,225 @@
+//! A worker's processor time for connections of HTTP/2, shared fairly between their clients.
+//!
+//! Bytes say little about that time: one can be a header of four thousand. So each poll is measured. Connections run at will until
+//! together they have used up a slice. Then all other work of the thread goes first, and the next slice is for the clients that have
+//! had least.
+
+use crate::cpu::Stopwatch;
+use crate::fair::ClientId;
+use std::collections::{BTreeMap, HashMap};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
+use std::time::{Duration, Instant};
+use tokio::sync::Notify;
+use tokio::task::yield_now;
+
+/// A slice is as long as a round of all other work, within these bounds.
+const SHORTEST: Duration = Duration::from_millis(1);
+const LONGEST: Duration = Duration::from_millis(20);
+
+/// For so much of a slice other work gets a round afterwards: a large answer takes hundreds. Empty ones cost next to nothing.
+const ROUND: Duration = Duration::from_micros(100);
+
+/// For so much of a slice one connection is woken: about a poll that has little to do.
+const POLL: Duration = Duration::from_micros(16);
+
+/// What a client that has been quiet may use before it takes turns with the busy ones: a few pages.
+const CREDIT: Duration = Duration::from_millis(5);
+
+/// That of one worker, which has to [run](Scheduler::run) it.
+#[derive(Default)]
+pub(super) struct Scheduler {
+    state: Mutex<State>,
+    wanted: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    slice: Duration,
+    spent: Duration,
+    /// What clients have used, on a clock on which none counts as less than `floor`.
+    used: HashMap<ClientId, Duration>,
+    floor: Duration,
+    /// By their tickets, which are given in order.
+    waiting: BTreeMap<u64, Waiter>,
+    tickets: u64,
+    /// Who runs in this slice, even if newcomers use it up.
+    first: Option<u64>,
+}
+
+struct Waiter {
+    client: ClientId,
+    /// None when it has been woken for this slice.
+    waker: Option<Waker>,
+}
+
+/// A connection's place in the queue, while it has one.
+struct Ticket<'a> {
+    scheduler: &'a Scheduler,
+    number: Option<u64>,
+}
+
+impl Drop for Ticket<'_> {
+    fn drop(&mut self) {
+        if let Some(number) = self.number {
+            self.scheduler.state().waiting.remove(&number);
+        }
+    }
+}
+
+impl Scheduler {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Polls a connection when its client's time allows.
+    pub(super) async fn share<F: Future>(&self, client: ClientId, mut connection: Pin<&mut F>) -> F::Output {
+        let mut ticket = Ticket { scheduler: self, number: None };
+        poll_fn(|cx| {
+            ticket.number = self.state().queue(client, ticket.number, cx.waker());
+            if ticket.number.is_some() {
+                self.wanted.notify_one();
+                return Poll::Pending;
+            }
+            let (watch, polled) = (Stopwatch::start(), connection.as_mut().poll(cx));
+            self.state().charge(client, watch.stop());
+            polled
+        })
+        .await
+    }
+
+    /// Begins slices for those who wait.
+    pub(super) async fn run(&self) {
+        loop {
+            while self.state().waiting.is_empty() {
+                self.wanted.notified().await;
+            }
+            let (spent, began, mut round) = (self.state().spent, Instant::now(), Duration::ZERO);
+            for _ in 0..=spent.as_micros() / ROUND.as_micros() {
+                let watch = Stopwatch::start();
+                yield_now().await;
+                round = watch.stop();
+                if began.elapsed() >= spent {
+                    break;
+                }
+            }
+            self.state().begin_slice(round.clamp(SHORTEST, LONGEST));
+            yield_now().await;
+        }
+    }
+}
+
+impl State {
+    fn used_by(&self, client: ClientId) -> Duration {
+        self.used.get(&client).map_or(self.floor, |used| self.floor.max(*used))
+    }
+
+    /// The ticket with which a connection waits; none if it may run.
+    fn queue(&mut self, client: ClientId, ticket: Option<u64>, waker: &Waker) -> Option<u64> {
+        let waiter = ticket.and_then(|ticket| self.waiting.remove(&ticket));
+        let is_first = ticket.is_some() && ticket == self.first;
+        if is_first || self.spent < self.slice && waiter.is_none_or(|waiter| waiter.waker.is_none()) {
+            return None;
+        }
+        self.tickets += 1;
+        let ticket = ticket.unwrap_or(self.tickets);
+        self.waiting.insert(ticket, Waiter { client, waker: Some(waker.clone()) });
+        Some(ticket)
+    }
+
+    fn charge(&mut self, client: ClientId, time: Duration) {
+        self.spent += time;
+        if self.used.len() == self.used.capacity() {
+            self.used.retain(|_, used| *used > self.floor);
+            // Or the next poll would look at all of them again.
+            self.used.reserve(self.used.len());
+        }
+        self.used.insert(client, self.used_by(client) + time);
+        // Ever new addresses would otherwise always come first. It rises more slowly than those who take turns.
+        self.floor += time / u32::try_from(2 * self.waiting.len() + 2).unwrap_or(u32::MAX);
+    }
+
+    fn begin_slice(&mut self, slice: Duration) {
+        let mut next: Vec<_> =
+            self.waiting.iter().map(|(ticket, waiter)| (self.used_by(waiter.client), *ticket)).collect();
+        let most = usize::try_from(slice.as_micros() / POLL.as_micros()).unwrap_or(usize::MAX);
+        if next.len() > most {
+            next.select_nth_unstable(most);
+            next.truncate(most);
+        }
+        next.sort_unstable();
+        if let Some(&(used, ticket)) = next.first() {
+            (self.floor, self.first) = (self.floor.max(used.saturating_sub(CREDIT)), Some(ticket));
+        }
+        (self.slice, self.spent) = (slice, Duration::ZERO);
+        next.iter()
+            .filter_map(|(_, ticket)| self.waiting.get_mut(ticket)?.waker.take())
+            .for_each(Waker::wake);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use numax_os::process::thread_time;
+    use std::pin::pin;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    /// So many connections of so many clients that take a slice with each poll, and the count of those.
+    fn flood(connections: usize, clients: usize) -> (Arc<Scheduler>, Arc<AtomicUsize>) {
+        let (scheduler, polls) = (Arc::new(Scheduler::default()), Arc::new(AtomicUsize::new(0)));
+        let running = scheduler.clone();
+        tokio::spawn(async move { running.run().await });
+        for (number, (scheduler, polls)) in
+            vec![(scheduler.clone(), polls.clone()); connections].into_iter().enumerate()
+        {
+            let busy = poll_fn(move |cx| {
+                let end = thread_time() + SHORTEST;
+                while thread_time() < end {}
+                polls.fetch_add(1, Relaxed);
+                cx.waker().wake_by_ref();
+                Poll::<()>::Pending
+            });
+            tokio::spawn(async move { scheduler.share(ClientId(1 + number % clients), pin!(busy)).await });
+        }
+        (scheduler, polls)
+    }
+
+    async fn five_rounds() {
+        for _ in 0..5 {
+            yield_now().await;
+        }
+    }
+
+    #[tokio::test]
+    async fn other_work_does_not_wait_for_every_connection() {
+        let (_, polls) = flood(1000, 1000);
+        tokio::spawn(five_rounds()).await.unwrap();
+        assert!(polls.load(Relaxed) < 500, "{polls:?}");
+    }
+
+    #[tokio::test]
+    async fn a_quiet_client_comes_before_all_connections_of_busy_ones() {
+        let (scheduler, polls) = flood(1000, 10);
+        tokio::spawn(async move { scheduler.share(ClientId(0), pin!(five_rounds())).await }).await.unwrap();
+        assert!(polls.load(Relaxed) < 500, "{polls:?}");
+    }
+
+    #[test]
+    fn new_addresses_neither_starve_a_client_nor_are_remembered_for_ever() {
+        let (mut state, waker) = (State::default(), Waker::noop());
+        state.charge(ClientId(0), 10 * CREDIT);
+        let own = state.queue(ClientId(0), None, waker);
+        let served = (1..1000).map(ClientId).any(|new| {
+            let ticket = state.queue(new, None, waker);
+            state.begin_slice(SHORTEST);
+            assert_eq!(state.queue(new, ticket, waker), None);
+            state.charge(new, SHORTEST);
+            state.first == own
+        });
+        assert!(served && state.used.len() < 30, "{} clients", state.used.len());
+    }
+}
