@@ -62,7 +62,7 @@ pub(super) async fn serve(
         portions.begin();
         serving.as_mut().poll(cx)
     });
-    worker.scheduler.share(connection.asker().client(), pin!(portion)).await
+    worker.scheduler.share(connection.asker().client(), || true, pin!(portion)).await
 }
 
 /// Takes streams until the connection ends. It is asked to when it is [full](Portions::is_full).

@@ -143,6 +143,8 @@ pub(super) struct Pace {
     wants: AtomicBool,
     /// Bytes until its output waits for a round.
     may_write: AtomicUsize,
+    /// Bytes that it has read since it has written, until it [is bulky](Pace::is_bulky).
+    unanswered: AtomicUsize,
     growth: Growth,
 }
 
@@ -155,13 +157,25 @@ impl Default for Pace {
 
 impl Pace {
     pub(super) fn new(growth: Growth) -> Pace {
-        Pace { left: 0.into(), greeted: false.into(), wants: false.into(), may_write: OUTPUT.into(), growth }
+        Pace {
+            left: 0.into(),
+            greeted: false.into(),
+            wants: false.into(),
+            may_write: OUTPUT.into(),
+            unanswered: 0.into(),
+            growth,
+        }
     }
 
     /// It has no handshake of TLS to make, or has made it.
     pub(super) fn greeted(&self) {
         self.greeted.store(true, Relaxed);
         self.left.store(LITTLE, Relaxed);
+    }
+
+    /// Whether it has ever sent more than a little at once. Then one more byte can complete a head that takes milliseconds.
+    pub(super) fn is_bulky(&self) -> bool {
+        self.unanswered.load(Relaxed) >= LITTLE
     }
 
     fn has_written_enough(&self) -> bool {
@@ -184,7 +198,7 @@ impl Pace {
             // One connection that is alone has all places of its client.
             let places = if was_alone && is_alone && is_greeted { PER_ROUND } else { 1 };
             if self.wants.swap(false, Relaxed) {
-                self.left.store(places * PORTION, Relaxed);
+                self.left.store(if self.is_bulky() { places * PORTION } else { LITTLE }, Relaxed);
             }
             self.may_write.store(places * OUTPUT, Relaxed);
             poll_fn(|cx| {
@@ -221,6 +235,7 @@ impl AsyncRead for Paced<'_> {
         ready!(polled)?;
         let rest = usize::try_from(limited.limit()).unwrap_or(0);
         pace.left.store(if rest < left { rest.min(left.saturating_sub(LEAST)) } else { rest }, Relaxed);
+        pace.unanswered.store(LITTLE.min(pace.unanswered.load(Relaxed) + left - rest), Relaxed);
         pace.wants.store(left == 0, Relaxed);
         if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
     }
@@ -246,6 +261,9 @@ impl AsyncWrite for PacedOutput<'_> {
             return Poll::Pending;
         }
         let written = ready!(Pin::new(&mut self.output).poll_write_vectored(cx, parts))?;
+        if !self.pace.is_bulky() {
+            self.pace.unanswered.store(0, Relaxed);
+        }
         self.pace.growth.count(self.output.as_ref(), written);
         self.pace.may_write.store(self.pace.may_write.load(Relaxed).saturating_sub(written), Relaxed);
         Poll::Ready(Ok(written))

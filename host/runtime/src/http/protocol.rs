@@ -120,7 +120,8 @@ pub(super) async fn serve(
     stop: CancellationToken,
 ) {
     let (connection, pace) = (Arc::new(connection), Pace::new(Growth::of(&worker.buffers)));
-    let rounds = worker.rounds.get(connection.asker().client(), Rounds::default);
+    let client = connection.asker().client();
+    let rounds = worker.rounds.get(client, Rounds::default);
     let last = LastRequest::default();
     // Without it small answers wait for the client's acknowledgement; if it fails, they do.
     let _ = stream.set_nodelay(true);
@@ -142,7 +143,12 @@ pub(super) async fn serve(
             last.is_http_2.store(true, Ordering::Relaxed);
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
-        let served = serve_http1(&worker, stream, &connection, &rounds, &last, &stop).await;
+        let served = {
+            // Not during a request: its guest is polled here, and may hold what other clients wait for.
+            let reads_large_head = || pace.is_bulky() && !connection.has_request();
+            let serving = std::pin::pin!(serve_http1(&worker, stream, &connection, &rounds, &last, &stop));
+            worker.scheduler.share(client, reads_large_head, serving).await
+        };
         let is_answered = served.as_ref().err().is_none_or(hyper::Error::is_parse);
         let has_input = || socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0);
         if is_answered && (last.has_body.load(Ordering::Relaxed) || has_input()) {

@@ -1,4 +1,4 @@
-//! A worker's processor time for connections of HTTP/2, shared fairly between their clients.
+//! A worker's processor time for HTTP/2 and for large heads of HTTP/1, shared fairly between their clients.
 //!
 //! Bytes say little about that time: one can be a header of four thousand. So each poll is measured. Connections run at will until
 //! together they have used up a slice. Then all other work of the thread goes first, and the next slice is for the clients that have
@@ -11,13 +11,13 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 
 /// A slice is as long as a round of all other work, within these bounds.
 const SHORTEST: Duration = Duration::from_millis(1);
-const LONGEST: Duration = Duration::from_millis(20);
+const LONGEST: Duration = Duration::from_millis(100);
 
 /// For so much of a slice other work gets a round afterwards: a large answer takes hundreds. Empty ones cost next to nothing.
 const ROUND: Duration = Duration::from_micros(100);
@@ -39,6 +39,9 @@ pub(super) struct Scheduler {
 struct State {
     slice: Duration,
     spent: Duration,
+    /// When it is used up, clients that have had less than the one who did that get as much again: a download is a poll for each frame.
+    overtime: Duration,
+    overtime_below: Duration,
     /// What clients have used, on a clock on which none counts as less than `floor`.
     used: HashMap<ClientId, Duration>,
     floor: Duration,
@@ -74,10 +77,18 @@ impl Scheduler {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Polls a connection when its client's time allows.
-    pub(super) async fn share<F: Future>(&self, client: ClientId, mut connection: Pin<&mut F>) -> F::Output {
+    /// Polls a connection when its client's time allows, or at will while that no longer `applies`.
+    pub(super) async fn share<F: Future>(
+        &self,
+        client: ClientId,
+        applies: impl Fn() -> bool,
+        mut connection: Pin<&mut F>,
+    ) -> F::Output {
         let mut ticket = Ticket { scheduler: self, number: None };
         poll_fn(|cx| {
+            if ticket.number.is_none() && !applies() {
+                return connection.as_mut().poll(cx);
+            }
             ticket.number = self.state().queue(client, ticket.number, cx.waker());
             if ticket.number.is_some() {
                 self.wanted.notify_one();
@@ -92,21 +103,21 @@ impl Scheduler {
 
     /// Begins slices for those who wait.
     pub(super) async fn run(&self) {
+        // What other work has had since the slice began.
+        let mut others = Duration::ZERO;
         loop {
             while self.state().waiting.is_empty() {
                 self.wanted.notified().await;
             }
-            let (spent, began, mut round) = (self.state().spent, Instant::now(), Duration::ZERO);
-            for _ in 0..=spent.as_micros() / ROUND.as_micros() {
-                let watch = Stopwatch::start();
-                yield_now().await;
-                round = watch.stop();
-                if began.elapsed() >= spent {
-                    break;
-                }
-            }
-            self.state().begin_slice(round.clamp(SHORTEST, LONGEST));
+            let (before, watch) = (self.state().spent, Stopwatch::start());
             yield_now().await;
+            let mut state = self.state();
+            let round = watch.stop().saturating_sub(state.spent.saturating_sub(before));
+            others += round.max(ROUND);
+            if others >= state.spent {
+                state.begin_slice(round.clamp(SHORTEST, LONGEST));
+                others = Duration::ZERO;
+            }
         }
     }
 }
@@ -120,7 +131,9 @@ impl State {
     fn queue(&mut self, client: ClientId, ticket: Option<u64>, waker: &Waker) -> Option<u64> {
         let waiter = ticket.and_then(|ticket| self.waiting.remove(&ticket));
         let is_first = ticket.is_some() && ticket == self.first;
-        if is_first || self.spent < self.slice && waiter.is_none_or(|waiter| waiter.waker.is_none()) {
+        let has_time = self.spent < self.slice
+            || self.overtime < self.slice && self.used_by(client) < self.overtime_below;
+        if is_first || has_time && waiter.is_none_or(|waiter| waiter.waker.is_none()) {
             return None;
         }
         self.tickets += 1;
@@ -130,6 +143,11 @@ impl State {
     }
 
     fn charge(&mut self, client: ClientId, time: Duration) {
+        if self.spent < self.slice {
+            self.overtime_below = self.used_by(client);
+        } else {
+            self.overtime += time;
+        }
         self.spent += time;
         if self.used.len() == self.used.capacity() {
             self.used.retain(|_, used| *used > self.floor);
@@ -153,7 +171,7 @@ impl State {
         if let Some(&(used, ticket)) = next.first() {
             (self.floor, self.first) = (self.floor.max(used.saturating_sub(CREDIT)), Some(ticket));
         }
-        (self.slice, self.spent) = (slice, Duration::ZERO);
+        (self.slice, self.spent, self.overtime) = (slice, Duration::ZERO, Duration::ZERO);
         next.iter()
             .filter_map(|(_, ticket)| self.waiting.get_mut(ticket)?.waker.take())
             .for_each(Waker::wake);
@@ -183,7 +201,9 @@ mod tests {
                 cx.waker().wake_by_ref();
                 Poll::<()>::Pending
             });
-            tokio::spawn(async move { scheduler.share(ClientId(1 + number % clients), pin!(busy)).await });
+            tokio::spawn(async move {
+                scheduler.share(ClientId(1 + number % clients), || true, pin!(busy)).await
+            });
         }
         (scheduler, polls)
     }
@@ -204,7 +224,9 @@ mod tests {
     #[tokio::test]
     async fn a_quiet_client_comes_before_all_connections_of_busy_ones() {
         let (scheduler, polls) = flood(1000, 10);
-        tokio::spawn(async move { scheduler.share(ClientId(0), pin!(five_rounds())).await }).await.unwrap();
+        tokio::spawn(async move { scheduler.share(ClientId(0), || true, pin!(five_rounds())).await })
+            .await
+            .unwrap();
         assert!(polls.load(Relaxed) < 500, "{polls:?}");
     }
 
@@ -221,5 +243,18 @@ mod tests {
             state.first == own
         });
         assert!(served && state.used.len() < 30, "{} clients", state.used.len());
+    }
+
+    #[test]
+    fn a_client_that_has_had_less_goes_on_for_another_slice() {
+        let (mut state, [busy, quiet]) = (State::default(), [1, 2].map(ClientId));
+        for _ in 0..10 {
+            state.begin_slice(SHORTEST);
+            state.charge(busy, SHORTEST);
+        }
+        let runs = |state: &mut State, client| state.queue(client, None, Waker::noop()).is_none();
+        assert!(!runs(&mut state, busy) && runs(&mut state, quiet));
+        state.charge(quiet, SHORTEST);
+        assert!(!runs(&mut state, quiet));
     }
 }
