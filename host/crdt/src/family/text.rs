@@ -145,14 +145,14 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     // A copy, so that the row does not keep the whole batch in memory.
     rows.add(&update_key(head.next), Bytes::copy_from_slice(&put.value))?;
     head = head.with(&op.key, &put.value);
-    if head.is_due(rows.folds().bytes) {
+    if let Some(fold) = rows.folds().ahead.remove(&op.key)
+        && fold.of == gather(rows, head, head.first)?
+    {
+        head = store(rows, head, &fold.state)?;
+    } else if head.is_due(rows.folds().bytes) {
         rows.folds().bytes += head.stored();
-        let gathered = gather(rows, head, head.first)?;
-        let state = match rows.folds().ahead.remove(&op.key) {
-            Some(fold) if fold.of == gathered => fold.state,
-            _ => gathered.union()?.store(),
-        };
-        head = store(rows, head, &state)?;
+        let state = gather(rows, head, head.first)?.union()?;
+        head = store(rows, head, &state.store())?;
     }
     rows.put(HEAD, head.encode())?;
     Ok(Some(OpKind::Edit))
@@ -161,13 +161,13 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
 /// The folds of those who hold up all other writers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Folds {
-    /// Bytes of the texts that have been folded.
+    /// Bytes of the texts that they have folded themselves.
     pub bytes: u64,
     /// Folds that need not be made again.
     pub ahead: BTreeMap<Key, Fold>,
 }
 
-/// A fold that was made while nobody waited for it. It is of use if the text has exactly these rows when it is due.
+/// A fold that was made while nobody waited for it. It is of use if the text has exactly these rows at its commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fold {
     of: Gathered,

@@ -5,18 +5,16 @@
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, family::text};
 
-use super::{LocalBatch, What, text::UNFOLDED};
+use super::{LocalBatch, What};
 use crate::{
     Reader,
     rows::view::{Access, Supplied, View},
 };
 
 impl LocalBatch {
-    /// Bytes of memory that the folds of its commit can take; none if it has none, as most. Blocks.
-    pub fn fold_weight(&self, reader: &Reader) -> Option<u64> {
-        let supplied = Supplied::default();
-        let due = self.due(&Access::new(&reader.shared, &supplied, true));
-        due.iter().map(|(.., bytes)| bytes.saturating_mul(UNFOLDED)).reduce(u64::saturating_add)
+    /// Whether its commit folds a text, as few do. Blocks.
+    pub fn has_folds(&self, reader: &Reader) -> bool {
+        !self.due(&Access::new(&reader.shared, &Supplied::default(), true)).is_empty()
     }
 
     /// Makes those folds. Blocks.
@@ -24,7 +22,7 @@ impl LocalBatch {
     pub fn with_folds(mut self, reader: &Reader) -> Self {
         let supplied = Supplied::default();
         let access = Access::new(&reader.shared, &supplied, true);
-        for (key, update, _) in self.due(&access) {
+        for (key, update) in self.due(&access) {
             if let Ok(fold) = text::fold_ahead(&View::new(&access, Kind::Doc, &key), update) {
                 self.folds.insert(key, fold);
             }
@@ -32,8 +30,8 @@ impl LocalBatch {
         self
     }
 
-    /// The texts that it makes due, each with its update and its bytes.
-    fn due(&self, access: &Access<'_>) -> Vec<(Key, Bytes, u64)> {
+    /// The texts that it makes due, each with its update.
+    fn due(&self, access: &Access<'_>) -> Vec<(Key, Bytes)> {
         let (mut due, mut folded) = (Vec::new(), 0);
         for op in &self.ops {
             if let What::Text { update, .. } = &op.what
@@ -41,7 +39,7 @@ impl LocalBatch {
                     text::due(&View::new(access, Kind::Doc, &op.key), &op.key, update, folded)
             {
                 folded += bytes;
-                due.push((op.key.clone(), update.clone(), bytes));
+                due.push((op.key.clone(), update.clone()));
             }
         }
         due

@@ -33,7 +33,7 @@ const EMPTY: u64 = 4 << 10;
 /// The same for each of its items.
 const PIECE: usize = 128;
 /// The same for each byte of an update or a stored text that has as many items as it can.
-pub(super) const UNFOLDED: u64 = 32;
+const UNFOLDED: u64 = 32;
 
 /// A text that the turn holds.
 #[derive(Debug)]
@@ -195,6 +195,22 @@ impl Draft {
             }
         };
         Ok(unread.saturating_add(input as u64).saturating_mul(UNFOLDED).saturating_add(memory as u64))
+    }
+
+    /// Whether a text has to be loaded as a whole before it is used.
+    pub fn text_is_cold(&self, key: &Key) -> bool {
+        self.texts.get(key).is_none_or(|held| held.open.is_none())
+            && self.reader.shared.texts.kept_size(key).is_none()
+    }
+
+    /// Brings a committed text to memory, where it stays whatever becomes of this turn.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_load(&self, key: &Key) -> Result<(), DraftError> {
+        allowed(key.as_bytes())?;
+        self.reader.shared.texts.keep(key, self.text_fresh(key)?);
+        Ok(())
     }
 
     /// Takes a text that was waited for.

@@ -5,6 +5,7 @@
 //! writes one clock twice.
 
 mod holds;
+mod kept;
 mod table;
 
 pub(crate) use holds::Holds;

@@ -8,8 +8,7 @@ use std::{
 use numax_crdt::{Key, Origin, family::text::Version, text::Document};
 use tokio::sync::oneshot;
 
-/// Documents that are kept in memory while nobody edits them.
-const MAX_KEPT: usize = 64;
+use super::kept::Kept;
 
 /// Who holds or waits: one turn of one draft.
 pub(crate) type TurnId = u64;
@@ -39,13 +38,10 @@ pub(crate) struct Texts {
 struct Table {
     /// The texts that somebody holds.
     slots: BTreeMap<Key, Slot>,
-    /// Documents that nobody uses, each with its last use. Apart from the slots, of which there may be a hundred thousand.
-    kept: BTreeMap<Key, (u64, Open)>,
+    kept: Kept,
     /// Which text a turn waits for; at most one.
     waits: BTreeMap<TurnId, Key>,
     last_turn: TurnId,
-    /// Counts uses, to know what was not used for longest.
-    tick: u64,
 }
 
 #[derive(Debug, Default)]
@@ -131,12 +127,12 @@ impl Texts {
 
     /// Takes a document out of memory, if it is there.
     pub(crate) fn take(&self, key: &Key) -> Option<Open> {
-        self.table().kept.remove(key).map(|(_, open)| open)
+        self.table().kept.take(key)
     }
 
     /// The bytes in memory and in storage of one that is there.
     pub(crate) fn kept_size(&self, key: &Key) -> Option<(usize, u64)> {
-        self.table().kept.get(key).map(|(_, open)| (open.document.memory(), open.stored))
+        self.table().kept.get(key).map(|open| (open.document.memory(), open.stored))
     }
 
     /// Puts a document back to memory, without anything that is not committed. The newer one is kept.
@@ -145,27 +141,9 @@ impl Texts {
             // Looking at texts that are not there would push out those that are.
             return;
         }
-        let mut dropped = Vec::new();
-        let mut table = self.table();
-        table.tick += 1;
-        let tick = table.tick;
-        let kept = &mut table.kept;
-        match kept.get_mut(key) {
-            Some((used, kept)) if (kept.generation, kept.version) > (open.generation, open.version) => {
-                dropped.push((std::mem::replace(used, tick), open))
-            }
-            _ => dropped.extend(kept.insert(key.clone(), (tick, open))),
-        }
-        while kept.len() > MAX_KEPT
-            || kept.len() > 1
-                && kept.values().map(|(_, open)| open.document.memory()).sum::<usize>() > self.max_kept_bytes
-        {
-            let oldest = kept.iter().min_by_key(|(_, (used, _))| used).map(|(key, _)| key.clone());
-            dropped.extend(oldest.and_then(|key| kept.remove(&key)));
-        }
+        let gone = self.table().kept.put(key, open, self.max_kept_bytes);
         // Large documents take a moment to go; nobody waits for that.
-        drop(table);
-        drop(dropped);
+        drop(gone);
     }
 
     /// Forgets the documents in memory: some of what is in them was rolled back.

@@ -590,12 +590,9 @@ fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
         let (mut node, mut other, paste) = (Node::new(1), Node::new(2), "x".repeat(100_000));
         other.ingest(vec![node.commit(|draft| draft.text_insert(&key("t"), 0, "a").unwrap()).bytes.clone()]);
         let reader = node.core.reader();
-        assert_eq!(
-            node.batch(|draft| draft.text_insert(&key("t"), 1, "b").unwrap()).fold_weight(&reader),
-            None
-        );
+        assert!(!node.batch(|draft| draft.text_insert(&key("t"), 1, "b").unwrap()).has_folds(&reader));
         let batch = node.batch(|draft| draft.text_insert(&key("t"), 1, &paste).unwrap());
-        assert!(batch.fold_weight(&reader).is_some());
+        assert!(batch.has_folds(&reader));
         let batch = batch.with_folds(&reader);
         if !between.is_empty() {
             node.ingest(vec![
@@ -607,4 +604,35 @@ fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
         assert_eq!(read(&node, "t"), format!("{between}a{paste}"));
         assert_eq!(node.core.state_hash().unwrap(), other.core.state_hash().unwrap());
     }
+}
+
+#[test]
+fn folds_that_were_made_ahead_are_taken_beyond_what_a_group_would_fold_itself() {
+    for ahead in [false, true] {
+        let (mut node, paste) = (Node::new(1), "x".repeat(100_000));
+        let reader = node.core.reader();
+        let batches =
+            (0..20).map(|n| node.batch(|draft| draft.text_insert(&key(&n.to_string()), 0, &paste).unwrap()));
+        let requests = batches
+            .map(|batch| Request::Commit(if ahead { batch.with_folds(&reader) } else { batch }))
+            .collect();
+        node.core.run_group(requests, 0);
+        let next = node.batch(|draft| draft.text_insert(&key("19"), 0, "y").unwrap());
+        assert_eq!(next.has_folds(&reader), !ahead);
+    }
+}
+
+#[test]
+fn documents_are_kept_in_memory_by_their_bytes_and_can_be_loaded_ahead() {
+    let mut node = Node::with(CoreConfig { text_cache_bytes: 4 << 20, ..config(1, Durability::Fsync) });
+    node.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(100_000)).unwrap());
+    read(&node, "t");
+    for (others, is_cold) in [(100, false), (300, true)] {
+        node.commit(|draft| {
+            (0..others).for_each(|n| draft.text_insert(&key(&n.to_string()), 0, "y").unwrap())
+        });
+        assert_eq!(node.draft().text_is_cold(&key("t")), is_cold);
+    }
+    node.draft().text_load(&key("t")).unwrap();
+    assert!(!node.draft().text_is_cold(&key("t")));
 }

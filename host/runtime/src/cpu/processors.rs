@@ -115,9 +115,11 @@ impl Processors {
         }
     }
 
-    /// Does work in this module's time, though a call of another may be running.
-    pub(crate) fn pay_for(&self, work: impl FnOnce()) {
-        self.spent.fetch_add(nanos(super::stopwatch::unmetered(work)), Ordering::Relaxed);
+    /// Does work in this module's time, and in the quota of no call that may be running.
+    pub(crate) fn pay_for<T>(&self, work: impl FnOnce() -> T) -> T {
+        let (done, time) = super::stopwatch::unmetered(work);
+        self.spent.fetch_add(nanos(time), Ordering::Relaxed);
+        done
     }
 
     /// Whether the module's calls are better kept away from those of others.
@@ -223,7 +225,7 @@ impl Processors {
             // It goes on when its caller is dropped, so it keeps its permit and counts itself.
             let (_permit, began, done) = (permit, thread_time(), work());
             let time = thread_time().saturating_sub(began);
-            processors.count(time, time);
+            processors.count(time, Duration::ZERO);
             processors.offload.worked(client, time);
             (done, time)
         });

@@ -15,12 +15,11 @@ pub(super) fn metered_time() -> Duration {
 }
 
 /// Does work that the running call has not to pay for, and says how much processor time it took.
-pub(super) fn unmetered(work: impl FnOnce()) -> Duration {
-    let began = metered_time();
-    work();
+pub(super) fn unmetered<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+    let (began, done) = (metered_time(), work());
     let time = metered_time().saturating_sub(began);
     UNMETERED.set(UNMETERED.get() + time);
-    time
+    (done, time)
 }
 
 /// Processor time of one poll, exact to [`Stopwatch::EXACT`]. The thread's clock takes a system call, so what is shorter than
@@ -68,7 +67,7 @@ mod tests {
     fn work_for_another_is_not_in_the_time_of_a_poll() {
         let (watch, work) = (Stopwatch::start(), Duration::from_millis(50));
         let busy = thread_time() + work;
-        let others = unmetered(|| while thread_time() < busy {});
+        let ((), others) = unmetered(|| while thread_time() < busy {});
         assert!(watch.stop() < others);
     }
 }

@@ -18,11 +18,13 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep, timeout, timeout_at};
 use tokio_util::either::Either;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 
@@ -51,7 +53,7 @@ pub(crate) fn send(
         if !gate.wait(tag).await {
             return Err(Error::InternalError(Some("the log failed".to_owned())));
         }
-        let (origin, request, room) = admitted?;
+        let (origin, mut request, room) = admitted?;
         let deadline = total(&options).and_then(|total| Instant::now().checked_add(total));
         let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
         let addresses =
@@ -68,8 +70,14 @@ pub(crate) fn send(
         // Errors of the connection show in the answer or in its body.
         let connection = network.grant.processors().clone().beside(network.cpu.client(), connection);
         let connection = AbortOnDropHandle::new(tokio::spawn(connection));
+        let chatter = too_many_interim_answers(&mut request);
         let answer = timeout(within(deadline, options.first_byte_timeout), sender.send_request(request));
-        let answer = answer.await.map_err(|_| Error::HttpResponseTimeout)??;
+        let answer = chatter
+            .run_until_cancelled(answer)
+            .await
+            .filter(|_| !chatter.is_cancelled())
+            .ok_or(Error::HttpProtocolError)?;
+        let answer = answer.map_err(|_| Error::HttpResponseTimeout)??;
         let silence = options.between_bytes_timeout;
         let held = async move {
             let _held = (connection, room);
@@ -80,6 +88,19 @@ pub(crate) fn send(
             Box::new(held) as _,
         ))
     }
+}
+
+/// Cancelled when a server has sent more of those than any honest one. They never reach the guest, and are in no quota.
+fn too_many_interim_answers<B>(request: &mut Request<B>) -> CancellationToken {
+    const MOST: usize = 100;
+    let (token, count) = (CancellationToken::new(), AtomicUsize::new(0));
+    let too_many = token.clone();
+    hyper::ext::on_informational(request, move |_| {
+        if count.fetch_add(1, Ordering::Relaxed) == MOST {
+            too_many.cancel();
+        }
+    });
+    token
 }
 
 /// The time for the whole of a request, if its guest has given one time for all three of its parts. wasi:http has no other way to say

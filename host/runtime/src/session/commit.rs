@@ -97,16 +97,16 @@ impl Session {
     /// Takes the batch of a turn that holds documents: places its edits, and makes the folds that they bring about.
     async fn take_with_texts(&mut self, reader: Reader) -> Result<LocalBatch, RunError> {
         let take = move |draft: &mut Draft| {
-            let batch = draft.take();
-            (batch.fold_weight(&reader), batch, reader)
+            let (size, batch) = (Size::of_document(draft.texts_memory()), draft.take());
+            (batch.has_folds(&reader).then_some(size), batch, reader)
         };
-        let (weight, batch, reader) =
+        let (folds, batch, reader) =
             self.apart(Size::Small, take).await.map_err(|error| self.stopped(&error.to_string()))?;
         // What took longer than a call may would do so wherever the document is loaded.
         self.cpu.check().map_err(|quota| self.out_of_cpu(quota))?;
-        let Some(weight) = weight else { return Ok(batch) };
+        let Some(size) = folds else { return Ok(batch) };
         // Not out of the call's quota: each next edit would meet the same fold, and fail too.
-        let folding = self.cpu.offload_unpaid(Size::of_document(weight), move || batch.with_folds(&reader));
+        let folding = self.cpu.offload_unpaid(size, move || batch.with_folds(&reader));
         Ok(folding.await.map_err(|error| self.stopped(&error.to_string()))?.0)
     }
 

@@ -267,6 +267,7 @@ impl Session {
         // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
         // loses nothing.
         self.step(|draft| draft.text_hold(&key)).await?;
+        self.load_text(&key).await?;
         let edited = self.step_apart(key, input, step).await;
         drop(held);
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
@@ -406,6 +407,25 @@ impl Session {
         };
         let result = result.await;
         self.end_step(mark, result)
+    }
+
+    /// Loads a large document by itself. A call whose quota that takes ends before it edits: an edited document goes with its turn, and
+    /// each next call would fail in the same way.
+    async fn load_text(&mut self, key: &Key) -> Result<(), SessionError> {
+        if !self.open().await?.draft.text_is_cold(key)
+            || Size::of_document(self.step(|draft| draft.text_weight(key, 0)).await?) == Size::Small
+        {
+            return Ok(());
+        }
+        let key = key.clone();
+        let load = move |draft: &mut Draft| {
+            draft.load_inline(true);
+            let loaded = draft.text_load(&key);
+            draft.load_inline(false);
+            loaded
+        };
+        self.apart(Size::Large, load).await??;
+        self.cpu.check().map_err(|quota| SessionError::Quota(self.out_of_cpu(quota).to_string()))
     }
 
     /// Lends the draft to another thread. The running call pays for what is done there.
@@ -561,7 +581,8 @@ impl Session {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
                 let place = grant.queues().loads.acquire(client).await;
-                let loaded = tokio::task::spawn_blocking(move || (miss.load(), (place, held))).await;
+                let load = move || (grant.processors().pay_for(|| miss.load()), (place, held));
+                let loaded = tokio::task::spawn_blocking(load).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.count_memory()?;
             }

@@ -253,3 +253,25 @@ async fn abandoned_requests_and_look_ups_do_not_pile_up() {
         assert!(most < 10, "{steps}: {most} tasks");
     }
 }
+
+#[tokio::test]
+async fn a_request_takes_some_interim_answers_and_no_flood_of_them() {
+    let (node, listener) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let at = listener.local_addr().unwrap();
+    std::thread::spawn(move || {
+        for hints in [3, 10_000] {
+            let (mut stream, _) = listener.accept().unwrap();
+            let mut request = Vec::new();
+            while !request.ends_with(b"ping") {
+                assert_eq!((&stream).take(1).read_to_end(&mut request).unwrap(), 1);
+            }
+            let answer = "HTTP/1.1 103 Early Hints\r\n\r\n".repeat(hints) + "HTTP/1.1 200 OK\r\n\r\nend";
+            // The node may hang up first.
+            let _ = std::io::Write::write_all(&mut stream, answer.as_bytes());
+        }
+    });
+    let server = outside(&node, "outbound-interim", &format!("network.outbound = ['http://{at}']")).await;
+    for want in ["200 end", "ErrorCode::HttpProtocolError"] {
+        assert_eq!(does(&server, format!("http http://{at}")).await, want);
+    }
+}

@@ -442,6 +442,7 @@ fn data_folders(project: &Project, output: &BuildOutput) -> Vec<PathBuf> {
     writable
         .filter(|folder| *folder != root)
         .flat_map(|folder| folder.strip_prefix(&root).map(|within| project.dir.join(within)))
+        .filter(|folder| !output.sources.iter().any(|source| source.starts_with(folder)))
         .collect()
 }
 
