@@ -182,15 +182,19 @@ async fn admit(
     let Some(room) = room.map(Arc::new) else {
         return respond.send_reset(Reason::REFUSED_STREAM);
     };
-    // A few requests of its client, and then the others. It can give way meanwhile.
-    tokio::select! {
-        biased;
-        () = rounds.next_for_stream() => {}
-        () = room.closed() => return respond.send_reset(Reason::REFUSED_STREAM),
-    }
+    let serving = async {
+        // A few requests of its client, and then the others.
+        let place = rounds.next_for_stream().await;
+        let exchange = pin!(async {
+            drop(place);
+            exchange(&worker, &room, &heads, request, &mut respond).await
+        });
+        // Only its beginning, which is all of most: later its guest may hold what other clients wait for.
+        worker.scheduler.share(room.asker().client(), || !room.has_request(), exchange).await
+    };
     let ended = tokio::select! {
-        ended = exchange(&worker, &room, &heads, request, &mut respond) => ended,
-        () = room.closed() => Err(Reason::CANCEL.into()),
+        ended = serving => ended,
+        () = room.closed() => Err(if room.has_request() { Reason::CANCEL } else { Reason::REFUSED_STREAM }.into()),
     };
     if let Err(error) = ended {
         respond.send_reset(error.reason().unwrap_or(Reason::INTERNAL_ERROR));

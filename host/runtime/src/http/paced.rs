@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::{JoinError, spawn_blocking};
 
 /// Bytes that a new connection reads at will, and that one keeps of its portion when its socket is empty: most requests.
@@ -78,9 +78,9 @@ impl Rounds {
         }
     }
 
-    /// The same among its new streams.
-    pub(super) async fn next_for_stream(&self) {
-        next_round(&self.streams).await;
+    /// The same among its new streams. The place is to be kept until the stream begins.
+    pub(super) async fn next_for_stream(&self) -> Option<SemaphorePermit<'_>> {
+        next_round(&self.streams).await
     }
 
     /// The same among its requests of HTTP/1, for one that was sent in advance; for all, and for new connections, if it has many.
@@ -129,9 +129,10 @@ impl Readers {
     }
 }
 
-async fn next_round(places: &Semaphore) {
-    let _place = places.acquire().await;
+async fn next_round(places: &Semaphore) -> Option<SemaphorePermit<'_>> {
+    let place = places.acquire().await.ok();
     tokio::task::yield_now().await;
+    place
 }
 
 /// How much one connection may read and write.

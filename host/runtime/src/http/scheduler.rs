@@ -2,7 +2,7 @@
 //!
 //! Bytes say little about that time: one can be a header of four thousand. So each poll is measured. Connections run at will until
 //! together they have used up a slice. Then all other work of the thread goes first, and the next slice is for the clients that have
-//! had least.
+//! had least. A stream is like a connection until its request has begun.
 
 use crate::cpu::Stopwatch;
 use crate::fair::ClientId;

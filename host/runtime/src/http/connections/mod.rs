@@ -326,11 +326,15 @@ impl Connection {
     /// Closes something for one of its streams. False if nothing gives way.
     fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
-        self.all.search(Search::new(Need::Stream, None, client.size()), client.open(), || {
-            self.all.close_slow(client, Client::open, |state| state.kind.has_room(), State::stale_since)
-                || self.all.evict_for(client, |state| state.kind.has_room())
-                || self.all.close_stream(|state| state.kind.has_room() && !client.outweighs(&state.client))
-        })
+        let (all, has_room) = (&self.all, |state: &State| state.kind.has_room());
+        let search = |need, find: &dyn Fn() -> bool| {
+            all.search(Search::new(need, None, client.size()), client.open(), find)
+        };
+        search(Need::StaleForStream, &|| all.close_slow(client, Client::open, has_room, State::stale_since))
+            || search(Need::Stream, &|| {
+                all.evict_for(client, has_room)
+                    || all.close_stream(|state| has_room(state) && !client.outweighs(&state.client))
+            })
     }
 
     /// Lets one of its streams in, if there is room.

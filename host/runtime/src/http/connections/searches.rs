@@ -21,6 +21,8 @@ const ADVANCE: Duration = Duration::from_millis(500);
 pub(super) enum Need {
     Admission,
     Stream,
+    /// The same from what has long been idle, of which there is only so much. A busy site lives on that.
+    StaleForStream,
     Connection,
     Files,
     /// With the order of magnitude of the memory that the asker would have.
