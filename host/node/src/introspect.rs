@@ -1,7 +1,7 @@
 //! What the node says of itself.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use numax_introspect::{
@@ -56,6 +56,13 @@ fn of_network(net: &NetHandle) -> Vec<Trouble> {
     all.into_iter().flatten().collect()
 }
 
+/// Whether the node is not ready without a module. Not for ever: one `init` that does not end would keep a balancer from all others.
+fn is_awaited(status: &Status) -> bool {
+    const INIT: Duration = Duration::from_secs(30);
+    status.state == State::Loading
+        || status.state == State::Starting && status.since.elapsed().unwrap_or_default() < INIT
+}
+
 #[async_trait::async_trait]
 impl RuntimeIntrospection for Modules {
     fn node(&self) -> NodeFacts {
@@ -67,7 +74,7 @@ impl RuntimeIntrospection for Modules {
             Health::Ok => None,
         });
         let starts = self.started().elapsed().is_ok_and(|up| up < config.wait_before_run.value)
-            || modules.iter().any(|(_, status)| matches!(status.state, State::Loading | State::Starting));
+            || modules.iter().any(|(_, status)| is_awaited(status));
         let state = match &read_only {
             Some(_) => NodeState::ReadOnly,
             None if !node.is_caught_up() => NodeState::CatchingUp,
@@ -94,6 +101,10 @@ impl RuntimeIntrospection for Modules {
             });
         }
         for (name, status) in &modules {
+            if status.state == State::Starting && !is_awaited(status) {
+                let next = "its log may say what it waits for".to_owned();
+                troubles.push(Trouble { what: format!("{name} is still in its `init`"), next });
+            }
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
                 let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
@@ -263,4 +274,15 @@ fn facts(name: String, status: &Status) -> ModuleFacts {
 fn ms(time: SystemTime) -> u64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_init_that_does_not_end_is_not_waited_for_for_ever() {
+        let since = |since| is_awaited(&Status { since, ..Status::new(State::Starting) });
+        assert!(since(SystemTime::now()) && !since(UNIX_EPOCH));
+    }
 }

@@ -50,7 +50,8 @@ impl Change {
     pub fn join(&mut self, later: Self) {
         let all = self.entries.is_empty() || later.entries.is_empty();
         self.entries.extend(later.entries);
-        self.entries.sort_unstable();
+        // Most are in order already, of which only this sort makes use.
+        self.entries.sort();
         self.entries.dedup();
         if all || self.entries.len() > MAX_ENTRIES {
             self.entries.clear();
