@@ -22,8 +22,6 @@ pub(super) trait Incoming:
 {
 }
 
-impl Incoming for hyper::body::Incoming {}
-
 /// A request once enough of its body is there for a guest to begin. That ends with an error when it is too long, and when its client is
 /// too slow.
 pub(super) async fn begun(

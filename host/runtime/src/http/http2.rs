@@ -31,7 +31,7 @@ use wasmtime_wasi_http::WasiBody;
 const STREAMS: u32 = 100;
 
 /// Streams that h2 may keep of one connection. It keeps those that were cancelled while they waited for the connection's window
-/// until that opens, which a client need never do.
+/// for good, so at half as many the connection is asked to end.
 const KEPT: usize = 10 * STREAMS as usize;
 
 /// Bytes of an answer that are handed to h2 at once: one frame. Streams take turns frame by frame, so with larger pieces
@@ -108,7 +108,7 @@ async fn serve_streams(
                 for arrival in arrivals {
                     streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival));
                 }
-                if ending || !portions.is_full() {
+                if ending || !portions.is_full() && h2.num_wired_streams() <= KEPT / 2 {
                     continue;
                 }
             }

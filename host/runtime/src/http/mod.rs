@@ -14,6 +14,7 @@ mod connections;
 mod files;
 mod frames;
 mod heavy;
+mod http1;
 mod http2;
 mod kept;
 mod paced;

@@ -1,5 +1,5 @@
-//! Clients take turns at being read and answered. What they send is work for a worker before it is any module's: a signature for a
-//! handshake, frames and chunks of a few bytes each, heads. One that keeps a thousand sockets full would have the worker for seconds in
+//! Clients take turns at being read and answered. What they send is work for a worker before it is any module's:
+//! frames and chunks of a few bytes each, heads. One that keeps a thousand sockets full would have the worker for seconds in
 //! each round of its event loop.
 //!
 //! So a connection reads a little at will. For each further portion it waits for the next round, in which only a few connections of
@@ -9,6 +9,7 @@
 //! client may make them long.
 
 use super::buffers::Growth;
+use super::scheduler::Scheduler;
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use std::convert::Infallible;
@@ -18,6 +19,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -44,17 +46,12 @@ const READS: usize = 4;
 /// Connections of one client that get a portion in a round of a worker, and streams that begin.
 const PER_ROUND: usize = 4;
 
-/// Rounds that a step of a handshake costs a client which makes several at once: a signature takes as long as many portions.
-const HANDSHAKE: usize = 16;
-
-/// Rounds that one connection pays for handshakes at most.
-const MOST_OWED: usize = 64;
+/// What a byte of a chunked body can take. Its sizes may be zeros without end, and its guest is polled with it, so it is paid in advance.
+const CHUNKED_BYTE: Duration = Duration::from_nanos(32);
 
 /// One client's places in the rounds of one worker.
 pub(super) struct Rounds {
     portions: Semaphore,
-    /// Further rounds for which the next of its connections keeps its place.
-    owed: AtomicUsize,
     /// Apart, or its connections would stand behind thousands of streams.
     streams: Semaphore,
     requests: Semaphore,
@@ -65,20 +62,13 @@ pub(super) struct Rounds {
 impl Default for Rounds {
     fn default() -> Self {
         let [portions, streams, requests] = [PER_ROUND, PER_ROUND, REQUESTS].map(Semaphore::new);
-        Rounds { portions, owed: 0.into(), streams, requests, readers: Arc::new(Semaphore::new(READS)) }
+        Rounds { portions, streams, requests, readers: Arc::new(Semaphore::new(READS)) }
     }
 }
 
 impl Rounds {
-    /// Lets all other tasks of the worker run, in a round that few other connections of the client wait for.
-    async fn next_for_connection(&self) {
-        let _place = self.portions.acquire().await;
-        for _ in 0..=self.owed.swap(0, Relaxed).min(MOST_OWED) {
-            tokio::task::yield_now().await;
-        }
-    }
-
-    /// The same among its new streams. The place is to be kept until the stream begins.
+    /// Lets all other tasks of the worker run, in a round that few other new streams of the client wait for. The place is to be kept
+    /// until the stream begins.
     pub(super) async fn next_for_stream(&self) -> Option<SemaphorePermit<'_>> {
         next_round(&self.streams).await
     }
@@ -87,13 +77,6 @@ impl Rounds {
     pub(super) async fn next_for_request(self: &Arc<Self>, was_sent_in_advance: bool) {
         if was_sent_in_advance || self.has_many_connections() {
             next_round(&self.requests).await;
-        }
-    }
-
-    /// The same for a new connection of TLS, if it has many: that is dear to set up.
-    pub(super) async fn next_for_newcomer(self: &Arc<Self>) {
-        if self.has_many_connections() {
-            self.next_for_connection().await;
         }
     }
 
@@ -138,8 +121,9 @@ async fn next_round(places: &Semaphore) -> Option<SemaphorePermit<'_>> {
 /// How much one connection may read and write.
 pub(super) struct Pace {
     left: AtomicUsize,
-    /// Until then it reads nothing at will.
-    greeted: AtomicBool,
+    /// It reads a chunked body.
+    chunked: AtomicBool,
+    last_read: AtomicUsize,
     /// There is more to read than is left.
     wants: AtomicBool,
     /// Bytes until its output waits for a round.
@@ -159,8 +143,9 @@ impl Default for Pace {
 impl Pace {
     pub(super) fn new(growth: Growth) -> Pace {
         Pace {
-            left: 0.into(),
-            greeted: false.into(),
+            left: LITTLE.into(),
+            chunked: false.into(),
+            last_read: 0.into(),
             wants: false.into(),
             may_write: OUTPUT.into(),
             unanswered: 0.into(),
@@ -168,10 +153,17 @@ impl Pace {
         }
     }
 
-    /// It has no handshake of TLS to make, or has made it.
-    pub(super) fn greeted(&self) {
-        self.greeted.store(true, Relaxed);
-        self.left.store(LITTLE, Relaxed);
+    /// A request of HTTP/1 has come. Gives the price of what may have been read of its body, or still is at will.
+    pub(super) fn set_chunked(&self, chunked: bool) -> Duration {
+        self.chunked.store(chunked, Relaxed);
+        if chunked {
+            self.left.fetch_min(LITTLE, Relaxed);
+        }
+        self.price(self.last_read.load(Relaxed) + self.left.load(Relaxed))
+    }
+
+    fn price(&self, bytes: usize) -> Duration {
+        CHUNKED_BYTE * if self.chunked.load(Relaxed) { u32::try_from(bytes).unwrap_or(u32::MAX) } else { 0 }
     }
 
     /// Whether it has ever sent more than a little at once. Then one more byte can complete a head that takes milliseconds.
@@ -186,20 +178,19 @@ impl Pace {
     /// Fetches portions. To be polled by the task that reads and writes, each time after that.
     ///
     /// A read does not wait for its portion itself: a server may stop asking for input, and would hold up its client's other connections.
-    pub(super) async fn fetch(&self, rounds: &Rounds) -> Infallible {
+    pub(super) async fn fetch(&self, rounds: &Rounds, scheduler: &Scheduler, client: ClientId) -> Infallible {
         loop {
             let is_due = || self.wants.load(Relaxed) || self.has_written_enough();
             poll_fn(|_| if is_due() { Poll::Ready(()) } else { Poll::Pending }).await;
             let was_alone = rounds.is_unused();
-            rounds.next_for_connection().await;
-            let (is_alone, is_greeted) = (rounds.is_unused(), self.greeted.load(Relaxed));
-            if !is_alone && !is_greeted {
-                rounds.owed.fetch_add(HANDSHAKE, Relaxed);
-            }
+            drop(next_round(&rounds.portions).await);
             // One connection that is alone has all places of its client.
-            let places = if was_alone && is_alone && is_greeted { PER_ROUND } else { 1 };
-            if self.wants.swap(false, Relaxed) {
-                self.left.store(if self.is_bulky() { places * PORTION } else { LITTLE }, Relaxed);
+            let places = if was_alone && rounds.is_unused() { PER_ROUND } else { 1 };
+            if self.wants.load(Relaxed) {
+                let portion = if self.is_bulky() { places * PORTION } else { LITTLE };
+                scheduler.pay(client, self.price(portion)).await;
+                self.left.store(portion, Relaxed);
+                self.wants.store(false, Relaxed);
             }
             self.may_write.store(places * OUTPUT, Relaxed);
             poll_fn(|cx| {
@@ -231,12 +222,15 @@ impl AsyncRead for Paced<'_> {
         };
         if polled.is_pending() {
             // No more than it had, or thousands of connections could each send a little in every round.
-            pace.left.store(if pace.greeted.load(Relaxed) { left.min(LITTLE) } else { 0 }, Relaxed);
+            pace.left.store(left.min(LITTLE), Relaxed);
         }
         ready!(polled)?;
         let rest = usize::try_from(limited.limit()).unwrap_or(0);
         pace.left.store(if rest < left { rest.min(left.saturating_sub(LEAST)) } else { rest }, Relaxed);
         pace.unanswered.store(LITTLE.min(pace.unanswered.load(Relaxed) + left - rest), Relaxed);
+        if rest < left {
+            pace.last_read.store(left - rest, Relaxed);
+        }
         pace.wants.store(left == 0, Relaxed);
         if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
     }
@@ -290,9 +284,14 @@ mod tests {
     use tokio::net::{TcpListener, TcpStream};
     use tokio::task::JoinSet;
 
+    /// With a scheduler that never has time.
+    async fn fetch(pace: &Pace, rounds: &Rounds) -> Infallible {
+        pace.fetch(rounds, &Scheduler::default(), ClientId(0)).await
+    }
+
     /// How many bytes one client with a hundred full sockets has been read when another one with as full a socket is done, and how many
     /// there are.
-    async fn before_another(bytes: usize, greeted: bool) -> (usize, usize) {
+    async fn before_another(bytes: usize) -> (usize, usize) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let clients = [(); 2].map(|()| Arc::new(Rounds::default()));
         let (read, mut sockets) = (Arc::new(AtomicUsize::new(0)), Vec::new());
@@ -308,12 +307,11 @@ mod tests {
             let read = read.clone();
             tasks.spawn(async move {
                 let pace = Pace::default();
-                greeted.then(|| pace.greeted());
                 let (mut input, mut all) = (Paced { input: socket.split().0, pace: &pace }, vec![0; bytes]);
                 tokio::select! {
                     biased;
                     done = input.read_exact(&mut all) => (number, read.fetch_add(done.unwrap(), Relaxed)),
-                    never = pace.fetch(&rounds) => match never {},
+                    never = fetch(&pace, &rounds) => match never {},
                 }
             });
         }
@@ -321,11 +319,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn neither_floods_nor_handshakes_of_one_client_all_come_before_another() {
-        for (bytes, greeted) in [(4 * LITTLE, true), (200, false)] {
-            let (before, all) = before_another(bytes, greeted).await;
-            assert!(before < all / 2, "{before} of {all} bytes");
-        }
+    async fn the_floods_of_one_client_do_not_all_come_before_another() {
+        let (before, all) = before_another(4 * LITTLE).await;
+        assert!(before < all / 2, "{before} of {all} bytes");
     }
 
     #[tokio::test]
@@ -342,30 +338,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_with_many_handshakes_makes_fewer_than_there_are_rounds() {
-        let (rounds, steps) = (Arc::new(Rounds::default()), Arc::new(AtomicUsize::new(0)));
-        for (rounds, steps) in vec![(rounds.clone(), steps.clone()); 1000] {
-            tokio::spawn(async move {
-                let pace = Pace { wants: true.into(), ..Pace::default() };
-                let has_portion = |_: &mut Context<'_>| match pace.wants.load(Relaxed) {
-                    true => Poll::Pending,
-                    false => Poll::Ready(steps.fetch_add(1, Relaxed)),
-                };
-                tokio::select! {
-                    biased;
-                    _ = poll_fn(has_portion) => {}
-                    never = pace.fetch(&rounds) => match never {},
-                }
-            });
-        }
-        let another = tokio::spawn(async move {
-            for _ in 0..200 {
-                tokio::task::yield_now().await;
+    async fn a_portion_of_a_chunked_body_waits_for_its_clients_time() {
+        for chunked in [false, true] {
+            let (pace, rounds) = (Pace { wants: true.into(), ..Pace::default() }, Rounds::default());
+            pace.set_chunked(chunked);
+            let mut fetching = std::pin::pin!(fetch(&pace, &rounds));
+            for _ in 0..5 {
+                assert!(poll_fn(|cx| Poll::Ready(fetching.as_mut().poll(cx))).await.is_pending());
             }
-            steps.load(Relaxed)
-        });
-        let steps = another.await.unwrap();
-        assert!((1..100).contains(&steps), "{steps}");
+            assert_eq!(pace.wants.load(Relaxed), chunked);
+        }
     }
 
     #[tokio::test]
@@ -381,7 +363,7 @@ mod tests {
         tokio::select! {
             biased;
             done = output.write_all(b"more") => done.unwrap(),
-            never = pace.fetch(&rounds) => match never {},
+            never = fetch(&pace, &rounds) => match never {},
         }
     }
 
@@ -391,7 +373,6 @@ mod tests {
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         client.write_all(&[0; LITTLE]).await.unwrap();
         let (mut socket, pace) = (listener.accept().await.unwrap().0, Pace::default());
-        pace.greeted();
         let mut input = Paced { input: socket.split().0, pace: &pace };
         for _ in 0..LITTLE / LEAST {
             input.read_u8().await.unwrap();

@@ -3,19 +3,12 @@
 use super::buffers::Growth;
 use super::config::HttpConfig;
 use super::connections::{Connection, Side, Silence};
-use super::http2;
 use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
 use super::slow::{TimedStream, earned};
-use http::{Request, Version};
-use hyper::body::{Body as _, Incoming};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use super::{http1, http2};
 use numax_os::tcp::undelivered;
-use std::convert::Infallible;
 use std::error::Error;
-use std::future::poll_fn;
 use std::io;
 use std::net::Shutdown;
 use std::sync::Arc;
@@ -41,11 +34,11 @@ type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
 
 /// What the end of a connection depends on.
 #[derive(Default)]
-struct LastRequest {
-    is_http_10: AtomicBool,
+pub(super) struct LastRequest {
+    pub(super) is_http_10: AtomicBool,
     is_http_2: AtomicBool,
     /// Some of it may still be on its way.
-    has_body: AtomicBool,
+    pub(super) has_body: AtomicBool,
 }
 
 /// A socket that is reset where closing it would do harm.
@@ -130,11 +123,11 @@ pub(super) async fn serve(
     let Ok(stream) = TcpStream::from_std(stream) else { return };
     let mut socket = Abortive { stream, silence: connection.silence(Side::Answer), last: &last, stop: &stop };
     let serving = async {
-        match worker.certificate {
-            Some(_) => rounds.next_for_newcomer().await,
-            None => rounds.next_for_request(false).await,
-        }
-        let opening = open(&worker, &mut socket.stream, &pace);
+        rounds.next_for_request(false).await;
+        let opening = async {
+            let opening = std::pin::pin!(open(&worker, &mut socket.stream, &pace));
+            worker.scheduler.share(client, || worker.certificate.is_some(), opening).await
+        };
         let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
@@ -143,12 +136,7 @@ pub(super) async fn serve(
             last.is_http_2.store(true, Ordering::Relaxed);
             return Ok(Box::pin(http2::serve(&worker, stream, &connection, &rounds, &stop)).await?);
         }
-        let served = {
-            // Not during a request: its guest is polled here, and may hold what other clients wait for.
-            let reads_large_head = || pace.is_bulky() && !connection.has_request();
-            let serving = std::pin::pin!(serve_http1(&worker, stream, &connection, &rounds, &last, &stop));
-            worker.scheduler.share(client, reads_large_head, serving).await
-        };
+        let served = http1::serve(&worker, stream, &connection, &rounds, &pace, &last, &stop).await;
         let is_answered = served.as_ref().err().is_none_or(hyper::Error::is_parse);
         let has_input = || socket.stream.try_read(&mut [0]).is_ok_and(|unread| unread > 0);
         if is_answered && (last.has_body.load(Ordering::Relaxed) || has_input()) {
@@ -166,7 +154,7 @@ pub(super) async fn serve(
             }
             true
         }
-        never = pace.fetch(&rounds) => match never {},
+        never = pace.fetch(&rounds, &worker.scheduler, client) => match never {},
         () = connection.closed() => false,
     };
     // One that has ended by itself waits until that is acknowledged. One that gives way stays only for the rest of an answer.
@@ -194,49 +182,9 @@ async fn open<'a>(
     let (input, output) = stream.split();
     let socket = tokio::io::join(Paced { input, pace }, PacedOutput { output, pace });
     let Some(certificate) = &worker.certificate else {
-        pace.greeted();
         return Ok((Either::Left(socket), &first == b"PRI "));
     };
     let stream = certificate.acceptor().accept(socket).await?;
-    pace.greeted();
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     Ok((Either::Right(Box::new(stream)), is_http2))
-}
-
-async fn serve_http1(
-    worker: &Arc<Worker>,
-    stream: TimedStream<Transport<'_>>,
-    connection: &Arc<Connection>,
-    rounds: &Arc<Rounds>,
-    last: &LastRequest,
-    stop: &CancellationToken,
-) -> hyper::Result<()> {
-    let mut builder = http1::Builder::new();
-    builder
-        .timer(TokioTimer::new())
-        .header_read_timeout(worker.config.slow_timeout)
-        .max_headers(worker.config.max_headers)
-        .max_buf_size(worker.config.max_head);
-    let (worker, asked) = (worker.clone(), connection.clone());
-    let service = service_fn(move |request: Request<Incoming>| {
-        last.is_http_10.store(request.version() == Version::HTTP_10, Ordering::Relaxed);
-        last.has_body.store(!request.body().is_end_stream(), Ordering::Relaxed);
-        let (worker, busy) = (worker.clone(), asked.begin());
-        async move {
-            rounds.next_for_request(busy.follows_another()).await;
-            let answer = worker.answer(request, &busy).await;
-            Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
-        }
-    });
-    let mut serving = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
-    tokio::select! {
-        result = poll_fn(|cx| {
-            connection.polled();
-            serving.as_mut().poll(cx)
-        }) => result,
-        () = stop.cancelled() => {
-            serving.as_mut().graceful_shutdown();
-            serving.await
-        }
-    }
 }

@@ -1,4 +1,5 @@
-//! A worker's processor time for HTTP/2 and for large heads of HTTP/1, shared fairly between their clients.
+//! A worker's processor time for what clients send, shared fairly between them: handshakes of TLS, all of HTTP/2, large heads and
+//! chunked bodies of HTTP/1.
 //!
 //! Bytes say little about that time: one can be a header of four thousand. So each poll is measured. Connections run at will until
 //! together they have used up a slice. Then all other work of the thread goes first, and the next slice is for the clients that have
@@ -8,7 +9,7 @@ use crate::cpu::Stopwatch;
 use crate::fair::ClientId;
 use std::collections::{BTreeMap, HashMap};
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use std::time::Duration;
@@ -45,17 +46,18 @@ struct State {
     /// What clients have used, on a clock on which none counts as less than `floor`.
     used: HashMap<ClientId, Duration>,
     floor: Duration,
-    /// By their tickets, which are given in order.
+    /// By their tickets, which are given in order. Who is woken keeps his, in case the slice is used up before he runs.
     waiting: BTreeMap<u64, Waiter>,
     tickets: u64,
+    /// How many have waited for this slice.
+    contenders: usize,
     /// Who runs in this slice, even if newcomers use it up.
     first: Option<u64>,
 }
 
 struct Waiter {
     client: ClientId,
-    /// None when it has been woken for this slice.
-    waker: Option<Waker>,
+    waker: Waker,
 }
 
 /// A connection's place in the queue, while it has one.
@@ -101,6 +103,13 @@ impl Scheduler {
         .await
     }
 
+    /// Waits for a client's time, and takes so much of it for work that cannot be measured.
+    pub(super) async fn pay(&self, client: ClientId, time: Duration) {
+        if !time.is_zero() {
+            self.share(client, || true, pin!(async { self.state().charge(client, time) })).await;
+        }
+    }
+
     /// Begins slices for those who wait.
     pub(super) async fn run(&self) {
         // What other work has had since the slice began.
@@ -133,12 +142,12 @@ impl State {
         let is_first = ticket.is_some() && ticket == self.first;
         let has_time = self.spent < self.slice
             || self.overtime < self.slice && self.used_by(client) < self.overtime_below;
-        if is_first || has_time && waiter.is_none_or(|waiter| waiter.waker.is_none()) {
+        if is_first || has_time && waiter.is_none() {
             return None;
         }
         self.tickets += 1;
         let ticket = ticket.unwrap_or(self.tickets);
-        self.waiting.insert(ticket, Waiter { client, waker: Some(waker.clone()) });
+        self.waiting.insert(ticket, Waiter { client, waker: waker.clone() });
         Some(ticket)
     }
 
@@ -156,12 +165,13 @@ impl State {
         }
         self.used.insert(client, self.used_by(client) + time);
         // Ever new addresses would otherwise always come first. It rises more slowly than those who take turns.
-        self.floor += time / u32::try_from(2 * self.waiting.len() + 2).unwrap_or(u32::MAX);
+        self.floor += time / u32::try_from(2 * self.contenders + 2).unwrap_or(u32::MAX);
     }
 
     fn begin_slice(&mut self, slice: Duration) {
         let mut next: Vec<_> =
             self.waiting.iter().map(|(ticket, waiter)| (self.used_by(waiter.client), *ticket)).collect();
+        self.contenders = next.len();
         let most = usize::try_from(slice.as_micros() / POLL.as_micros()).unwrap_or(usize::MAX);
         if next.len() > most {
             next.select_nth_unstable(most);
@@ -173,8 +183,8 @@ impl State {
         }
         (self.slice, self.spent, self.overtime) = (slice, Duration::ZERO, Duration::ZERO);
         next.iter()
-            .filter_map(|(_, ticket)| self.waiting.get_mut(ticket)?.waker.take())
-            .for_each(Waker::wake);
+            .filter_map(|(_, ticket)| self.waiting.remove(ticket))
+            .for_each(|waiter| waiter.waker.wake());
     }
 }
 
@@ -182,7 +192,6 @@ impl State {
 mod tests {
     use super::*;
     use numax_os::process::thread_time;
-    use std::pin::pin;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -240,7 +249,7 @@ mod tests {
             state.begin_slice(SHORTEST);
             assert_eq!(state.queue(new, ticket, waker), None);
             state.charge(new, SHORTEST);
-            state.first == own
+            state.queue(ClientId(0), own, waker).is_none()
         });
         assert!(served && state.used.len() < 30, "{} clients", state.used.len());
     }

@@ -1,4 +1,4 @@
-//! HTTP/2 and TLS.
+//! HTTP/2, TLS, and when a connection of HTTP/1 ends.
 
 use crate::client::{Client, get};
 use crate::guests::Guest;
@@ -245,4 +245,26 @@ async fn a_certificate_is_renewed_when_both_of_its_files_are() {
     expired.not_after = rcgen::date_time_ymd(2001, 1, 1);
     std::fs::write(&files.cert, expired.self_signed(&new.signing_key).unwrap().pem()).unwrap();
     soon("a warning", logged("has expired")).await;
+}
+
+#[tokio::test]
+async fn a_request_that_is_answered_before_its_body_is_read_is_the_last_of_its_connection() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Web, "early", OPEN)).await;
+    for (version, body) in [
+        ("1.1", "content-length: 1\r\n\r\nx"),
+        ("1.0", "content-length: 1\r\n\r\nx"),
+        ("1.1", "transfer-encoding: chunked\r\n\r\n0\r\n\r\n"),
+        ("1.1", "transfer-encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nlast: 1\r\n\r\n"),
+    ] {
+        // The node refuses the second by itself.
+        for (host, answers) in [("test", 2), ("no@host", 1)] {
+            let mut client = Client::connect(server.addr()).await;
+            let first =
+                format!("HEAD /instance HTTP/{version}\r\nhost: {host}\r\nconnection: keep-alive\r\n{body}");
+            client.send(first + "HEAD /instance HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n").await;
+            let all = String::from_utf8(soon("the end", client.rest()).await).unwrap();
+            assert_eq!(all.matches("HTTP/1.").count(), answers, "{version} {body:?}: {all}");
+        }
+    }
 }

@@ -304,7 +304,7 @@ impl Connection {
     pub(super) async fn claim_again(self: &Arc<Self>, time: Duration) -> Option<Request> {
         self.state.release(self.all.now());
         let grant = self.state.last().take()?;
-        let request = Request { connection: self.clone() };
+        let request = Request::next_of(self);
         request.claim(&grant, time).await.then_some(request)
     }
 
@@ -332,7 +332,9 @@ impl Connection {
         };
         search(Need::StaleForStream, &|| all.close_slow(client, Client::open, has_room, State::stale_since))
             || search(Need::Stream, &|| {
-                all.evict_for(client, has_room)
+                // Streams first: a socket takes all of its own with it.
+                all.evict_for(client, |state| has_room(state) && !state.kind.is_socket())
+                    || all.evict_for(client, has_room)
                     || all.close_stream(|state| has_room(state) && !client.outweighs(&state.client))
             })
     }
@@ -403,7 +405,7 @@ impl Connection {
         if let Some(carrier) = self.state.kind.carrier() {
             carrier.begun.fetch_add(1, Ordering::Relaxed);
         }
-        Request { connection: self.clone() }
+        Request::next_of(self)
     }
 }
 

@@ -17,9 +17,17 @@ use wasmtime_wasi_http::{Error, WasiBody};
 /// room.
 pub(in crate::http) struct Request {
     pub(super) connection: Arc<Connection>,
+    number: u64,
 }
 
 impl Request {
+    pub(super) fn next_of(connection: &Arc<Connection>) -> Request {
+        Request {
+            connection: connection.clone(),
+            number: connection.state.latest.fetch_add(1, Ordering::Relaxed) + 1,
+        }
+    }
+
     /// Takes its place in a module's share of the connections, where it is safe for so long. If the share is used up, a request
     /// of a far larger module makes room, or one of its own. False if none can.
     pub(in crate::http) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
@@ -80,6 +88,10 @@ impl Request {
 impl Drop for Request {
     fn drop(&mut self) {
         let Connection { all, state, .. } = &*self.connection;
+        // hyper can let go of an answer after the next request has come, which would lose its place and never give way.
+        if self.number != state.latest.load(Ordering::Relaxed) {
+            return;
+        }
         state.endless.store(BUSY, Ordering::Relaxed);
         state.over.store(true, Ordering::Relaxed);
         // The answer's end may still wait in hyper or TLS, so the socket keeps its place until it is flushed: a crowd that asks in advance

@@ -72,6 +72,8 @@ pub(super) struct State {
     pub(super) claimed: AtomicU64,
     /// It has a request whose answer has not all been sent.
     pub(super) asked: AtomicBool,
+    /// The number of its latest request.
+    pub(super) latest: AtomicU64,
     /// Its answer is over, but for what has not been sent yet.
     pub(super) over: AtomicBool,
     /// It has been given an answer in this poll of its task.
@@ -114,6 +116,7 @@ impl State {
             endless: BUSY.into(),
             claimed: BUSY.into(),
             asked: false.into(),
+            latest: 0.into(),
             over: false.into(),
             answered: false.into(),
             place: Mutex::default(),

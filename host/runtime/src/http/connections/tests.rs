@@ -667,3 +667,13 @@ async fn a_burst_of_streams_does_not_push_out_all_of_another_client() {
     queued.clear();
     assert_eq!(burst.state.client.open(), 1);
 }
+
+#[tokio::test]
+async fn an_answer_that_is_dropped_late_does_not_end_the_next_request() {
+    let connection = Arc::new(Connections::new(8).admit(HERE).await);
+    let (first, next) = (connection.begin(), connection.begin());
+    assert!(next.claim(&grant(), Duration::MAX).await);
+    drop(first);
+    connection.silence(Side::Answer).sent();
+    assert!(connection.has_request() && connection.state.is_claimed());
+}

@@ -1,0 +1,108 @@
+//! HTTP/1, on hyper.
+
+use super::connections::Connection;
+use super::paced::{Pace, Rounds};
+use super::protocol::LastRequest;
+use super::request::Worker;
+use bytes::Bytes;
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, Version};
+use http_body::{Body, Frame, SizeHint};
+use hyper::body::Incoming;
+use hyper::server::conn::http1::Builder;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_util::sync::CancellationToken;
+
+pub(super) async fn serve(
+    worker: &Worker,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    connection: &Arc<Connection>,
+    rounds: &Arc<Rounds>,
+    pace: &Pace,
+    last: &LastRequest,
+    stop: &CancellationToken,
+) -> hyper::Result<()> {
+    let client = connection.asker().client();
+    let mut builder = Builder::new();
+    builder
+        .timer(TokioTimer::new())
+        .header_read_timeout(worker.config.slow_timeout)
+        .max_headers(worker.config.max_headers)
+        .max_buf_size(worker.config.max_head);
+    let service = service_fn(move |request: Request<Incoming>| {
+        let (version, length) = (request.version(), request.body().size_hint().exact());
+        last.is_http_10.store(version == Version::HTTP_10, Relaxed);
+        last.has_body.store(length != Some(0), Relaxed);
+        let (busy, price) = (connection.begin(), pace.set_chunked(length.is_none()));
+        async move {
+            rounds.next_for_request(busy.follows_another()).await;
+            worker.scheduler.pay(client, price).await;
+            let ended = (length != Some(0)).then(Arc::default);
+            let mut answer =
+                worker.answer(request.map(|body| Watched { body, ended: ended.clone() }), &busy).await;
+            // If a body ends after its answer, hyper takes the next request before it has flushed that: heads would pile up in it.
+            if ended.is_some_and(|ended| !ended.load(Relaxed)) {
+                answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                // Or hyper would turn it into `keep-alive` for HTTP/1.0.
+                *answer.version_mut() = version;
+            }
+            Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
+        }
+    });
+    let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let polling = pin!(poll_fn(|cx| {
+        connection.polled();
+        serving.as_mut().poll(cx)
+    }));
+    // Not during a request: its guest is polled here, and may hold what other clients wait for.
+    let reads_large_head = || pace.is_bulky() && !connection.has_request();
+    tokio::select! {
+        result = worker.scheduler.share(client, reads_large_head, polling) => result,
+        () = stop.cancelled() => {
+            serving.as_mut().graceful_shutdown();
+            serving.await
+        }
+    }
+}
+
+/// A request's body that tells when it has been read to its end, unless it is empty.
+struct Watched {
+    body: Incoming,
+    ended: Option<Arc<AtomicBool>>,
+}
+
+impl super::body::Incoming for Watched {}
+
+impl Body for Watched {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)).transpose()?;
+        if let Some(ended) = &self.ended
+            && (self.body.is_end_stream() || frame.as_ref().is_none_or(Frame::is_trailers))
+        {
+            ended.store(true, Relaxed);
+        }
+        Poll::Ready(frame.map(Ok))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
