@@ -332,9 +332,10 @@ impl Connection {
         };
         search(Need::StaleForStream, &|| all.close_slow(client, Client::open, has_room, State::stale_since))
             || search(Need::Stream, &|| {
-                // Streams first: a socket takes all of its own with it.
-                all.evict_for(client, |state| has_room(state) && !state.kind.is_socket())
-                    || all.evict_for(client, has_room)
+                // A client can be large by streams that only wait, and its socket would take all of them with it.
+                let may =
+                    |state: &State| !state.kind.is_socket() || state.client.has_far_more_sockets(client);
+                all.evict_for(client, |state| has_room(state) && may(state))
                     || all.close_stream(|state| has_room(state) && !client.outweighs(&state.client))
             })
     }

@@ -677,3 +677,15 @@ async fn an_answer_that_is_dropped_late_does_not_end_the_next_request() {
     connection.silence(Side::Answer).sent();
     assert!(connection.has_request() && connection.state.is_claimed());
 }
+
+#[tokio::test]
+async fn a_client_does_not_lose_its_only_socket_because_many_of_its_streams_wait() {
+    let all = Connections::new(2);
+    let (page, other) = (all.admit(HERE).await, all.admit([10, 0, 0, 1].into()).await);
+    for socket in [&page, &other] {
+        // However slowly this test runs.
+        socket.state.idle.store(BUSY / 2, Ordering::Relaxed);
+    }
+    let _waiting = [(); 30].map(|()| Queued::of(&page.state.client));
+    assert!(!other.close_for_stream());
+}
