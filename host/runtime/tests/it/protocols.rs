@@ -250,7 +250,8 @@ async fn a_certificate_is_renewed_when_both_of_its_files_are() {
 #[tokio::test]
 async fn a_request_that_is_answered_before_its_body_is_read_is_the_last_of_its_connection() {
     let node = Node::new();
-    let server = serve(&node, load(Guest::Web, "early", OPEN)).await;
+    let server =
+        serve_with(&node, vec![load(Guest::Web, "early", OPEN)], |config| config.first_body = 1024).await;
     for (version, body) in [
         ("1.1", "content-length: 1\r\n\r\nx"),
         ("1.0", "content-length: 1\r\n\r\nx"),
