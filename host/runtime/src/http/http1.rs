@@ -4,6 +4,7 @@ use super::connections::Connection;
 use super::paced::{Pace, Rounds};
 use super::protocol::LastRequest;
 use super::request::Worker;
+use super::scheduled::Scheduled;
 use bytes::Bytes;
 use http::header::CONNECTION;
 use http::{HeaderValue, Request, Version};
@@ -57,20 +58,22 @@ pub(super) async fn serve(
             Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
         }
     });
+    let (reads_large_head, is_shared) =
+        (|| pace.is_bulky() && !connection.has_request(), &AtomicBool::new(false));
+    let reads = worker.certificate.is_some().then(|| worker.scheduler.ticket(client));
+    let stream = Scheduled { stream, reads, is_shared, shares: reads_large_head };
     let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let (mut stopped, mut ending) = (pin!(stop.cancelled()), false);
     let polling = pin!(poll_fn(|cx| {
+        if !ending && stopped.as_mut().poll(cx).is_ready() {
+            ending = true;
+            serving.as_mut().graceful_shutdown();
+        }
+        is_shared.store(reads_large_head(), Relaxed);
         connection.polled();
         serving.as_mut().poll(cx)
     }));
-    // Not during a request: its guest is polled here, and may hold what other clients wait for.
-    let reads_large_head = || pace.is_bulky() && !connection.has_request();
-    tokio::select! {
-        result = worker.scheduler.share(client, reads_large_head, polling) => result,
-        () = stop.cancelled() => {
-            serving.as_mut().graceful_shutdown();
-            serving.await
-        }
-    }
+    worker.scheduler.share(client, reads_large_head, polling).await
 }
 
 /// A request's body that tells when it has been read to its end, unless it is empty.

@@ -27,6 +27,7 @@ mod reply;
 mod request;
 mod router;
 mod routes;
+mod scheduled;
 mod scheduler;
 mod script;
 mod server;

@@ -1,4 +1,4 @@
-//! A worker's processor time for what clients send, shared fairly between them: handshakes of TLS, all of HTTP/2, large heads and
+//! A worker's processor time for what clients send, shared fairly between them: input of TLS, all of HTTP/2, large heads and
 //! chunked bodies of HTTP/1.
 //!
 //! Bytes say little about that time: one can be a header of four thousand. So each poll is measured. Connections run at will until
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::task::{Poll, Waker};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
@@ -61,9 +61,28 @@ struct Waiter {
 }
 
 /// A connection's place in the queue, while it has one.
-struct Ticket<'a> {
+pub(super) struct Ticket<'a> {
     scheduler: &'a Scheduler,
+    client: ClientId,
     number: Option<u64>,
+}
+
+impl Ticket<'_> {
+    /// Polls something when its client's time allows.
+    pub(super) fn poll<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        poll: impl FnOnce(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
+        self.number = self.scheduler.state().queue(self.client, self.number, cx.waker());
+        if self.number.is_some() {
+            self.scheduler.wanted.notify_one();
+            return Poll::Pending;
+        }
+        let (watch, polled) = (Stopwatch::start(), poll(cx));
+        self.scheduler.state().charge(self.client, watch.stop());
+        polled
+    }
 }
 
 impl Drop for Ticket<'_> {
@@ -79,6 +98,10 @@ impl Scheduler {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(super) fn ticket(&self, client: ClientId) -> Ticket<'_> {
+        Ticket { scheduler: self, client, number: None }
+    }
+
     /// Polls a connection when its client's time allows, or at will while that no longer `applies`.
     pub(super) async fn share<F: Future>(
         &self,
@@ -86,19 +109,10 @@ impl Scheduler {
         applies: impl Fn() -> bool,
         mut connection: Pin<&mut F>,
     ) -> F::Output {
-        let mut ticket = Ticket { scheduler: self, number: None };
-        poll_fn(|cx| {
-            if ticket.number.is_none() && !applies() {
-                return connection.as_mut().poll(cx);
-            }
-            ticket.number = self.state().queue(client, ticket.number, cx.waker());
-            if ticket.number.is_some() {
-                self.wanted.notify_one();
-                return Poll::Pending;
-            }
-            let (watch, polled) = (Stopwatch::start(), connection.as_mut().poll(cx));
-            self.state().charge(client, watch.stop());
-            polled
+        let mut ticket = self.ticket(client);
+        poll_fn(|cx| match ticket.number.is_some() || applies() {
+            true => ticket.poll(cx, |cx| connection.as_mut().poll(cx)),
+            false => connection.as_mut().poll(cx),
         })
         .await
     }
