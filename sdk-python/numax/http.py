@@ -170,7 +170,7 @@ def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> R
     except (Exception, SystemExit) as error:
         traceback.print_exc()
         if isinstance(error, (ModuleNotFoundError, FileNotFoundError)):
-            print("Handlers see only the folders under `fs` in the policy. Import, and read files of the project, at the top level.", file=sys.stderr)
+            print("Handlers see only the folders under `fs` in the policy. Import and read others at the top level.", file=sys.stderr)
         return Response("internal error\n", 500)
     finally:
         sys.stderr.flush()
