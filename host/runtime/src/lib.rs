@@ -35,6 +35,7 @@ mod reactive;
 mod runtime;
 mod session;
 mod shares;
+mod sips;
 mod stretch;
 pub mod turn;
 mod wasi;

@@ -71,7 +71,9 @@ pub(super) async fn answer<B>(
 fn name(path: &str) -> Option<PathBuf> {
     let path = path.strip_prefix('/')?;
     let mut name = PathBuf::new();
-    for part in path.strip_suffix('/').unwrap_or(path).split('/').filter(|_| !path.is_empty()) {
+    for part in
+        path.strip_suffix('/').unwrap_or(path).split('/').filter(|_| !path.is_empty()).take(MAX_DEPTH + 1)
+    {
         let part = percent_decode_str(part).decode_utf8().ok()?;
         let hidden = part.starts_with('.') && part != WELL_KNOWN;
         if part.is_empty() || hidden || part.contains(['/', '\\', '\0']) {

@@ -38,6 +38,8 @@ pub(super) async fn serve(
         .header_read_timeout(worker.config.slow_timeout)
         .max_headers(worker.config.max_headers)
         .max_buf_size(worker.config.max_head);
+    let (reads_large_head, is_shared) =
+        (|| pace.is_bulky() && !connection.has_request(), &AtomicBool::new(false));
     let service = service_fn(move |request: Request<Incoming>| {
         let (version, length) = (request.version(), request.body().size_hint().exact());
         last.is_http_10.store(version == Version::HTTP_10, Relaxed);
@@ -47,8 +49,18 @@ pub(super) async fn serve(
             rounds.next_for_request(busy.follows_another()).await;
             worker.scheduler.pay(client, price).await;
             let ended = (length != Some(0)).then(Arc::default);
-            let mut answer =
-                worker.answer(request.map(|body| Watched { body, ended: ended.clone() }), &busy).await;
+            let (request, begun) =
+                (request.map(|body| Watched { body, ended: ended.clone() }), AtomicBool::new(false));
+            let mut answer = {
+                let mut answer = pin!(worker.answer(request, &busy));
+                let answer = pin!(poll_fn(|cx| {
+                    begun.store(true, Relaxed);
+                    answer.as_mut().poll(cx)
+                }));
+                // A large head is taken apart again when its request begins.
+                let is_dear = || pace.is_bulky() && !begun.load(Relaxed) && !is_shared.load(Relaxed);
+                worker.scheduler.share(client, is_dear, answer).await
+            };
             // If a body ends after its answer, hyper takes the next request before it has flushed that: heads would pile up in it.
             if ended.is_some_and(|ended| !ended.load(Relaxed)) {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -58,8 +70,6 @@ pub(super) async fn serve(
             Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
         }
     });
-    let (reads_large_head, is_shared) =
-        (|| pace.is_bulky() && !connection.has_request(), &AtomicBool::new(false));
     let reads = worker.certificate.is_some().then(|| worker.scheduler.ticket(client));
     let stream = Scheduled { stream, reads, is_shared, shares: reads_large_head };
     let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));

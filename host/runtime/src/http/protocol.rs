@@ -7,6 +7,7 @@ use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
 use super::slow::{TimedStream, earned};
 use super::{http1, http2};
+use crate::sips::Sips;
 use numax_os::tcp::undelivered;
 use std::error::Error;
 use std::io;
@@ -14,7 +15,7 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{Join, copy, sink};
+use tokio::io::{Join, copy, join, sink};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::server::TlsStream;
@@ -28,9 +29,9 @@ const UNSENT: u32 = 128 << 10;
 /// the answer with it.
 const LINGER: Duration = Duration::from_secs(2);
 
-type Socket<'a> = Join<Paced<'a>, PacedOutput<'a>>;
+type Socket<'a, R> = Join<R, PacedOutput<'a>>;
 
-type Transport<'a> = Either<Socket<'a>, Box<TlsStream<Socket<'a>>>>;
+type Transport<'a> = Either<Socket<'a, Paced<'a>>, Box<TlsStream<Socket<'a, Sips<Paced<'a>>>>>>;
 
 /// What the end of a connection depends on.
 #[derive(Default)]
@@ -180,11 +181,11 @@ async fn open<'a>(
         stream.peek(&mut first).await?;
     }
     let (input, output) = stream.split();
-    let socket = tokio::io::join(Paced { input, pace }, PacedOutput { output, pace });
+    let (input, output) = (Paced { input, pace }, PacedOutput { output, pace });
     let Some(certificate) = &worker.certificate else {
-        return Ok((Either::Left(socket), &first == b"PRI "));
+        return Ok((Either::Left(join(input, output)), &first == b"PRI "));
     };
-    let stream = certificate.acceptor().accept(socket).await?;
+    let stream = certificate.acceptor().accept(join(Sips::of(input), output)).await?;
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     Ok((Either::Right(Box::new(stream)), is_http2))
 }

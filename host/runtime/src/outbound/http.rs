@@ -1,7 +1,8 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
-use super::{Network, sips};
+use super::Network;
 use crate::grant::Cost;
+use crate::sips::Sips;
 use crate::turn::Gate;
 use crate::wasi::heads::HEADERS;
 use bytes::Bytes;
@@ -58,7 +59,8 @@ pub(crate) fn send(
         let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
         let addresses =
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
-        let stream = sips::socket(connect(&addresses, end).await?);
+        let (input, output) = connect(&addresses, end).await?.into_split();
+        let stream = tokio::io::join(Sips::of(input), output);
         let stream = if origin.tls {
             let secure = network.uplink.tls.secure(&network, &origin.host, stream);
             Either::Left(timeout_at(end, secure).await.map_err(|_| Error::ConnectionTimeout)??)

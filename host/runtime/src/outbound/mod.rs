@@ -6,7 +6,6 @@
 
 mod http;
 pub(crate) mod lookup;
-mod sips;
 pub(crate) mod sockets;
 mod tls;
 

@@ -1,12 +1,12 @@
 //! TLS for the requests of guests.
 
 use super::Network;
-use super::sips::Socket;
 use crate::backend::Backend;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use std::sync::Arc;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -18,12 +18,12 @@ pub(crate) struct Tls(OnceCell<TlsConnector>);
 
 impl Tls {
     /// Shakes hands with a server that must prove to be this host.
-    pub(super) async fn secure(
+    pub(super) async fn secure<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         &self,
         network: &Network,
         host: &Host,
-        stream: Socket,
-    ) -> Result<TlsStream<Socket>, Error> {
+        stream: S,
+    ) -> Result<TlsStream<S>, Error> {
         let name = match host {
             Host::Address(address) => ServerName::from(*address),
             name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,
