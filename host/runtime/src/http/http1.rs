@@ -3,7 +3,7 @@
 use super::connections::Connection;
 use super::paced::{Pace, Rounds};
 use super::protocol::LastRequest;
-use super::request::Worker;
+use super::request::{Worker, content_length};
 use super::scheduled::Scheduled;
 use bytes::Bytes;
 use http::header::CONNECTION;
@@ -50,7 +50,7 @@ pub(super) async fn serve(
             worker.scheduler.pay(client, price).await;
             let ended = (length != Some(0)).then(Arc::default);
             let (request, begun) =
-                (request.map(|body| Watched { body, ended: ended.clone() }), AtomicBool::new(false));
+                (request.map(|body| Upload { body, ended: ended.clone() }), AtomicBool::new(false));
             let mut answer = {
                 let mut answer = pin!(worker.answer(request, &busy));
                 let answer = pin!(poll_fn(|cx| {
@@ -67,7 +67,8 @@ pub(super) async fn serve(
                 // Or hyper would turn it into `keep-alive` for HTTP/1.0.
                 *answer.version_mut() = version;
             }
-            Ok::<_, Infallible>(answer.map(|body| busy.answer(body)))
+            let length = content_length(answer.headers());
+            Ok::<_, Infallible>(answer.map(|body| busy.answer(body, length)))
         }
     });
     let reads = worker.certificate.is_some().then(|| worker.scheduler.ticket(client));
@@ -87,14 +88,14 @@ pub(super) async fn serve(
 }
 
 /// A request's body that tells when it has been read to its end, unless it is empty.
-struct Watched {
+struct Upload {
     body: Incoming,
     ended: Option<Arc<AtomicBool>>,
 }
 
-impl super::body::Incoming for Watched {}
+impl super::body::Incoming for Upload {}
 
-impl Body for Watched {
+impl Body for Upload {
     type Data = Bytes;
     type Error = hyper::Error;
 

@@ -106,12 +106,14 @@ impl Worker {
             return if self.claim(grant, connection).await { file } else { self.full(grant) };
         }
         let (target, bodiless) = (request.uri().clone(), *request.method() == Method::HEAD);
+        // Before anything is waited for, so that many cookies are split in their client's time.
+        let named = batch::named(request.headers()).filter(|_| grant.policy().reaches_data());
         let request = match begun(request, &self.config, connection.connection().silence(Side::Request)).await
         {
             Ok(request) => request,
             Err(error) => return refused(&error),
         };
-        let missing = match batch::named(request.headers()).filter(|_| grant.policy().reaches_data()) {
+        let missing = match named {
             Some(named) => !batch::arrives(&**site.runtime.backend(), named).await,
             None => false,
         };

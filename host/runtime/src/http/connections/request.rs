@@ -79,9 +79,9 @@ impl Request {
         &self.connection
     }
 
-    /// The body of the answer, which ends the request.
-    pub(in crate::http) fn answer(self, body: WasiBody) -> Answer {
-        Answer { body, _request: self }
+    /// The body of the answer, which ends the request; at its `length`, if that is announced.
+    pub(in crate::http) fn answer(self, body: WasiBody, length: Option<u64>) -> Answer {
+        Answer { left: length.or(body.size_hint().exact()).filter(|left| *left > 0), body, _request: self }
     }
 }
 
@@ -114,6 +114,8 @@ impl Drop for Request {
 /// See [`Request::answer`].
 pub(in crate::http) struct Answer {
     body: WasiBody,
+    /// Unless it is told of the end, hyper flushes a large last piece and takes the next head while this request seems to go on.
+    left: Option<u64>,
     _request: Request,
 }
 
@@ -125,11 +127,15 @@ impl Body for Answer {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
-        Pin::new(&mut self.body).poll_frame(cx)
+        let polled = Pin::new(&mut self.body).poll_frame(cx);
+        if let (Poll::Ready(Some(Ok(frame))), Some(left)) = (&polled, &mut self.left) {
+            *left = left.saturating_sub(frame.data_ref().map_or(0, |data| data.len() as u64));
+        }
+        polled
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.left == Some(0) || self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {

@@ -689,3 +689,17 @@ async fn a_client_does_not_lose_its_only_socket_because_many_of_its_streams_wait
     let _waiting = [(); 30].map(|()| Queued::of(&page.state.client));
     assert!(!other.close_for_stream());
 }
+
+#[tokio::test]
+async fn an_answer_has_ended_with_the_last_byte_of_its_length() {
+    use http_body::Body;
+    use http_body_util::{BodyExt, Full};
+    let connection = Arc::new(Connections::new(8).admit(HERE).await);
+    for (length, ends) in [(5, false), (4, true)] {
+        let body = Full::new(bytes::Bytes::from_static(b"four")).map_err(|never| match never {});
+        let endless = body.with_trailers(std::future::pending()).boxed_unsync();
+        let mut answer = connection.begin().answer(endless, Some(length));
+        answer.frame().await.unwrap().unwrap();
+        assert_eq!(answer.is_end_stream(), ends);
+    }
+}
