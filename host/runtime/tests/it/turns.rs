@@ -153,9 +153,7 @@ async fn the_last_byte_of_an_announced_body_leaves_with_its_end() {
     assert_eq!(client.exactly(3).await, Ok(b"two".to_vec()));
     assert_eq!(node.counter("f"), 1, "the batch was there first");
     assert_eq!(node.batches(1).await, [["f+1"]]);
-    // The connection is as good as new.
-    client.request("GET", "/read").await;
-    assert_eq!(client.answer().await.unwrap().text(), "0");
+    assert_eq!(client.rest().await, b"", "an answer that began during its upload is the last");
 }
 
 #[tokio::test]
