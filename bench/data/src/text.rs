@@ -158,7 +158,8 @@ impl Trace {
                     draft.text_insert(&key, *at, inserted)?;
                 }
             }
-            let outcome = core.run_group(vec![Request::Commit(draft.take())], NOW + turn as u64);
+            let outcome = core
+                .run_group(vec![Request::Commit(draft.take().with_folds(&core.reader()))], NOW + turn as u64);
             match outcome.results.into_iter().next() {
                 Some(Ok(Response::Committed(_))) => {}
                 other => bail!("a commit came to {other:?}"),

@@ -224,11 +224,11 @@ fn clients_are_53_bits_of_the_origin() {
 
 /// Each text gets a chunk from one editor and then letters from another, who has seen it empty.
 #[test]
-fn a_batch_that_makes_many_texts_due_folds_few_and_later_ones_the_rest() {
+fn texts_that_nobody_else_folds_are_folded_late_and_a_few_with_each_batch() {
     let keys: Vec<_> = (0..100).map(|number| Key::new(format!("{number:03}")).unwrap()).collect();
     let (mut store, mut large, mut small) = (Store::default(), Document::new(1), Document::new(2));
     let mut folded = Vec::new();
-    for seq in 1..=16 {
+    for seq in 1..=80 {
         let (editor, chunk) =
             if seq == 1 { (&mut large, "x".repeat(60_000)) } else { (&mut small, "y".into()) };
         editor.insert(0, &chunk).unwrap();
@@ -251,6 +251,7 @@ fn a_batch_that_makes_many_texts_due_folds_few_and_later_ones_the_rest() {
         });
         folded.push(store.folds.bytes);
     }
+    assert_eq!((store.folds.due.len(), &folded[..64]), (100, &[0; 64][..]));
     assert!(folded.iter().all(|bytes| *bytes < 1_200_000), "{folded:?}");
     assert_eq!(folded.iter().sum::<u64>() / 1_000_000, 6, "{folded:?}");
     large.load(small.state());
@@ -264,6 +265,7 @@ fn updates_are_folded_now_and_then_and_readers_read_on() {
     let (origin, key) = (crate::history::origin(0), Key::new("t").unwrap());
     let (mut store, mut doc, mut reader) = (Store::default(), Document::new(1), Document::new(2));
     let (mut seen, mut folds, mut rows_before) = (Version::default(), 0, 0);
+    let mut fold: Option<family::Fold> = None;
     for seq in 1..=700 {
         let chunk = if seq % 200 == 0 { "x".repeat(40_000) } else { format!("{seq} ") };
         doc.insert(doc.size() / 2, &chunk).unwrap();
@@ -272,7 +274,12 @@ fn updates_are_folded_now_and_then_and_readers_read_on() {
         let row = RowName::Named(Default::default());
         let ops = vec![Op { kind: Kind::Doc, key: key.clone(), row, takes: Vec::new(), put: Some(put) }];
         store.apply(&Batch { origin, seq, hlc: Hlc::ZERO, heads: Vec::new(), ops });
-        let rows = store.view(Kind::Doc, &key);
+        let mut rows = store.view(Kind::Doc, &key);
+        // Each is written five updates after it was made, and then once more, when it is of no use.
+        if seq % 5 == 0 {
+            fold.iter().chain(&fold).for_each(|fold| fold.write(&mut rows).unwrap());
+            fold = family::Fold::of(&rows, &key, None).unwrap();
+        }
         let count = rows.scan(&Range::default(), 1000).unwrap().len();
         folds += usize::from(count < rows_before);
         rows_before = count;
@@ -285,7 +292,7 @@ fn updates_are_folded_now_and_then_and_readers_read_on() {
             assert_eq!(reader.size(), doc.size());
         }
     }
-    assert!(folds >= 2, "{folds} folds");
+    assert!(folds >= 10, "{folds} folds");
     assert_eq!(reader.text(), doc.text());
     let rows = store.view(Kind::Doc, &key);
     assert_eq!(family::read(&rows).unwrap(), (doc.state(), seen));

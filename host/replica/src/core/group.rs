@@ -181,7 +181,7 @@ impl Core {
     }
 
     /// Whether the datastore takes writes.
-    fn writable(&mut self) -> Result<(), CommitError> {
+    pub(super) fn writable(&mut self) -> Result<(), CommitError> {
         if let Some(reason) = self.log.broken() {
             return Err(CommitError::ReadOnly(reason.to_string()));
         }

@@ -1,14 +1,17 @@
 //! A core with all that happens beside committing: when the log is synced, when rows move to the engine, when the log is
-//! trimmed, and which batches may leave.
+//! trimmed, when texts are folded, and which batches may leave.
 //!
 //! [`Machine::step`] takes the time and an [`Event`] and says what to do. The threads of a [`Replica`](crate::Replica) do it on
 //! real hardware, the simulator under its own clock and disk: what it tests is what runs.
 
 use std::{collections::VecDeque, sync::Arc};
 
+use numax_crdt::{Key, family::text::Fold};
 use numax_store::{DiskError, KvError};
 
-use super::{Core, FlushJob, FlushOutcome, Read, ReadJob, Request, Response, SaveJob, SyncJob, Told};
+use super::{
+    Core, FlushJob, FlushOutcome, FoldJob, Read, ReadJob, Request, Response, SaveJob, SyncJob, Told,
+};
 use crate::{applied::Applied, config::Durability, error::CommitError};
 
 /// The least time between two syncs of the engine, which shares the disk with the log.
@@ -45,6 +48,8 @@ pub enum Task {
     Sync,
     /// Move rows to the engine, then trim the log.
     Flush,
+    /// Fold a text.
+    Fold,
 }
 
 /// A part of a task that may run beside the machine.
@@ -53,6 +58,8 @@ pub enum Job {
     Sync(SyncJob),
     /// See [`FlushJob`].
     Flush(FlushJob),
+    /// See [`FoldJob`].
+    Fold(FoldJob),
     /// See [`ReadJob`]. Any number at once.
     Read(ReadJob),
     /// See [`SaveJob`]. Takes long; the tasks go on meanwhile.
@@ -65,6 +72,8 @@ pub enum Done {
     Sync(Result<(), DiskError>),
     /// Rows are in the engine, or not.
     Flush(FlushJob, FlushOutcome),
+    /// A text is folded, or not.
+    Fold(Option<(Key, Fold)>),
     /// What was read, or why nothing was.
     Read(Result<Told, String>),
     /// Rows are copied, or not.
@@ -80,6 +89,7 @@ impl Job {
                 let outcome = job.run();
                 Done::Flush(job, outcome)
             }
+            Self::Fold(job) => Done::Fold(job.run()),
             Self::Read(job) => Done::Read(job()),
             Self::Save(job) => Done::Save(job.run()),
         }
@@ -134,6 +144,7 @@ pub struct Machine {
     leaving: VecDeque<Arc<Applied>>,
     sync: Due,
     flush: Due,
+    fold: Due,
     /// Something was written since everything was in the engine, durably.
     unflushed: bool,
     /// Rows are not to wait for their time.
@@ -151,6 +162,7 @@ impl Machine {
             leaving: VecDeque::new(),
             sync: Due::default(),
             flush: Due::default(),
+            fold: Due::default(),
             // The last process may not have synced the engine, and restored rows have no checkpoint yet.
             unflushed: true,
             urgent: false,
@@ -167,10 +179,7 @@ impl Machine {
                 let outcome = self.core.run_group(requests, unix_ms);
                 self.leaving.extend(outcome.applied.iter().cloned());
                 (effects.results, effects.applied) = (outcome.results, outcome.applied);
-                self.unflushed = true;
-                let is_much = self.core.unflushed_rows() >= self.core.config.flush_rows
-                    || self.core.unflushed_bytes() >= self.core.config.flush_bytes;
-                self.urgent |= (is_much && !self.core.is_transferred()) || self.core.waits_for_engine();
+                self.written();
             }
             Event::Begin(Task::Sync) if self.sync.begins(now) => {
                 effects.job = self.core.begin_sync().map(Job::Sync);
@@ -180,9 +189,17 @@ impl Machine {
                 }
             }
             Event::Begin(Task::Flush) if self.flush.begins(now) => self.begin_flush(now, &mut effects),
+            Event::Begin(Task::Fold) if self.fold.begins(now) => {
+                effects.job = self.core.begin_fold().map(Job::Fold);
+                self.fold.runs = effects.job.is_some();
+            }
             Event::Begin(task) => {
                 // Too early: its time comes again.
-                let due = if task == Task::Sync { &self.sync } else { &self.flush };
+                let due = match task {
+                    Task::Sync => &self.sync,
+                    Task::Flush => &self.flush,
+                    Task::Fold => &self.fold,
+                };
                 effects.times.extend(due.at.map(|at| (task, at)));
             }
             Event::Done(Done::Sync(result)) => {
@@ -207,6 +224,13 @@ impl Machine {
                 }
                 self.flushed(now, &mut effects);
             }
+            Event::Done(Done::Fold(folded)) => {
+                self.fold.runs = false;
+                if let Some((key, fold)) = folded {
+                    self.core.finish_fold(&key, &fold);
+                    self.written();
+                }
+            }
             Event::Read(read) => effects.job = Some(Job::Read(self.core.begin_read(read, now))),
             Event::Done(Done::Read(told)) => {
                 // The engine may only be behind, or its rows are lost and have to come from peers.
@@ -226,6 +250,14 @@ impl Machine {
         self.plan(now, &mut effects);
         effects.leaving = self.leaving();
         effects
+    }
+
+    /// Rows may have changed.
+    fn written(&mut self) {
+        self.unflushed = true;
+        let is_much = self.core.unflushed_rows() >= self.core.config.flush_rows
+            || self.core.unflushed_bytes() >= self.core.config.flush_bytes;
+        self.urgent |= (is_much && !self.core.is_transferred()) || self.core.waits_for_engine();
     }
 
     fn begin_flush(&mut self, now: u64, effects: &mut Effects) {
@@ -275,6 +307,9 @@ impl Machine {
             let pause =
                 if self.urgent || self.falls_behind() { 0 } else { millis(self.core.config.flush_interval) };
             effects.times.extend(self.flush.by(now + pause).map(|at| (Task::Flush, at)));
+        }
+        if self.core.wants_fold() && !self.lags() {
+            effects.times.extend(self.fold.by(now).map(|at| (Task::Fold, at)));
         }
     }
 

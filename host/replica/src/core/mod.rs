@@ -10,12 +10,14 @@
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
 //! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
 //! - `read`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
+//! - `fold`: compacting texts;
 //! - `machine`: when all this happens.
 
 mod abridge;
 mod clocks;
 mod durable;
 mod flush;
+mod fold;
 mod generation;
 mod give;
 mod group;
@@ -41,11 +43,12 @@ use std::{
 };
 
 pub use numax_crdt::{Ask, Ingested, LogPage, PageRequest, Read, Told, TransferState};
-use numax_crdt::{Dot, HlcClock, Origin, VersionVector};
+use numax_crdt::{Dot, HlcClock, Key, Origin, VersionVector};
 use numax_store::{Disk, Generations, KvBackend};
 
 pub use clocks::Clocks;
 pub use flush::{FlushJob, FlushOutcome, SyncJob};
+pub use fold::FoldJob;
 pub use group::{GroupOutcome, Request, Response};
 pub(crate) use inspect::state_hash;
 pub use read::ReadJob;
@@ -120,6 +123,8 @@ pub struct Core {
     doubled: BTreeSet<Origin>,
     giving: give::Giving,
     saved: tidy::Saved,
+    /// The text whose fold was begun last.
+    folded_last: Key,
 }
 
 impl Core {

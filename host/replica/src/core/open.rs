@@ -107,14 +107,19 @@ impl Core {
             doubled: BTreeSet::new(),
             giving: Giving::default(),
             saved: Saved::default(),
+            folded_last: numax_crdt::Key::EMPTY,
         };
         core.advertise_anew();
         Ok(core)
     }
 
-    /// Stops noting in records how far the log was synced, which depends on the disk's speed.
+    /// Stops noting in records how far the log was synced, and folding texts in the background: both depend on the machine's speed.
     pub(crate) fn make_deterministic(&mut self) {
         self.log.says_synced = false;
+    }
+
+    pub(super) fn is_deterministic(&self) -> bool {
+        !self.log.says_synced
     }
 
     /// Continues the origin of the process before, if the log ends with its last batch. The caller must have

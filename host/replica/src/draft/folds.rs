@@ -1,6 +1,6 @@
-//! Folds of texts, made by their writer before the commit: one can take half a second, and all writers would wait for it.
+//! Folds of texts, made by their writer before the commit. So a module pays for them, and makes texts due no faster than its peers fold.
 //!
-//! Nothing depends on them. Where rows cannot be read here, or are others by then, the committer folds by itself.
+//! Nothing depends on them. Where rows cannot be read here, or are others by then, the text is folded in the background.
 
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, family::text};
@@ -23,7 +23,7 @@ impl LocalBatch {
         let supplied = Supplied::default();
         let access = Access::new(&reader.shared, &supplied, true);
         for (key, update) in self.due(&access) {
-            if let Ok(fold) = text::fold_ahead(&View::new(&access, Kind::Doc, &key), update) {
+            if let Ok(Some(fold)) = text::Fold::of(&View::new(&access, Kind::Doc, &key), &key, Some(update)) {
                 self.folds.insert(key, fold);
             }
         }

@@ -18,13 +18,17 @@ use crate::{
 /// all of them have ended.
 pub(super) fn start(
     inner: Arc<Inner>,
-    tasks: [(Task, Receiver<Option<u64>>); 2],
+    tasks: [(Task, Receiver<Option<u64>>); 3],
     lock: Option<File>,
 ) -> Result<(), OpenError> {
     let mut keepers = Vec::new();
     for (task, times) in tasks {
         let kept = inner.clone();
-        let name = if task == Task::Sync { "numax-sync" } else { "numax-flush" };
+        let name = match task {
+            Task::Sync => "numax-sync",
+            Task::Flush => "numax-flush",
+            Task::Fold => "numax-fold",
+        };
         keepers.push(spawn(name, move || keeper::keep(&kept, task, &times))?);
     }
     spawn("numax-commit", move || {

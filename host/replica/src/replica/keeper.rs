@@ -1,4 +1,4 @@
-//! The threads beside the committer: one syncs the log, one moves rows to the engine, each when the machine says so.
+//! The threads beside the committer: one syncs the log, one moves rows to the engine, one folds texts, each when the machine says so.
 
 use std::{
     sync::{
@@ -65,12 +65,16 @@ impl Inner {
 
     /// Ends the tasks' threads.
     pub(super) fn end_tasks(&self) {
-        [Task::Sync, Task::Flush].into_iter().for_each(|task| self.plan(task, None));
+        [Task::Sync, Task::Flush, Task::Fold].into_iter().for_each(|task| self.plan(task, None));
     }
 
     /// Tells a task's thread when it begins; none ends it.
     fn plan(&self, task: Task, at: Option<u64>) {
-        let times = if task == Task::Sync { &self.syncs } else { &self.flushes };
+        let times = match task {
+            Task::Sync => &self.syncs,
+            Task::Flush => &self.flushes,
+            Task::Fold => &self.folds,
+        };
         // Its thread may have ended.
         let _ = times.send(at);
     }

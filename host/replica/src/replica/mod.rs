@@ -1,10 +1,10 @@
 //! The core with threads around it.
 //!
-//! Three plain threads, because storage calls block and must not run on an async worker: the *committer* takes
+//! Four plain threads, because storage calls block and must not run on an async worker: the *committer* takes
 //! everything that was submitted meanwhile as one group (no window: the write is the window); the *syncer* syncs the
-//! log at the interval, or under `fsync` without a pause; the *flusher* moves rows to the engine. When, and what may leave then,
-//! says the [`Machine`] around the core. They share it under a mutex that nobody holds over a sync, except at a new segment of
-//! the log and when a state transfer ends.
+//! log at the interval, or under `fsync` without a pause; the *flusher* moves rows to the engine; one more folds texts.
+//! When, and what may leave then, says the [`Machine`] around the core. They share it under a mutex that nobody holds over a sync,
+//! except at a new segment of the log and when a state transfer ends.
 
 mod committer;
 pub(crate) mod files;
@@ -68,6 +68,7 @@ struct Inner {
     /// The times of the tasks, for their threads.
     syncs: Sender<Option<u64>>,
     flushes: Sender<Option<u64>>,
+    folds: Sender<Option<u64>>,
     reader: Reader,
     config: ReplicaConfig,
     queue: Queue,
@@ -137,7 +138,7 @@ impl Replica {
     fn start(config: ReplicaConfig, core: Core, lock: Option<File>) -> Result<Self, OpenError> {
         // Opening syncs what it finds.
         let durable = Durable { position: core.position(), failed: None };
-        let ((syncs, sync), (flushes, flush)) = (channel(), channel());
+        let ((syncs, sync), (flushes, flush), (folds, fold)) = (channel(), channel(), channel());
         let inner = Arc::new(Inner {
             reader: core.reader(),
             queue: Queue::new(config.queue_bytes),
@@ -147,6 +148,7 @@ impl Replica {
             started: Instant::now(),
             syncs,
             flushes,
+            folds,
             durable: watch::Sender::new(durable),
             applied: broadcast::Sender::new(config.notice_capacity.max(1)),
             saver: Mutex::default(),
@@ -156,7 +158,11 @@ impl Replica {
         });
         // With a long log the machine is full from the start, and no request would bring its first step.
         inner.step(Event::Begin(Task::Flush));
-        committer::start(inner.clone(), [(Task::Sync, sync), (Task::Flush, flush)], lock)?;
+        committer::start(
+            inner.clone(),
+            [(Task::Sync, sync), (Task::Flush, flush), (Task::Fold, fold)],
+            lock,
+        )?;
         Ok(Self { _closer: Arc::new(Closer(inner.clone())), inner })
     }
 

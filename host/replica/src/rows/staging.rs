@@ -211,13 +211,14 @@ impl Staging {
         change
     }
 
-    /// Forgets everything.
+    /// Forgets everything but which texts are due.
     pub(crate) fn clear(&mut self) {
         self.rows.get_mut().clear();
         self.undo.clear();
         self.new_origins.clear();
         self.numbers.clear();
-        self.folds = Folds::default();
+        self.folds.bytes = 0;
+        self.folds.ahead.clear();
     }
 }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use numax_crdt::text::{Document, State, client_id};
 use numax_crdt::{Batch, Kind, OpKind, Range, limits};
+use numax_replica::core::machine::{Event, Machine, Task};
 use numax_replica::{Busy, CommitError, CoreConfig, Draft, DraftError, Durability, Request, Response};
 use numax_store::Survives;
 
@@ -607,7 +608,7 @@ fn a_fold_that_was_made_ahead_loses_no_edit_that_came_in_between() {
 }
 
 #[test]
-fn folds_that_were_made_ahead_are_taken_beyond_what_a_group_would_fold_itself() {
+fn a_group_takes_the_folds_that_were_made_ahead_and_makes_none_itself() {
     for ahead in [false, true] {
         let (mut node, paste) = (Node::new(1), "x".repeat(100_000));
         let reader = node.core.reader();
@@ -635,4 +636,67 @@ fn documents_are_kept_in_memory_by_their_bytes_and_can_be_loaded_ahead() {
     }
     node.draft().text_load(&key("t")).unwrap();
     assert!(!node.draft().text_is_cold(&key("t")));
+}
+
+/// A node that has got a text from its writer which is due for a fold, and that writer.
+fn with_a_due_text() -> (Node, Node) {
+    let (mut node, mut writer) = (Node::new(1), Node::new(2));
+    writer.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(900_000)).unwrap());
+    node.pull(&mut writer).unwrap();
+    (node, writer)
+}
+
+#[test]
+fn a_peers_text_is_folded_beside_the_committer() {
+    let mut machine = Machine::new(with_a_due_text().0.core);
+    let reader = machine.core.reader();
+    let is_due = || {
+        let mut draft = Draft::new(reader.clone(), 1);
+        draft.load_inline(true);
+        draft.text_insert(&key("t"), 0, "y").unwrap();
+        draft.take().has_folds(&reader)
+    };
+    assert!(is_due());
+    assert!(machine.step(0, Event::Hurry).times.contains(&(Task::Fold, 0)));
+    let job = machine.step(0, Event::Begin(Task::Fold)).job.unwrap();
+    assert!(!machine.step(0, Event::Done(job.run())).times.contains(&(Task::Fold, 0)));
+    assert!(!is_due());
+}
+
+#[test]
+fn a_fold_in_the_background_loses_nothing_whatever_comes_before_it_is_written() {
+    let between: [fn(&mut Node, &mut Node); 3] = [
+        |node, writer| node.pull(writer).unwrap(),
+        |node, writer| node.take_state(writer, 1 << 20),
+        |node, _| {
+            let batch = node.batch(|draft| draft.text_insert(&key("t"), 0, "near").unwrap());
+            node.one(Request::Commit(batch.with_folds(&node.core.reader()))).unwrap();
+        },
+    ];
+    for (between, is_flushed) in between.into_iter().flat_map(|between| [(between, false), (between, true)]) {
+        let (mut node, mut writer) = with_a_due_text();
+        let (name, fold) = node.core.begin_fold().unwrap().run().unwrap();
+        writer.commit(|draft| draft.text_insert(&key("t"), 0, "far").unwrap());
+        between(&mut node, &mut writer);
+        node.core.flush(true).unwrap();
+        let hash = node.hash();
+        node.core.finish_fold(&name, &fold);
+        assert_eq!(node.hash(), hash);
+        if is_flushed {
+            node.core.flush(true).unwrap();
+        }
+        // Giving state verifies the checksum of the rows.
+        let mut third = Node::new(3);
+        third.take_state(&mut node.crash(Survives::SyncedOnly).unwrap(), 1 << 20);
+        assert_eq!(third.hash(), hash);
+    }
+}
+
+#[test]
+fn a_text_that_is_always_due_keeps_no_other_from_being_folded() {
+    let (mut node, _) = with_a_due_text();
+    for next in ["a", "t", "a"] {
+        node.commit(|draft| draft.text_insert(&key("a"), 0, &"x".repeat(100_000)).unwrap());
+        assert_eq!(node.core.begin_fold().unwrap().run().unwrap().0, key(next));
+    }
 }

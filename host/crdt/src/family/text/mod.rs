@@ -3,11 +3,12 @@
 //! Rows: the head; `1, 0, number` → a part of the folded state; `1, 1, number` → an update that came after it, in order of
 //! arrival. Applying an operation appends a row and reads nothing but the head; from time to time the updates are
 //! folded into the state. When that happens is each replica's own affair: what the rows hold together is the union of
-//! all updates, and that is what is compared and sent, as one.
+//! all updates, and that is what is compared and sent, as one. A fold can take half a second, so it is [made](Fold::of) where nobody
+//! waits for it. Applying only notes that one is due, unless those who fold have fallen far behind.
 //!
 //! A text exists from the first edit on, also while it is empty: nothing tells that without putting it together.
 
-use std::collections::BTreeMap;
+mod fold;
 
 use bytes::Bytes;
 
@@ -17,11 +18,13 @@ use crate::{
     codec::{CodecError, Reader, put_varint},
     id::Dot,
     kind::{Kind, OpKind},
+    limits::MAX_TEXT_UPDATE,
     op::Op,
     row::read_number,
     rows::{ApplyError, RowError, Rows, RowsMut, damaged},
     text::State,
 };
+pub use fold::{Fold, Folds, due};
 
 const KIND: Kind = Kind::Doc;
 
@@ -38,6 +41,8 @@ const FEW_ROWS: u64 = 8;
 const AT_ONCE: u64 = 1 << 20;
 /// A text that has so many times as much waits no longer.
 const OVERDUE: u64 = 16;
+/// Beyond so many times it is folded where it is applied, in portions of [`AT_ONCE`].
+const LATE: u64 = OVERDUE / 2;
 /// Bytes of a text's name beyond which they count as an update's: each row has the name, and a fold removes them all.
 const SHORT_NAME: u64 = FOLD_BYTES / FOLD_ROWS;
 
@@ -79,11 +84,13 @@ impl Head {
         };
         let head = read().map_err(damaged(KIND))?;
         reader.finish().map_err(damaged(KIND))?;
-        // So a damaged head cannot make anybody read for ever.
-        match head.next.checked_sub(head.first) {
-            Some(count) if count <= OVERDUE * (FOLD_ROWS + (head.state_bytes >> 10)) => Ok(head),
-            _ => Err(damaged(KIND)(CodecError::Malformed { what: "head" })),
-        }
+        if head.is_possible() { Ok(head) } else { Err(damaged(KIND)(CodecError::Malformed { what: "head" })) }
+    }
+
+    /// Whether it has no more updates than there can be: a damaged head must not make anybody read for ever.
+    fn is_possible(self) -> bool {
+        let most = OVERDUE * (FOLD_ROWS + (self.state_bytes >> 10));
+        self.next.checked_sub(self.first).is_some_and(|count| count <= most)
     }
 
     fn encode(self) -> Bytes {
@@ -110,11 +117,21 @@ impl Head {
         FOLD_ROWS.min(FEW_ROWS + (self.state_bytes >> 8)) + (self.state_bytes >> 10)
     }
 
-    /// Whether it is folded, after so many bytes of others have been.
-    fn is_due(self, folded: u64) -> bool {
+    /// How many times as many updates it has as make it due, where `least` bytes of them do that to a small text.
+    fn times_due(self, least: u64) -> u64 {
         let by_rows = (self.next - self.first) / self.most_rows();
-        let times = by_rows.max(self.update_bytes / FOLD_BYTES.max(self.state_bytes / 2));
-        times >= OVERDUE || folded < times * AT_ONCE
+        by_rows.max(self.update_bytes / least.max(self.state_bytes / 2))
+    }
+
+    /// Whether it is worth a fold, after so many bytes of others.
+    fn is_due(self, folded: u64) -> bool {
+        folded < self.times_due(FOLD_BYTES).saturating_mul(AT_ONCE)
+    }
+
+    /// Whether it is worth one for which all writers wait. A few large updates do not make it so.
+    fn is_late(self, folded: u64) -> bool {
+        let times = self.times_due(MAX_TEXT_UPDATE as u64);
+        times >= OVERDUE || folded < times.saturating_sub(LATE) * AT_ONCE
     }
 }
 
@@ -145,53 +162,18 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     // A copy, so that the row does not keep the whole batch in memory.
     rows.add(&update_key(head.next), Bytes::copy_from_slice(&put.value))?;
     head = head.with(&op.key, &put.value);
-    if let Some(fold) = rows.folds().ahead.remove(&op.key)
-        && fold.of == gather(rows, head, head.first)?
-    {
-        head = store(rows, head, &fold.state)?;
-    } else if head.is_due(rows.folds().bytes) {
+    if let Some(fold) = rows.folds().ahead.remove(&op.key) {
+        head = fold.replace(rows, head)?;
+    }
+    if head.is_late(rows.folds().bytes) {
         rows.folds().bytes += head.stored();
         let state = gather(rows, head, head.first)?.union()?;
         head = store(rows, head, &state.store())?;
+    } else if head.is_due(0) {
+        rows.folds().note(&op.key);
     }
     rows.put(HEAD, head.encode())?;
     Ok(Some(OpKind::Edit))
-}
-
-/// The folds of those who hold up all other writers.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Folds {
-    /// Bytes of the texts that they have folded themselves.
-    pub bytes: u64,
-    /// Folds that need not be made again.
-    pub ahead: BTreeMap<Key, Fold>,
-}
-
-/// A fold that was made while nobody waited for it. It is of use if the text has exactly these rows at its commit.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fold {
-    of: Gathered,
-    state: Vec<u8>,
-}
-
-/// Bytes that an update makes due for a fold, after so many of other texts; mostly none.
-///
-/// # Errors
-/// See [`read`].
-pub fn due(rows: &dyn Rows, key: &Key, update: &[u8], folded: u64) -> Result<Option<u64>, ApplyError> {
-    let head = Head::read(rows)?.unwrap_or_default().with(key, update);
-    Ok(head.is_due(folded).then(|| head.stored()))
-}
-
-/// Folds a text with an update that has not been applied yet.
-///
-/// # Errors
-/// See [`read`]; also if it is folded meanwhile.
-pub fn fold_ahead(rows: &dyn Rows, update: Bytes) -> Result<Fold, ApplyError> {
-    let head = Head::read(rows)?.unwrap_or_default();
-    let mut of = gather(rows, head, head.first)?;
-    of.updates.push(update);
-    Ok(Fold { state: of.union()?.store(), of })
 }
 
 /// Writes a whole text where there is none yet.
@@ -315,7 +297,7 @@ pub fn stored_bytes(rows: &dyn Rows) -> Result<u64, ApplyError> {
 mod tests {
     use super::*;
     use crate::{id::Origin, text::Document};
-    use std::cell::Cell;
+    use std::{cell::Cell, collections::BTreeMap};
 
     /// Rows that become others after so many reads.
     struct Changing([BTreeMap<Vec<u8>, Bytes>; 2], Cell<u32>);

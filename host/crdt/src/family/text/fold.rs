@@ -1,0 +1,91 @@
+//! Folds that are made apart from where updates are applied, and written later.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+
+use super::{Gathered, HEAD, Head, gather, store};
+use crate::{
+    Key,
+    rows::{ApplyError, Rows, RowsMut},
+};
+
+/// Texts that are noted as due. The others are at a later edit.
+const NOTED: usize = 1024;
+
+/// The folds of those who hold up all other writers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Folds {
+    /// Bytes of the texts that they have folded themselves.
+    pub bytes: u64,
+    /// Folds that need not be made again.
+    pub ahead: BTreeMap<Key, Fold>,
+    /// Texts that they have left for somebody else to fold.
+    pub due: BTreeSet<Key>,
+}
+
+impl Folds {
+    pub(super) fn note(&mut self, key: &Key) {
+        if self.due.len() < NOTED && !self.due.contains(key) {
+            // A copy, so that it does not keep its batch in memory.
+            self.due.extend(Key::new(Bytes::copy_from_slice(key.as_bytes())));
+        }
+    }
+}
+
+/// A fold that was made while nobody waited for it. It is of use as long as the text's rows begin with those that it was made of.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fold {
+    of: Gathered,
+    /// What those updates count in the head.
+    update_bytes: u64,
+    state: Vec<u8>,
+}
+
+impl Fold {
+    /// Folds a text if that is due, perhaps with an update that has not been applied yet.
+    ///
+    /// # Errors
+    /// See [`read`](super::read); also if it is folded meanwhile.
+    pub fn of(rows: &dyn Rows, key: &Key, update: Option<Bytes>) -> Result<Option<Fold>, ApplyError> {
+        let head = Head::read(rows)?.unwrap_or_default();
+        let after = update.as_ref().map_or(head, |update| head.with(key, update));
+        if !after.is_due(0) {
+            return Ok(None);
+        }
+        let mut of = gather(rows, head, head.first)?;
+        of.updates.extend(update);
+        Ok(Some(Fold { state: of.union()?.store(), update_bytes: after.update_bytes, of }))
+    }
+
+    /// Writes it, if it is still of use. Later updates stay.
+    ///
+    /// # Errors
+    /// When rows cannot be read or written, or are damaged.
+    pub fn write(&self, rows: &mut dyn RowsMut) -> Result<(), ApplyError> {
+        let Some(head) = Head::read(rows)? else { return Ok(()) };
+        let head = self.replace(rows, head)?;
+        Ok(rows.put(HEAD, head.encode())?)
+    }
+
+    /// The same for all rows but the head, which it answers.
+    pub(super) fn replace(&self, rows: &mut dyn RowsMut, head: Head) -> Result<Head, ApplyError> {
+        let folded = Head { next: head.first.saturating_add(self.of.updates.len() as u64), ..head };
+        // The state may have shrunk, and a head with more updates than that allows is taken for damaged.
+        let rest = Head { first: folded.next, state_bytes: self.state.len() as u64, ..head };
+        if !rest.is_possible() || self.of != gather(rows, folded, head.first)? {
+            return Ok(head);
+        }
+        let update_bytes = head.update_bytes.saturating_sub(self.update_bytes);
+        Ok(Head { next: head.next, update_bytes, ..store(rows, folded, &self.state)? })
+    }
+}
+
+/// Bytes that an update makes due for a fold, after so many of other texts; mostly none.
+///
+/// # Errors
+/// See [`read`](super::read).
+pub fn due(rows: &dyn Rows, key: &Key, update: &[u8], folded: u64) -> Result<Option<u64>, ApplyError> {
+    let head = Head::read(rows)?.unwrap_or_default().with(key, update);
+    Ok(head.is_due(folded).then(|| head.stored()))
+}
