@@ -28,6 +28,9 @@ const STALLERS: usize = 256;
 /// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
+/// The same in loads of rows.
+const DEAR_LOADS: usize = 32;
+
 /// Polls of one module's connections in a round of their thread.
 const BESIDE: usize = 16;
 
@@ -48,6 +51,9 @@ pub(crate) struct Processors {
     offload: Offload,
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
     handshakes: FairQueue,
+    /// Loads of rows while [they compute](Processors::load), and for how many more that is expected.
+    loads: FairQueue,
+    dear_loads: AtomicUsize,
     /// See [`BESIDE`].
     beside: FairQueue,
     /// Nanoseconds of all calls.
@@ -77,6 +83,8 @@ impl Default for Processors {
             first: FairQueue::new(count),
             offload: Offload::new(count),
             handshakes: FairQueue::new(count.div_ceil(2)),
+            loads: FairQueue::new(count.div_ceil(2)),
+            dear_loads: 0.into(),
             beside: FairQueue::new(BESIDE),
             spent: 0.into(),
             longest: 0.into(),
@@ -120,6 +128,28 @@ impl Processors {
         let (done, time) = super::stopwatch::unmetered(work);
         self.spent.fetch_add(nanos(time), Ordering::Relaxed);
         done
+    }
+
+    /// Loads rows on another thread, in the module's time. That is in no call's quota: whether rows are in memory depends on its neighbours.
+    /// Most loads wait for the disk, and many can at once. After one that has computed long, the next ones get half of the processors.
+    pub(crate) async fn load<T: Send + 'static>(
+        self: &Arc<Self>,
+        client: ClientId,
+        load: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, JoinError> {
+        let is_dear =
+            self.dear_loads.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+        let place = if is_dear.is_ok() { self.loads.acquire(client).await } else { None };
+        let processors = self.clone();
+        let loading = tokio::task::spawn_blocking(move || {
+            let (_place, (loaded, time)) = (place, super::stopwatch::unmetered(load));
+            processors.spent.fetch_add(nanos(time), Ordering::Relaxed);
+            if time >= HEAVY {
+                processors.dear_loads.store(DEAR_LOADS, Ordering::Relaxed);
+            }
+            loaded
+        });
+        loading.await
     }
 
     /// Whether the module's calls are better kept away from those of others.
@@ -311,5 +341,21 @@ mod tests {
             tokio::join!(Arc::<Processors>::default().handshake(ClientId(1), work), neighbour).0,
             Some(Ok(7))
         );
+    }
+
+    #[tokio::test]
+    async fn after_a_load_that_computes_the_next_ones_have_half_of_the_processors() {
+        let (processors, client) = (Arc::new(Processors::default()), ClientId(1));
+        let half = u32::try_from(processors.number().div_ceil(2)).unwrap();
+        let taken = processors.loads.acquire_many(client, half).await;
+        let compute = || {
+            let until = thread_time() + HEAVY;
+            while thread_time() < until {}
+        };
+        processors.load(client, compute).await.unwrap();
+        let mut next = pin!(processors.load(client, || ()));
+        assert!(tokio::time::timeout(Duration::from_millis(50), &mut next).await.is_err());
+        drop(taken);
+        next.await.unwrap();
     }
 }

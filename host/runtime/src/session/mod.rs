@@ -581,8 +581,7 @@ impl Session {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
                 let place = grant.queues().loads.acquire(client).await;
-                let load = move || (grant.processors().pay_for(|| miss.load()), (place, held));
-                let loaded = tokio::task::spawn_blocking(load).await;
+                let loaded = grant.processors().load(client, move || (miss.load(), (place, held))).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.count_memory()?;
             }
