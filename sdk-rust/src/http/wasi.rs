@@ -4,6 +4,7 @@ use super::{Body, IntoResponse as _, Request, Response};
 use crate::Handlers;
 use crate::bindings::imports::wasi::http::types as raw;
 use crate::bindings::imports::wasi::io::streams::{InputStream, OutputStream, StreamError};
+use ::http::{HeaderName, Method, header::CONTENT_LENGTH};
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
 
@@ -24,26 +25,30 @@ pub fn serve(handlers: &Handlers, incoming: raw::IncomingRequest, out: raw::Resp
 
 fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     let method = match incoming.method() {
-        raw::Method::Get => "GET".into(),
-        raw::Method::Head => "HEAD".into(),
-        raw::Method::Post => "POST".into(),
-        raw::Method::Put => "PUT".into(),
-        raw::Method::Delete => "DELETE".into(),
-        raw::Method::Connect => "CONNECT".into(),
-        raw::Method::Options => "OPTIONS".into(),
-        raw::Method::Trace => "TRACE".into(),
-        raw::Method::Patch => "PATCH".into(),
-        raw::Method::Other(other) => other,
+        raw::Method::Get => Method::GET,
+        raw::Method::Head => Method::HEAD,
+        raw::Method::Post => Method::POST,
+        raw::Method::Put => Method::PUT,
+        raw::Method::Delete => Method::DELETE,
+        raw::Method::Connect => Method::CONNECT,
+        raw::Method::Options => Method::OPTIONS,
+        raw::Method::Trace => Method::TRACE,
+        raw::Method::Patch => Method::PATCH,
+        raw::Method::Other(other) => other.parse().map_err(io::Error::other)?,
     };
     let target = incoming.path_with_query().unwrap_or_else(|| "/".into());
-    let mut request = ::http::Request::builder().method(method.as_str()).uri(target);
+    let mut request = Request::default();
+    (*request.method_mut(), *request.uri_mut()) = (method, target.try_into().map_err(io::Error::other)?);
     for (name, value) in incoming.headers().entries() {
-        request = request.header(name, value);
+        let name = HeaderName::try_from(name).map_err(io::Error::other)?;
+        let value = value.try_into().map_err(io::Error::other)?;
+        request.headers_mut().try_append(name, value).map_err(io::Error::other)?;
     }
-    let is_announced = request.headers_ref().is_some_and(|headers| headers.contains_key("content-length"));
-    if !is_announced && matches!(method.as_str(), "GET" | "HEAD") {
+    if matches!(*request.method(), Method::GET | Method::HEAD)
+        && !request.headers().contains_key(CONTENT_LENGTH)
+    {
         // Finding a body empty takes five calls of the host.
-        return request.body(Body::default()).map_err(io::Error::other);
+        return Ok(request);
     }
     let mut body =
         Incoming::new(incoming.consume(), incoming).ok_or_else(|| io::Error::other("its body was taken"))?;
@@ -52,7 +57,8 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     let more = (bytes.len() > READ_FIRST).then(|| bytes.split_off(READ_FIRST));
     let mut whole = Body::from(bytes);
     whole.rest = more.map(|more| RefCell::new(Box::new(io::Cursor::new(more).chain(body)) as _));
-    request.body(whole).map_err(io::Error::other)
+    *request.body_mut() = whole;
+    Ok(request)
 }
 
 /// What of a request or an answer is still to come. A stream goes before its body, and that before its message.
@@ -102,12 +108,11 @@ impl<M> Read for Incoming<M> {
 
 fn send(out: raw::ResponseOutparam, answer: Response) {
     let (head, body) = answer.into_parts();
-    let mut headers: Vec<_> = head
-        .headers
-        .iter()
-        .map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec()))
-        .collect();
-    if !body.is_stream() && !head.headers.contains_key("content-length") {
+    let mut headers = Vec::with_capacity(head.headers.len() + 1);
+    headers.extend(
+        head.headers.iter().map(|(name, value)| (name.as_str().to_owned(), value.as_bytes().to_vec())),
+    );
+    if !body.is_stream() && !head.headers.contains_key(CONTENT_LENGTH) {
         // A known length spares the client the chunks.
         headers.push(("content-length".to_owned(), body.bytes.len().to_string().into()));
     }
