@@ -24,7 +24,11 @@ impl Diff {
     /// Compares two policies.
     #[must_use]
     pub fn between(old: &Policy, new: &Policy) -> Self {
-        let both = settings(old).into_iter().zip(settings(new)).filter(|(old, new)| old != new);
+        let have_folders = !old.fs.is_empty() && !new.fs.is_empty();
+        let both = settings(old, have_folders)
+            .into_iter()
+            .zip(settings(new, have_folders))
+            .filter(|(old, new)| old != new);
         let changed = both.map(|((name, old), (_, new))| format!("{name}: {old} -> {new}")).collect();
         Self { won: beyond(new, old), lost: beyond(old, new), changed }
     }
@@ -125,14 +129,15 @@ fn words<T: ToString>(entries: Vec<&T>) -> Vec<String> {
     entries.into_iter().map(T::to_string).collect()
 }
 
-fn settings(policy: &Policy) -> Vec<(&'static str, String)> {
+/// Where folders count from is a change only if both policies `have_folders`.
+fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> {
     let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
         policy.quotas;
     let Http { reuse, files, routes: _ } = &policy.http;
     let unset = || "unset".to_owned();
     let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
     // The one comment that has a meaning.
-    let from_project = policy.text.starts_with(BUILT) && !policy.fs.is_empty();
+    let from_project = policy.text.starts_with(BUILT) && have_folders;
     vec![
         ("base of fs", quote(if from_project { ".." } else { "." })),
         ("wasi", quote(if policy.wasi == WasiVersion::P2 { "0.2" } else { "0.3" })),
@@ -211,5 +216,13 @@ mod tests {
         for pair in policies.map(|text| Policy::parse(text, "").unwrap()).windows(2) {
             assert!(Diff::restricts(&pair[0], &pair[1]) && !Diff::restricts(&pair[1], &pair[0]));
         }
+    }
+
+    #[test]
+    fn the_first_folder_of_a_built_policy_changes_no_base() {
+        let [old, new] = ["", "capabilities.fs = [{ host = 'a', guest = '/a' }]"]
+            .map(|text| Policy::parse(&format!("{BUILT}\n{text}"), "").unwrap());
+        let diff = Diff::between(&old, &new);
+        assert_eq!((diff.won.len(), diff.changed.len()), (1, 0));
     }
 }

@@ -1,6 +1,6 @@
 //! From a module's files to a loaded module.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -142,7 +142,9 @@ pub async fn load(
             policy: &policy,
             policy_path: &policy_path,
         })?;
-        if let Ok(datastore) = datastore.canonicalize() {
+        if !policy.fs().is_empty()
+            && let Some(datastore) = real_path(&datastore)
+        {
             let granted = policy.fs().iter().filter_map(|folder| folder.path().canonicalize().ok());
             for folder in
                 granted.filter(|folder| datastore.starts_with(folder) || folder.starts_with(&datastore))
@@ -169,6 +171,14 @@ pub async fn load(
             loading.await?
         }
     }
+}
+
+/// Where a folder is, or will be: a datastore is made when it is first used.
+fn real_path(folder: &Path) -> Option<PathBuf> {
+    let folder = std::path::absolute(folder).ok()?;
+    folder
+        .ancestors()
+        .find_map(|there| Some(there.canonicalize().ok()?.join(folder.strip_prefix(there).ok()?)))
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, NodeError> {

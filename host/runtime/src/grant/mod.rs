@@ -43,6 +43,9 @@ use tokio::sync::OwnedSemaphorePermit;
 /// must not fill the log.
 const MAX_LOGGED_DENIALS: usize = 100;
 
+/// Their bytes together: the line for the longest key, escaped, has 48 kB.
+const MAX_LOGGED_BYTES: usize = 64 << 10;
+
 /// Bytes of a name beyond which nobody asks whether it is granted.
 const MAX_SUBJECT: usize = 64 << 10;
 
@@ -354,9 +357,10 @@ impl ModuleGrant {
         };
         self.module.counters.denials.fetch_add(1, Ordering::Relaxed);
         let mut seen = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-        // Nothing that can be granted has a longer name, and this one would fill memory and log.
-        let grantable = subject.text().len() <= MAX_KEY;
-        if !grantable || seen.len() >= MAX_LOGGED_DENIALS || !seen.insert(line.clone()) {
+        let is_full = seen.len() >= MAX_LOGGED_DENIALS
+            || seen.iter().chain([&line]).map(String::len).sum::<usize>() > MAX_LOGGED_BYTES;
+        // Nothing that can be granted has a longer name.
+        if is_full || subject.text().len() > MAX_KEY || !seen.insert(line.clone()) {
             return line;
         }
         if denial::is_metadata_service(capability, &subject.text()) {
