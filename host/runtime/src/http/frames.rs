@@ -15,6 +15,7 @@ pub(super) const LARGEST: usize = 16 << 10;
 /// Bytes of a head that are waited for: a priority, and the first of its headers.
 const FIRST: usize = 6;
 
+#[cfg(test)]
 pub(super) const DATA: u8 = 0;
 pub(super) const HEADERS: u8 = 1;
 pub(super) const SETTINGS: u8 = 4;

@@ -1,8 +1,8 @@
 //! HTTP/1, on hyper.
 
+use super::abortive::LastRequest;
 use super::connections::Connection;
 use super::paced::{Pace, Rounds};
-use super::protocol::LastRequest;
 use super::request::{Worker, content_length};
 use super::scheduled::Scheduled;
 use bytes::Bytes;
@@ -39,7 +39,7 @@ pub(super) async fn serve(
         .max_headers(worker.config.max_headers)
         .max_buf_size(worker.config.max_head);
     let (reads_large_head, is_shared) =
-        (|| pace.is_bulky() && !connection.has_request(), &AtomicBool::new(false));
+        (|| pace.may_hold_input() && !connection.has_request(), &AtomicBool::new(false));
     let service = service_fn(move |request: Request<Incoming>| {
         let (version, length) = (request.version(), request.body().size_hint().exact());
         last.is_http_10.store(version == Version::HTTP_10, Relaxed);

@@ -1,7 +1,7 @@
 //! HTTP/2, on h2 itself. A client can stall one stream by flow control while its socket stays lively, and hyper would neither
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
-use super::connections::{Connection, Queued, Side};
+use super::connections::{self, Connection, Queued, Side};
 use super::paced::Rounds;
 use super::portioned::{Portioned, Portions};
 use super::received::Received;
@@ -11,7 +11,7 @@ use super::spare::SentHeads;
 use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
 use h2::{Error, Reason, SendStream};
-use http::header::{COOKIE, DATE};
+use http::header::{COOKIE, DATE, EXPECT};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
@@ -103,7 +103,7 @@ async fn serve_streams(
                 true => return Ok(()),
                 false => {}
             },
-            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, worker.config.max_headers, cx)) => {
+            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
                 let Some(arrivals) = next.transpose()? else { return Ok(()) };
                 for arrival in arrivals {
                     streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival));
@@ -130,11 +130,13 @@ struct Arrival {
 fn poll_arrivals(
     h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
     connection: &Connection,
+    portions: &Portions,
     max_headers: usize,
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
     let (mut arrivals, mut any) = (Vec::new(), false);
-    while h2.num_wired_streams() <= KEPT {
+    while let streams @ ..=KEPT = h2.num_wired_streams() {
+        portions.count_streams(streams);
         let (request, mut respond) = match h2.poll_accept(cx)? {
             Poll::Ready(Some(stream)) => stream,
             Poll::Ready(None) => return Poll::Ready(None),
@@ -145,10 +147,8 @@ fn poll_arrivals(
         let (fields, cookies) = (request.headers().len(), request.headers().get_all(COOKIE).iter().count());
         // At once, as in HTTP/1: thousands of them are hundreds of kilobytes while their request waits. Cookies become one header.
         if fields - cookies.min(COOKIES).saturating_sub(1) > max_headers {
-            let mut refusal = Response::new(());
-            *refusal.status_mut() = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
             // It fails if the client has cancelled the stream.
-            let _ = respond.send_response(refusal, true);
+            let _ = respond.send_response(bare(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE), true);
             continue;
         }
         let Some(room) = connection.room_for_stream().map(Ok).or_else(|| connection.queue_stream().map(Err))
@@ -211,11 +211,7 @@ async fn exchange(
     let busy = room.begin();
     join_cookies(request.headers_mut());
     let is_head = request.method() == Method::HEAD;
-    let answer = tokio::select! {
-        biased;
-        _ = poll_fn(|cx| respond.poll_reset(cx)) => return Ok(()),
-        answer = worker.answer(request, &busy) => answer,
-    };
+    let Some(answer) = await_answer(worker, request, &busy, respond).await else { return Ok(()) };
     let (mut head, body) = answer.into_parts();
     if !heads.make_room(&head.headers) {
         return Err(Reason::ENHANCE_YOUR_CALM.into());
@@ -231,6 +227,38 @@ async fn exchange(
     let mut clock = Clock::new(worker.config.slow_timeout, room.silence(Side::Answer));
     taken(gone, 0, &mut clock, room).await?;
     if bodiless { Ok(()) } else { send(body, length, stream, clock, room, heads).await }
+}
+
+/// None if the client cancels its request. One that asks whether to send its body is told to, unless the answer is there at once.
+async fn await_answer(
+    worker: &Worker,
+    request: Request<Received>,
+    busy: &connections::Request,
+    respond: &mut SendResponse<Bytes>,
+) -> Option<Response<WasiBody>> {
+    let mut asks =
+        request.headers().get(EXPECT).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"100-continue"));
+    let mut answer = pin!(worker.answer(request, busy));
+    poll_fn(|cx| {
+        if respond.poll_reset(cx).is_ready() {
+            return Poll::Ready(None);
+        }
+        let polled = answer.as_mut().poll(cx);
+        if polled.is_pending()
+            && std::mem::take(&mut asks)
+            && respond.send_informational(bare(StatusCode::CONTINUE)).is_err()
+        {
+            return Poll::Ready(None);
+        }
+        polled.map(Some)
+    })
+    .await
+}
+
+fn bare(status: StatusCode) -> Response<()> {
+    let mut response = Response::new(());
+    *response.status_mut() = status;
+    response
 }
 
 /// Sends a body of which so many bytes are left, if that is known. Each piece waits until the one before is gone, so h2 never
@@ -358,7 +386,9 @@ mod tests {
         }
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
-        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, 100, cx)).await.unwrap().unwrap();
+        let portions = Portions::default();
+        let arrivals =
+            poll_fn(|cx| poll_arrivals(&mut h2, &connection, &portions, 100, cx)).await.unwrap().unwrap();
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_ok()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);

@@ -5,7 +5,15 @@
 //! waits after its response head has gone moves to a task of its own. Files of a module's folder need no
 //! guest. By default every request gets a fresh instance; a policy with `http.reuse.max` above one lets an instance serve
 //! several, one after the other.
+//!
+//! | what clients share | where |
+//! |---|---|
+//! | room for connections and streams | `connections` |
+//! | what h2 keeps beyond that room | `spare`; counted by `pinned` and `peaks` |
+//! | a worker's rounds, by bytes and requests, for work that is cheap or cannot be told from a guest's | `paced` |
+//! | a worker's time, as measured, for work that a client can make dear | `scheduler`; `portioned` and `sips` keep its polls short |
 
+mod abortive;
 mod batch;
 mod body;
 mod buffers;
@@ -19,6 +27,7 @@ mod http2;
 mod kept;
 mod paced;
 mod patience;
+mod peaks;
 mod pinned;
 mod portioned;
 mod protocol;

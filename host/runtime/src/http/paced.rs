@@ -124,6 +124,8 @@ pub(super) struct Pace {
     /// It reads a chunked body.
     chunked: AtomicBool,
     last_read: AtomicUsize,
+    /// Bytes that it has read since its socket was empty.
+    streak: AtomicUsize,
     /// There is more to read than is left.
     wants: AtomicBool,
     /// Bytes until its output waits for a round.
@@ -146,6 +148,7 @@ impl Pace {
             left: LITTLE.into(),
             chunked: false.into(),
             last_read: 0.into(),
+            streak: 0.into(),
             wants: false.into(),
             may_write: OUTPUT.into(),
             unanswered: 0.into(),
@@ -171,6 +174,17 @@ impl Pace {
         self.unanswered.load(Relaxed) >= LITTLE
     }
 
+    /// Whether it is bulky, or has sent something since it was last answered.
+    pub(super) fn may_hold_input(&self) -> bool {
+        self.unanswered.load(Relaxed) > 0
+    }
+
+    /// Bytes of its next portion. One that is paid for grows as long as it is used up: what is left of it is lost.
+    fn portion(&self, places: usize) -> usize {
+        let most = if self.is_bulky() { places * PORTION } else { LITTLE };
+        if self.chunked.load(Relaxed) { self.streak.load(Relaxed).clamp(LITTLE, most) } else { most }
+    }
+
     fn has_written_enough(&self) -> bool {
         self.may_write.load(Relaxed) == 0
     }
@@ -187,7 +201,7 @@ impl Pace {
             // One connection that is alone has all places of its client.
             let places = if was_alone && rounds.is_unused() { PER_ROUND } else { 1 };
             if self.wants.load(Relaxed) {
-                let portion = if self.is_bulky() { places * PORTION } else { LITTLE };
+                let portion = self.portion(places);
                 scheduler.pay(client, self.price(portion)).await;
                 self.left.store(portion, Relaxed);
                 self.wants.store(false, Relaxed);
@@ -223,6 +237,7 @@ impl AsyncRead for Paced<'_> {
         if polled.is_pending() {
             // No more than it had, or thousands of connections could each send a little in every round.
             pace.left.store(left.min(LITTLE), Relaxed);
+            pace.streak.store(0, Relaxed);
         }
         ready!(polled)?;
         let rest = usize::try_from(limited.limit()).unwrap_or(0);
@@ -230,6 +245,7 @@ impl AsyncRead for Paced<'_> {
         pace.unanswered.store(LITTLE.min(pace.unanswered.load(Relaxed) + left - rest), Relaxed);
         if rest < left {
             pace.last_read.store(left - rest, Relaxed);
+            pace.streak.store(pace.streak.load(Relaxed).saturating_add(left - rest), Relaxed);
         }
         pace.wants.store(left == 0, Relaxed);
         if left == 0 { Poll::Pending } else { Poll::Ready(Ok(())) }
@@ -333,7 +349,12 @@ mod tests {
                 begun.fetch_add(1, Relaxed);
             });
         }
-        let another = tokio::spawn(async move { begun.load(Relaxed) });
+        let another = tokio::spawn(async move {
+            for _ in 0..3 {
+                tokio::task::yield_now().await;
+            }
+            begun.load(Relaxed)
+        });
         assert!(another.await.unwrap() < 500);
     }
 
@@ -379,5 +400,19 @@ mod tests {
         }
         let more = poll_fn(|cx| Poll::Ready(Pin::new(&mut input).poll_read(cx, &mut ReadBuf::new(&mut [0]))));
         assert!(more.await.is_pending());
+    }
+
+    #[tokio::test]
+    async fn a_chunked_body_pays_for_no_more_than_has_just_come_without_a_pause() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        client.write_all(&[0; 3 * LITTLE]).await.unwrap();
+        let mut socket = listener.accept().await.unwrap().0;
+        let pace = Pace { left: PORTION.into(), chunked: true.into(), ..Pace::default() };
+        let mut input = Paced { input: socket.split().0, pace: &pace };
+        input.read_exact(&mut [0; 3 * LITTLE]).await.unwrap();
+        assert_eq!(pace.portion(PER_ROUND), 3 * LITTLE);
+        let more = poll_fn(|cx| Poll::Ready(Pin::new(&mut input).poll_read(cx, &mut ReadBuf::new(&mut [0]))));
+        assert!(more.await.is_pending() && pace.portion(PER_ROUND) == LITTLE);
     }
 }

@@ -3,6 +3,7 @@
 //! h2 stores the pseudo-headers in that table as slices of the buffers they came in, so 4 KiB of entries can hold megabytes, also
 //! on an idle connection. So the server asks for a table of no size, but h2 leaves it to the client to empty it. Until that is done, frames
 //! are counted on their way in, each head as if it left an entry. A connection whose count outgrows its room is asked to end.
+//! Its [peaks](super::peaks) are in the same room.
 //!
 //! Two kinds of clients agree and never do it. HAProxy fills the table and never reads it, so the order is put into one of its heads.
 //! Go before 1.20 reads it at the beginning of nearly every head, and goes on being counted.
@@ -42,6 +43,8 @@ pub(super) struct Pinned {
     /// Bytes of other frames since the last head.
     between: usize,
     bytes: usize,
+    /// Bytes that stay when the table is emptied.
+    pub(super) lasting: usize,
     borrowed: Vec<Borrowed>,
 }
 
@@ -83,7 +86,8 @@ impl Pinned {
     /// h2 asks for more, so it has decoded all whole frames that it was given.
     pub(super) fn decoded(&mut self) {
         if self.passed {
-            self.borrowed.clear();
+            self.bytes = 0;
+            self.borrowed.truncate(self.lasting.saturating_sub(1) / ROOM);
         }
     }
 
@@ -92,18 +96,16 @@ impl Pinned {
         match frame.kind {
             _ if self.emptied => {}
             // Buffers grow by doubling.
-            HEADERS | CONTINUATION => return self.head(2 * bytes, spare),
+            HEADERS | CONTINUATION => {
+                self.bytes = MOST.min(self.bytes + 2 * bytes + std::mem::take(&mut self.between))
+            }
             kind => {
                 self.between = BUFFER.min(self.between + bytes);
                 self.agreed |= kind == SETTINGS && frame.flags & ACK != 0;
             }
         }
-        Fit::Within
-    }
-
-    fn head(&mut self, bytes: usize, spare: &Spare) -> Fit {
-        self.bytes = MOST.min(self.bytes + bytes + std::mem::take(&mut self.between));
-        while let Some(over @ 1..) = self.bytes.checked_sub((1 + self.borrowed.len()) * ROOM) {
+        while let Some(over @ 1..) = (self.bytes + self.lasting).checked_sub((1 + self.borrowed.len()) * ROOM)
+        {
             match spare.borrow() {
                 Some(more) => self.borrowed.push(more),
                 None if over > GRACE => return Fit::Beyond,
@@ -186,6 +188,19 @@ mod tests {
         }
     }
 
+    /// The same frames with a new stream for each head, from this one on. On an old one they would be trailers.
+    fn numbered(mut stream: u32, mut frames: Vec<u8>) -> Vec<u8> {
+        let mut at = 0;
+        while let Some([_, high, low, kind, _, number @ ..]) = frames.get_mut(at..at + HEADER) {
+            if *kind == HEADERS {
+                number.copy_from_slice(&stream.to_be_bytes());
+                stream += 2;
+            }
+            at += HEADER + usize::from(u16::from_be_bytes([*high, *low]));
+        }
+        frames
+    }
+
     /// A connection whose bytes arrive in pieces of one size.
     struct Client<'a> {
         output: DuplexStream,
@@ -220,11 +235,11 @@ mod tests {
     async fn a_connection_borrows_room_before_it_is_asked_to_end_however_its_bytes_are_cut() {
         let (spare, portions) = (spare(9, 1), Portions::default());
         let mut client = Client::new(&portions, spare.clone()).await;
-        for (heads, full) in [(256, false), (1, true), (255, true)] {
-            client.send(&frame(HEADERS, 5, 1, &[1; 503]).repeat(heads), 7).await.unwrap();
+        for (stream, heads, full) in [(1, 256, false), (601, 1, true), (603, 255, true)] {
+            client.send(&numbered(stream, frame(HEADERS, 5, 1, &[1; 503]).repeat(heads)), 7).await.unwrap();
             assert_eq!(portions.is_full(), full);
         }
-        client.send(&frame(HEADERS, 4, 1, &[1; 503]), 512).await.unwrap_err();
+        client.send(&numbered(2001, frame(HEADERS, 4, 1, &[1; 503])), 512).await.unwrap_err();
         drop(client);
         assert_eq!(spare.client.available_permits(), 1 + RESERVE);
     }
@@ -238,7 +253,7 @@ mod tests {
             frame(HEADERS, 4 | PADDED, 1, &[1]),
             frame(HEADERS, 4 | PRIORITY, 1, &[0; 4]),
         ];
-        let before = [upload.repeat(10), unfit.concat()].concat();
+        let before = numbered(1, [upload.repeat(10), unfit.concat()].concat());
         for (flags, priority) in [(4, &[][..]), (4 | PRIORITY, &[0x80, 0, 0, 0, 0xdb])] {
             for (length, pieces) in [(0, 7), (1, 1), (255, 7), (LARGEST - 6, 9000)] {
                 let (spare, portions) = (spare(1, 1), Portions::default());
@@ -247,13 +262,13 @@ mod tests {
                 assert_eq!(spare.all.available_permits(), 0);
 
                 let block = Vec::from_iter((0..=255).cycle().take(length));
-                let head = |order: &[u8]| frame(HEADERS, flags, 3, &[priority, order, &block].concat());
+                let head = |order: &[u8]| frame(HEADERS, flags, 99, &[priority, order, &block].concat());
                 let sent = head(&[]);
                 let (most, last) = sent.split_at(sent.len() - 1);
                 let got = client.send(most, pieces).await.unwrap();
                 assert_eq!(spare.all.available_permits(), 0, "h2 decodes no part of a frame");
                 assert_eq!([got, client.send(last, 1).await.unwrap()].concat(), head(&[NO_TABLE]));
-                let later = upload.repeat(100);
+                let later = numbered(101, upload.repeat(100));
                 assert!(client.send(&later, 9000).await.unwrap() == later);
                 assert!(!portions.is_full() && spare.all.available_permits() == 1);
             }
@@ -267,7 +282,8 @@ mod tests {
             let mut client = Client::new(&portions, spare(0, 0)).await;
             let head = |first| frame(HEADERS, 5, 1, &[first; LARGEST / 2]);
             let largest = frame(HEADERS, 5, 1, &[first; LARGEST]);
-            let sent = [frame(SETTINGS, ACK, 0, &[]), head(0x41), largest, head(0x41).repeat(8)].concat();
+            let sent = [frame(SETTINGS, ACK, 0, &[]), head(0x41), largest, head(0x41).repeat(8)];
+            let sent = numbered(1, sent.concat());
             assert!(client.send(&sent, 9000).await.unwrap() == sent);
             assert_eq!(portions.is_full(), is_counted);
         }

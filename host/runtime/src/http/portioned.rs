@@ -6,8 +6,9 @@
 //! [scheduler](super::scheduler) cannot interrupt one.
 
 use super::frames::{
-    CONTINUATION, DATA, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, SETTINGS,
+    CONTINUATION, END_HEADERS, Frame, Frames, GOAWAY, HEADERS, LARGEST, PUSH_PROMISE, SETTINGS,
 };
+use super::peaks::Peaks;
 use super::pinned::{Fit, NO_TABLE, Pinned};
 use super::spare::{Borrowed, Spare};
 use std::io::{Error, Result};
@@ -20,10 +21,10 @@ use tokio::io::{AsyncBufRead, AsyncRead, BufReader, ReadBuf};
 /// What h2 gets in one poll of its task, in bytes of heads. Each can be a header of its own: a millisecond of decoding.
 const PORTION: usize = 8 << 10;
 
-/// What a frame counts beside those: of a head, which can unfold to the largest there is; of a body; any other.
+/// What a frame counts beside those: of a head, which can unfold to the largest there is; any other, which can make a stream that
+/// nobody counts before the next poll.
 const HEAD: usize = PORTION / 32;
-const BODY: usize = PORTION / 128;
-const OTHER: usize = PORTION / 512;
+const OTHER: usize = PORTION / 64;
 
 /// Frames for which h2 walks all streams of their connection: so many may come at once, and then one in so much time. Clients that tune
 /// their window send fewer.
@@ -34,13 +35,15 @@ const BETWEEN_WALKS: Duration = Duration::from_millis(100);
 pub(super) struct Portions {
     /// Of the portion of the present poll of that task.
     left: AtomicUsize,
+    /// The most streams that h2 has been seen to have.
+    streams: AtomicUsize,
     full: AtomicBool,
 }
 
 impl Default for Portions {
     /// Without a limit until one [begins](Portions::begin).
     fn default() -> Portions {
-        Portions { left: usize::MAX.into(), full: false.into() }
+        Portions { left: usize::MAX.into(), streams: 0.into(), full: false.into() }
     }
 }
 
@@ -50,10 +53,14 @@ impl Portions {
         self.left.store(PORTION, Relaxed);
     }
 
+    /// h2 has so many streams now.
+    pub(super) fn count_streams(&self, streams: usize) {
+        self.streams.fetch_max(streams, Relaxed);
+    }
+
     fn count(&self, frame: &Frame<'_>) {
         let weight = match frame.kind {
             HEADERS | CONTINUATION => HEAD + frame.length,
-            DATA => BODY,
             _ => OTHER,
         };
         self.left.store(self.left.load(Relaxed).saturating_sub(weight), Relaxed);
@@ -82,6 +89,7 @@ struct Costs<'a> {
     walks: Instant,
     spare: Spare,
     pinned: Pinned,
+    peaks: Peaks,
     /// For a head of several frames while it arrives: h2 decodes each at once, to twenty times its bytes.
     head: Option<Borrowed>,
     /// The present frame is the last of a head, if it is of one.
@@ -95,6 +103,7 @@ impl<'a, R: AsyncRead> Portioned<'a, R> {
             walks: Instant::now(),
             spare,
             pinned: Pinned::default(),
+            peaks: Peaks::default(),
             head: None,
             ends_head: true,
         };
@@ -122,10 +131,11 @@ impl Costs<'_> {
             }
             _ => {}
         }
+        self.pinned.lasting = self.peaks.count(frame, self.portions.streams.load(Relaxed));
         match self.pinned.count(frame, &self.spare) {
             Fit::Within => {}
             Fit::Full => self.portions.full.store(true, Relaxed),
-            Fit::Beyond => return Err(Error::other("the client's heads take too much memory")),
+            Fit::Beyond => return Err(Error::other("the client's heads and streams take too much memory")),
         }
         Ok(())
     }
@@ -170,14 +180,14 @@ impl<R: AsyncRead + Unpin> AsyncRead for Portioned<'_, R> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::frames::PREFACE;
+    use crate::http::frames::{DATA, PREFACE};
     use crate::http::received::tests::frame;
     use std::task::Waker;
     use tokio::io::AsyncReadExt;
 
     #[test]
     fn tiny_frames_come_in_portions_and_all_arrive() {
-        for (kind, bytes, portion) in [(DATA, 1, 128), (HEADERS, 1, 32), (HEADERS, 1000, 7), (0xf0, 1, 512)] {
+        for (kind, bytes, portion) in [(DATA, 1, 64), (HEADERS, 1, 32), (HEADERS, 1000, 7), (0xf0, 1, 64)] {
             let sent = [vec![0; PREFACE], frame(kind, END_HEADERS, 1, &vec![0; bytes]).repeat(2000)].concat();
             let (portions, mut got, mut polls) = (Portions::default(), Vec::new(), 1);
             portions.begin();
@@ -227,5 +237,29 @@ mod tests {
         let mut finished = whole();
         finished.read_to_end(&mut Vec::new()).await.unwrap();
         assert_eq!(spare.all.available_permits(), 1);
+    }
+
+    #[tokio::test]
+    async fn what_never_shrinks_is_borrowed_for_good_or_ends_its_connection() {
+        // Its table is empty from the start.
+        let start =
+            [vec![0; PREFACE], frame(SETTINGS, 1, 0, &[]), frame(HEADERS, END_HEADERS, 1, &[NO_TABLE])];
+        let rest = frame(CONTINUATION, 0, 3, &[0; LARGEST]).repeat(6);
+        let head = [frame(HEADERS, 0, 3, &[0; 10]), rest, frame(CONTINUATION, END_HEADERS, 3, &[0])].concat();
+        let [trailers, request] = [1, 3].map(|stream| frame(HEADERS, END_HEADERS, stream, &[0; 10_000]));
+        for (streams, frames, borrowed) in [
+            (100, request, Some(0)),
+            (0, head.clone(), Some(1)),
+            (0, trailers.clone(), Some(1)),
+            (500, Vec::new(), Some(2)),
+            (500, [head, trailers].concat(), None),
+        ] {
+            let (sent, portions, spare) =
+                ([start.concat(), frames].concat(), Portions::default(), Spare::of(3));
+            portions.count_streams(streams);
+            let mut input = Portioned::new(&sent[..], &portions, spare.clone());
+            let read = input.read_to_end(&mut Vec::new()).await;
+            assert_eq!(read.ok().map(|_| 3 - spare.all.available_permits()), borrowed, "{streams} streams");
+        }
     }
 }

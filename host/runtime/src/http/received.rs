@@ -15,7 +15,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 pub(super) struct Received {
     inbox: Arc<Mutex<Inbox>>,
-    window: FlowControl,
     /// Its length, until it is first read.
     announced: Option<u64>,
     /// None behind its end.
@@ -28,13 +27,17 @@ struct Inbox {
     /// With its trailers.
     end: Option<Result<Option<HeaderMap>, Error>>,
     reader: Option<Waker>,
+    /// None behind its end: it keeps all tables of its connection, and a guest may outlast that.
+    window: Option<FlowControl>,
 }
 
 impl Received {
     pub(super) fn new(mut stream: RecvStream, announced: Option<u64>) -> Received {
-        let (inbox, window) = (Arc::<Mutex<Inbox>>::default(), stream.flow_control().clone());
-        let copying = (!stream.is_end_stream()).then(|| tokio::spawn(copy(stream, inbox.clone())));
-        Received { inbox, window, announced, copying: copying.map(AbortOnDropHandle::new) }
+        let window = (!stream.is_end_stream()).then(|| stream.flow_control().clone());
+        let (has_body, inbox) =
+            (window.is_some(), Arc::new(Mutex::new(Inbox { window, ..Inbox::default() })));
+        let copying = has_body.then(|| tokio::spawn(copy(stream, inbox.clone())));
+        Received { inbox, announced, copying: copying.map(AbortOnDropHandle::new) }
     }
 }
 
@@ -43,6 +46,9 @@ async fn copy(mut stream: RecvStream, inbox: Arc<Mutex<Inbox>>) {
         let mut inbox = inbox.lock().unwrap_or_else(PoisonError::into_inner);
         inbox.bytes.extend_from_slice(bytes);
         inbox.end = end;
+        if inbox.end.is_some() {
+            inbox.window = None;
+        }
         if let Some(reader) = inbox.reader.take() {
             reader.wake();
         }
@@ -71,9 +77,10 @@ impl Body for Received {
         }
         let mut inbox = me.inbox.lock().unwrap_or_else(PoisonError::into_inner);
         if !inbox.bytes.is_empty() {
+            let bytes = std::mem::take(&mut inbox.bytes);
             // A stream that has ended needs no window.
-            let _ = me.window.release_capacity(inbox.bytes.len());
-            return Poll::Ready(Some(Ok(Frame::data(std::mem::take(&mut inbox.bytes).into()))));
+            let _ = inbox.window.as_mut().map(|window| window.release_capacity(bytes.len()));
+            return Poll::Ready(Some(Ok(Frame::data(bytes.into()))));
         }
         let Some(end) = inbox.end.take() else {
             inbox.reader = Some(cx.waker().clone());

@@ -7,7 +7,7 @@
 
 use crate::cpu::Stopwatch;
 use crate::fair::ClientId;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -43,13 +43,13 @@ struct State {
     /// When it is used up, clients that have had less than the one who did that get as much again: a download is a poll for each frame.
     overtime: Duration,
     overtime_below: Duration,
-    /// What clients have used, on a clock on which none counts as less than `floor`.
+    /// What clients have used, on a clock on which none counts as less than `floor`: `vruntime` and `min_vruntime` in Linux's CFS.
     used: HashMap<ClientId, Duration>,
     floor: Duration,
     /// By their tickets, which are given in order. Who is woken keeps his, in case the slice is used up before he runs.
     waiting: BTreeMap<u64, Waiter>,
     tickets: u64,
-    /// How many have waited for this slice.
+    /// How many clients have waited for this slice.
     contenders: usize,
     /// Who runs in this slice, even if newcomers use it up.
     first: Option<u64>,
@@ -185,7 +185,7 @@ impl State {
     fn begin_slice(&mut self, slice: Duration) {
         let mut next: Vec<_> =
             self.waiting.iter().map(|(ticket, waiter)| (self.used_by(waiter.client), *ticket)).collect();
-        self.contenders = next.len();
+        self.contenders = self.waiting.values().map(|waiter| waiter.client).collect::<HashSet<_>>().len();
         let most = usize::try_from(slice.as_micros() / POLL.as_micros()).unwrap_or(usize::MAX);
         if next.len() > most {
             next.select_nth_unstable(most);
