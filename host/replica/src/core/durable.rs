@@ -88,24 +88,40 @@ impl Core {
         if self.now.shared.visible() <= synced {
             return;
         }
-        match self.rows_at(synced) {
-            Ok(mut earlier) => {
-                tracing::warn!(
-                    bytes = self.log.end() - synced,
-                    "what was written and not synced is not shown any more; it may be there again after a restart"
-                );
-                // Readers have the old handle, so it goes on with what the new one has.
-                std::mem::swap(&mut earlier.shared, &mut self.now.shared);
-                let rows = std::mem::replace(&mut self.now, earlier).shared;
-                self.now.shared.take_back(&rows, synced);
-                self.flushed.give_up();
-                self.unadvertised.clear();
-                self.incoming = None;
-                self.advertise_anew();
-            }
-            // Then it stays visible here, but output that depends on it never leaves.
-            Err(error) => tracing::error!(%error, "what was written and not synced cannot be taken back"),
+        if self.show_rows_at(synced) {
+            tracing::warn!(
+                bytes = self.log.end() - synced,
+                "what was written and not synced is not shown any more; it may be there again after a restart"
+            );
         }
+    }
+
+    /// A flush has ended. If readers were rolled back while it ran, that is done again: their rows were replayed over those that it has
+    /// replaced, and a fold makes other rows for the same position.
+    pub(super) fn take_back_again(&mut self) {
+        if self.now.shared.times_taken_back() > 0 {
+            self.show_rows_at(self.now.shared.visible());
+        }
+    }
+
+    /// False if they cannot be read. Then later ones stay visible here, but output that depends on them never leaves.
+    fn show_rows_at(&mut self, position: u64) -> bool {
+        let mut earlier = match self.rows_at(position) {
+            Ok(earlier) => earlier,
+            Err(error) => {
+                tracing::error!(%error, "what was written and not synced cannot be taken back");
+                return false;
+            }
+        };
+        // Readers have the old handle, so it goes on with what the new one has.
+        std::mem::swap(&mut earlier.shared, &mut self.now.shared);
+        let rows = std::mem::replace(&mut self.now, earlier).shared;
+        self.now.shared.take_back(&rows, position);
+        self.flushed.give_up();
+        self.unadvertised.clear();
+        self.incoming = None;
+        self.advertise_anew();
+        true
     }
 
     /// The rows as they were at a log position.

@@ -31,6 +31,8 @@ pub(crate) struct Flushed {
     pub included: u64,
     /// The position that it includes after a power cut.
     pub durable: u64,
+    /// It has taken rows since its last sync. Those of a fold move neither position.
+    pub is_unsynced: bool,
     /// What is on its way to the engine. Stays after a failure, to be tried again.
     plan: Option<Arc<Plan>>,
     /// A job has it.
@@ -72,10 +74,11 @@ impl Flushed {
 
     /// Plans to write what the engine lacks of a generation, unless that is planned already.
     fn plan(&mut self, rows: &mut Generation, sync: bool, at: (u64, Hlc), filled: Option<Filled>) {
-        let behind = if sync { self.durable } else { self.included };
         let (position, clock) = at;
+        let is_behind =
+            if sync { self.durable != position || self.is_unsynced } else { self.included != position };
         let moved = filled.as_ref().is_some_and(|filled| filled.until != self.until);
-        let nothing = behind == position && !moved && rows.shared.state().active.len() == 0;
+        let nothing = !is_behind && !moved && rows.shared.state().active.len() == 0;
         if self.plan.is_some() || nothing {
             return;
         }
@@ -101,14 +104,14 @@ impl Flushed {
             return Ok(());
         }
         if wrote.rows.is_err() && wrote.synced == Some(Ok(())) {
-            self.durable = self.included;
+            (self.durable, self.is_unsynced) = (self.included, false);
         }
         let result = wrote.rows.clone().and_then(|()| {
-            self.included = part.plan.notes.position;
+            (self.included, self.is_unsynced) = (part.plan.notes.position, true);
             self.plan = None;
             if let Some(synced) = &wrote.synced {
                 synced.clone()?;
-                self.durable = self.included;
+                (self.durable, self.is_unsynced) = (self.included, false);
                 self.until =
                     part.plan.notes.filled.as_ref().map(|filled| filled.until.clone()).unwrap_or_default();
             }
@@ -314,6 +317,9 @@ impl Core {
     /// # Errors
     /// When rows could not be written or synced. They stay in memory and go with the next flush.
     pub fn finish_flush(&mut self, job: &FlushJob, outcome: FlushOutcome) -> Result<(), String> {
+        if outcome.now.as_ref().is_some_and(|wrote| wrote.rows.is_ok()) {
+            self.take_back_again();
+        }
         if let Some(result) = &outcome.log {
             self.log.sync_done(result);
             self.synced();

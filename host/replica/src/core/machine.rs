@@ -276,8 +276,10 @@ impl Machine {
     fn flushed(&mut self, now: u64, effects: &mut Effects) {
         self.flushes += 1;
         effects.job = self.core.tidy(now).map(Job::Save);
-        self.unflushed =
-            self.core.lag_bytes() > 0 || self.core.unflushed_rows() > 0 || self.core.waits_for_engine();
+        self.unflushed = self.core.lag_bytes() > 0
+            || self.core.flushed.is_unsynced
+            || self.core.unflushed_rows() > 0
+            || self.core.waits_for_engine();
         let look = self.core.saved.next_look(now).and_then(|at| self.flush.by(at));
         effects.times.extend(look.map(|at| (Task::Flush, at)));
     }

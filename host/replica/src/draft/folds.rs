@@ -1,4 +1,4 @@
-//! Folds of texts, made by their writer before the commit. So a module pays for them, and makes texts due no faster than its peers fold.
+//! Folds of texts, made by their writer before the commit. So a module pays for them, and makes texts due no faster than it folds.
 //!
 //! Nothing depends on them. Where rows cannot be read here, or are others by then, the text is folded in the background.
 

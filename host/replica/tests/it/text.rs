@@ -5,7 +5,7 @@ use numax_crdt::text::{Document, State, client_id};
 use numax_crdt::{Batch, Kind, OpKind, Range, limits};
 use numax_replica::core::machine::{Event, Machine, Task};
 use numax_replica::{Busy, CommitError, CoreConfig, Draft, DraftError, Durability, Request, Response};
-use numax_store::Survives;
+use numax_store::{FaultPlan, Survives};
 
 use crate::common::{Node, bytes, config, key};
 
@@ -618,8 +618,7 @@ fn a_group_takes_the_folds_that_were_made_ahead_and_makes_none_itself() {
             .map(|batch| Request::Commit(if ahead { batch.with_folds(&reader) } else { batch }))
             .collect();
         node.core.run_group(requests, 0);
-        let next = node.batch(|draft| draft.text_insert(&key("19"), 0, "y").unwrap());
-        assert_eq!(next.has_folds(&reader), !ahead);
+        assert_eq!(node.core.begin_fold().is_none(), ahead);
     }
 }
 
@@ -648,19 +647,16 @@ fn with_a_due_text() -> (Node, Node) {
 
 #[test]
 fn a_peers_text_is_folded_beside_the_committer() {
-    let mut machine = Machine::new(with_a_due_text().0.core);
-    let reader = machine.core.reader();
-    let is_due = || {
-        let mut draft = Draft::new(reader.clone(), 1);
-        draft.load_inline(true);
-        draft.text_insert(&key("t"), 0, "y").unwrap();
-        draft.take().has_folds(&reader)
-    };
-    assert!(is_due());
+    let (mut node, _) = with_a_due_text();
+    assert!(
+        !node.batch(|draft| draft.text_insert(&key("t"), 0, "y").unwrap()).has_folds(&node.core.reader())
+    );
+    node.core.flush(true).unwrap();
+    let mut machine = Machine::new(node.core);
     assert!(machine.step(0, Event::Hurry).times.contains(&(Task::Fold, 0)));
     let job = machine.step(0, Event::Begin(Task::Fold)).job.unwrap();
     assert!(!machine.step(0, Event::Done(job.run())).times.contains(&(Task::Fold, 0)));
-    assert!(!is_due());
+    assert!(machine.core.unflushed_bytes() > 900_000);
 }
 
 #[test]
@@ -669,7 +665,7 @@ fn a_fold_in_the_background_loses_nothing_whatever_comes_before_it_is_written() 
         |node, writer| node.pull(writer).unwrap(),
         |node, writer| node.take_state(writer, 1 << 20),
         |node, _| {
-            let batch = node.batch(|draft| draft.text_insert(&key("t"), 0, "near").unwrap());
+            let batch = node.batch(|draft| draft.text_insert(&key("t"), 0, &"near".repeat(20_000)).unwrap());
             node.one(Request::Commit(batch.with_folds(&node.core.reader()))).unwrap();
         },
     ];
@@ -699,4 +695,37 @@ fn a_text_that_is_always_due_keeps_no_other_from_being_folded() {
         node.commit(|draft| draft.text_insert(&key("a"), 0, &"x".repeat(100_000)).unwrap());
         assert_eq!(node.core.begin_fold().unwrap().run().unwrap().0, key(next));
     }
+}
+
+/// Makes the next fold and writes it.
+fn fold(node: &mut Node) {
+    let (name, fold) = node.core.begin_fold().unwrap().run().unwrap();
+    node.core.finish_fold(&name, &fold);
+}
+
+#[test]
+fn a_sync_that_fails_while_a_fold_is_flushed_leaves_its_text_readable() {
+    let (mut node, mut writer) = with_a_due_text();
+    node.core.flush(true).unwrap();
+    writer.commit(|draft| draft.text_insert(&key("t"), 0, "far").unwrap());
+    node.pull(&mut writer).unwrap();
+    node.core.sync().unwrap();
+    fold(&mut node);
+    let mut job = node.core.begin_flush(true).unwrap();
+    let lost = node.batch(|draft| draft.text_insert(&key("t"), 0, "lost").unwrap());
+    node.core.run_group(vec![Request::Commit(lost)], 0);
+    node.disk.faults().set_plan(FaultPlan { fail_sync: Some(0), ..FaultPlan::default() });
+    node.core.sync().unwrap_err();
+    let outcome = job.run();
+    node.core.finish_flush(&job, outcome).unwrap();
+    assert!(read(&node, "t") == read(&writer, "t"));
+}
+
+#[test]
+fn a_fold_is_synced_although_the_log_has_not_moved() {
+    let (mut node, _) = with_a_due_text();
+    node.core.flush(true).unwrap();
+    fold(&mut node);
+    node.core.flush(false).unwrap();
+    assert!(node.core.begin_flush(true).is_some());
 }

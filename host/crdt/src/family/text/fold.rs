@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::{Gathered, HEAD, Head, gather, store};
+use super::{FOLD_BYTES, Gathered, HEAD, Head, gather, store};
 use crate::{
     Key,
     rows::{ApplyError, Rows, RowsMut},
@@ -64,8 +64,11 @@ impl Fold {
     /// When rows cannot be read or written, or are damaged.
     pub fn write(&self, rows: &mut dyn RowsMut) -> Result<(), ApplyError> {
         let Some(head) = Head::read(rows)? else { return Ok(()) };
-        let head = self.replace(rows, head)?;
-        Ok(rows.put(HEAD, head.encode())?)
+        let folded = self.replace(rows, head)?;
+        if folded != head {
+            rows.put(HEAD, folded.encode())?;
+        }
+        Ok(())
     }
 
     /// The same for all rows but the head, which it answers.
@@ -81,11 +84,14 @@ impl Fold {
     }
 }
 
-/// Bytes that an update makes due for a fold, after so many of other texts; mostly none.
+/// Bytes that an update makes due for a fold, after so many of other texts; mostly none. A text that was as due before has been left to
+/// somebody else, or each letter that is typed meanwhile would fold it.
 ///
 /// # Errors
 /// See [`read`](super::read).
 pub fn due(rows: &dyn Rows, key: &Key, update: &[u8], folded: u64) -> Result<Option<u64>, ApplyError> {
-    let head = Head::read(rows)?.unwrap_or_default().with(key, update);
-    Ok(head.is_due(folded).then(|| head.stored()))
+    let before = Head::read(rows)?.unwrap_or_default();
+    let head = before.with(key, update);
+    let is_more_due = head.times_due(FOLD_BYTES) > before.times_due(FOLD_BYTES);
+    Ok((is_more_due && head.is_due(folded)).then(|| head.stored()))
 }
