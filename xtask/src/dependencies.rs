@@ -109,6 +109,8 @@ mod tests {
         if shell::exists("python3", "--version") {
             assert_eq!(with_a_hole_in("no-crate-of-ours").unwrap(), None);
             assert!(with_a_hole_in("wasmtime").unwrap_err().to_string().contains("advisories"));
+            // It is in the lock file, and nothing builds it.
+            assert!(with_a_hole_in("embedded-io").unwrap_err().to_string().contains("cargo-audit"));
         }
     }
 }

@@ -556,4 +556,13 @@ mod tests {
         let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
         assert!(tokio::time::timeout(moment, lagging).await.is_err());
     }
+
+    #[test]
+    fn denials_of_long_names_do_not_fill_the_log() {
+        let grant = ModuleGrant::new("test".to_owned(), Policy::default_denied(), None);
+        for number in 0..MAX_LOGGED_DENIALS {
+            grant.deny(Capability::Env, format!("{number:04000}").as_str().into());
+        }
+        assert_eq!(grant.logged.lock().unwrap().len(), MAX_LOGGED_BYTES / 4000);
+    }
 }
