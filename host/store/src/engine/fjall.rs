@@ -16,9 +16,12 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Sn
 
 use super::{
     long_keys,
-    map::{Map, Read, Visit, Writes, dir_bytes, io_failed, side},
+    map::{Map, Read, Visit, Writes, dir_bytes, io_failed},
 };
-use crate::{kv::KvError, layers::directed};
+use crate::{
+    kv::{Between, KvError},
+    layers::directed,
+};
 
 /// Memory for fjall's block cache. The replica caches rows itself; this is for blocks on the way from the disk.
 const CACHE_BYTES: u64 = 64 << 20;
@@ -71,16 +74,16 @@ impl Read for View {
         }
     }
 
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        let within = |key: &[u8]| RangeBounds::<[u8]>::contains(&side(from, back), key);
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
+        let within = |key: &[u8]| RangeBounds::<[u8]>::contains(&keys, key);
         // A long key's index row sorts where its first part does.
-        let start = match from.map(|key| (long_keys::split(key), key)) {
+        let stored = |bound: Bound<&[u8]>| match bound.map(|key| (long_keys::split(key), key)) {
             Bound::Included((Some((index, _)), _)) | Bound::Excluded((Some((index, _)), _)) => {
                 Bound::Included(index)
             }
             short => short.map(|(_, key)| key.to_vec()),
         };
-        let rows = self.at.range(&self.rows, side(start, back));
+        let rows = self.at.range(&self.rows, (stored(keys.0), stored(keys.1)));
         for row in directed(rows, back) {
             let (key, value) = row.into_inner().map_err(|error| failed(&self.dir, error))?;
             let Some(head) = long_keys::is_index(&key) else {
@@ -107,8 +110,8 @@ impl Read for Fjall {
         self.view()?.get(key)
     }
 
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        self.view()?.scan(from, back, visit)
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
+        self.view()?.scan(keys, back, visit)
     }
 }
 

@@ -1,10 +1,10 @@
 //! What an engine has to do: keep one ordered map of bytes.
 
-use std::{fs, io, ops::Bound, path::Path};
+use std::{fs, io, path::Path};
 
 use bytes::Bytes;
 
-use crate::kv::KvError;
+use crate::kv::{Between, KvError};
 
 /// Writes of a batch with whole keys, one for each key, in order; a value of none removes.
 pub(super) type Writes = Vec<(Vec<u8>, Option<Bytes>)>;
@@ -17,13 +17,9 @@ pub(super) trait Read: Send + Sync {
     /// The value of a key.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, KvError>;
 
-    /// Rows in key order from a bound on; with `back` those before it, the greatest first.
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError>;
-}
-
-/// What lies on one side of a bound.
-pub(super) fn side<T>(from: Bound<T>, back: bool) -> (Bound<T>, Bound<T>) {
-    if back { (Bound::Unbounded, from) } else { (from, Bound::Unbounded) }
+    /// Rows in key order between bounds that do not cross; with `back` the greatest first. It must not look beyond them: any number
+    /// of removed rows may lie there.
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError>;
 }
 
 /// An open engine. Whoever calls it catches panics, which damaged files may cause, and writes one at a time.

@@ -9,7 +9,6 @@
 //!   after each.
 
 use std::{
-    ops::Bound,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -17,8 +16,11 @@ use std::{
 use bytes::Bytes;
 use redb::{Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
 
-use super::map::{Map, Read, Visit, Writes, io_failed, side};
-use crate::{kv::KvError, layers::directed};
+use super::map::{Map, Read, Visit, Writes, io_failed};
+use crate::{
+    kv::{Between, KvError},
+    layers::directed,
+};
 
 const FILE: &str = "rows.redb";
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
@@ -98,8 +100,8 @@ impl Read for View {
         found.map(|found| self.value(key, found.value())).transpose()
     }
 
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        let rows = self.rows.range(side(from, back)).map_err(|error| failed(&self.path, error))?;
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
+        let rows = self.rows.range(keys).map_err(|error| failed(&self.path, error))?;
         for row in directed(rows, back) {
             let (key, value) = row.map_err(|error| failed(&self.path, error))?;
             if !visit(key.value(), self.value(key.value(), value.value())?)? {
@@ -115,8 +117,8 @@ impl Read for Redb {
         self.view()?.get(key)
     }
 
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        self.view()?.scan(from, back, visit)
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
+        self.view()?.scan(keys, back, visit)
     }
 }
 

@@ -18,9 +18,9 @@ use std::{
 
 use bytes::Bytes;
 
-use super::map::{Map, Read, Visit, Writes, io_failed, side, sync_tree};
+use super::map::{Map, Read, Visit, Writes, io_failed, sync_tree};
 use crate::{
-    kv::KvError,
+    kv::{Between, KvError},
     layers::{directed, overlaid},
 };
 
@@ -77,11 +77,11 @@ fn get(dir: &Path, rows: &sled::Tree, key: &[u8]) -> Result<Option<Bytes>, KvErr
 fn scan(
     dir: &Path,
     rows: &sled::Tree,
-    from: Bound<&[u8]>,
+    keys: Between<'_>,
     back: bool,
     visit: &mut Visit<'_>,
 ) -> Result<(), KvError> {
-    let rows = rows.range::<&[u8], _>(side(from, back));
+    let rows = rows.range::<&[u8], _>(keys);
     for row in directed(rows, back) {
         let (key, value) = row.map_err(|error| failed(dir, error))?;
         if !visit(&key, Bytes::copy_from_slice(&value))? {
@@ -125,8 +125,8 @@ impl Read for Sled {
         get(&self.dir, self.rows()?, key)
     }
 
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        scan(&self.dir, self.rows()?, from, back, visit)
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
+        scan(&self.dir, self.rows()?, keys, back, visit)
     }
 }
 
@@ -137,17 +137,20 @@ impl Read for View {
         Ok(lock(&self.kept).get(key).cloned().unwrap_or(now))
     }
 
-    fn scan(&self, from: Bound<&[u8]>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        let mut from = from.map(<[u8]>::to_vec);
+    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
+        let (near, far) = if back { (keys.1, keys.0) } else { keys };
+        let (mut from, far) = (near.map(<[u8]>::to_vec), far.map(<[u8]>::to_vec));
         loop {
+            let [near, end] = [&from, &far].map(|bound| bound.as_ref().map(Vec::as_slice));
+            let keys = if back { (end, near) } else { (near, end) };
             let (mut page, mut bytes, mut last) = (Vec::new(), 0, None);
-            scan(&self.dir, &self.rows, from.as_ref().map(Vec::as_slice), back, &mut |key, value| {
+            scan(&self.dir, &self.rows, keys, back, &mut |key, value| {
                 bytes += key.len() + value.len();
                 page.push((key.to_vec(), Some(value)));
                 last = (page.len() == STEP || bytes >= STEP_BYTES).then(|| key.to_vec());
                 Ok(last.is_none())
             })?;
-            let end = last.clone().map_or(Bound::Unbounded, Bound::Included);
+            let end = last.clone().map_or_else(|| far.clone(), Bound::Included);
             let kept = lock(&self.kept);
             let range = if back { (end, from) } else { (from, end) };
             let before: Vec<_> =

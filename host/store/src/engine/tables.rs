@@ -104,10 +104,13 @@ fn scan_table(
     let from = full(from, Bound::Included(vec![table as u8]));
     let to = full(to, Bound::Excluded(vec![table as u8 + 1]));
     let keys: Between<'_> = (from.as_ref().map(Vec::as_slice), to.as_ref().map(Vec::as_slice));
-    rows.scan(if back { keys.1 } else { keys.0 }, back, &mut |key, value| {
-        if !RangeBounds::<[u8]>::contains(&keys, key) {
-            return Ok(false);
-        }
+    if let (Bound::Included(from) | Bound::Excluded(from), Bound::Included(to) | Bound::Excluded(to)) = keys
+        && from >= to
+        && !RangeBounds::<[u8]>::contains(&keys, from)
+    {
+        return Ok(out);
+    }
+    rows.scan(keys, back, &mut |key, value| {
         bytes += value.len();
         out.push((Bytes::copy_from_slice(key.get(1..).unwrap_or_default()), value));
         Ok(out.len() < limit && bytes < SCAN_BYTES)
