@@ -12,7 +12,7 @@ use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
 use h2::{Error, Reason, SendStream};
 use http::header::{COOKIE, DATE, EXPECT};
-use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use std::future::poll_fn;
@@ -137,7 +137,7 @@ fn poll_arrivals(
     let (mut arrivals, mut any) = (Vec::new(), false);
     while let streams @ ..=KEPT = h2.num_wired_streams() {
         portions.count_streams(streams);
-        let (request, mut respond) = match h2.poll_accept(cx)? {
+        let (mut request, mut respond) = match h2.poll_accept(cx)? {
             Poll::Ready(Some(stream)) => stream,
             Poll::Ready(None) => return Poll::Ready(None),
             Poll::Pending if !any => return Poll::Pending,
@@ -156,6 +156,11 @@ fn poll_arrivals(
             respond.send_reset(Reason::REFUSED_STREAM);
             continue;
         };
+        let Some(uri) = copy_of(request.uri()) else {
+            respond.send_reset(Reason::PROTOCOL_ERROR);
+            continue;
+        };
+        *request.uri_mut() = uri;
         let length = content_length(request.headers());
         arrivals.push(Arrival {
             request: request.map(|stream| Received::new(stream, length)),
@@ -164,6 +169,14 @@ fn poll_arrivals(
         });
     }
     Poll::Ready(Some(Err(Reason::ENHANCE_YOUR_CALM.into())))
+}
+
+/// h2 gives host and path as slices of its buffers, each of which can have hundreds of kilobytes.
+fn copy_of(uri: &Uri) -> Option<Uri> {
+    let mut parts = uri.clone().into_parts();
+    parts.authority = parts.authority.map(|host| host.as_str().parse()).transpose().ok()?;
+    parts.path_and_query = parts.path_and_query.map(|path| path.as_str().parse()).transpose().ok()?;
+    Uri::from_parts(parts).ok()
 }
 
 /// Serves a stream until it ends, or another one needs its room.
@@ -229,7 +242,7 @@ async fn exchange(
     if bodiless { Ok(()) } else { send(body, length, stream, clock, room, heads).await }
 }
 
-/// None if the client cancels its request. One that asks whether to send its body is told to, unless the answer is there at once.
+/// None if the client cancels its request. One that asks whether to send its body is told to, unless it is refused at once.
 async fn await_answer(
     worker: &Worker,
     request: Request<Received>,
@@ -244,7 +257,8 @@ async fn await_answer(
             return Poll::Ready(None);
         }
         let polled = answer.as_mut().poll(cx);
-        if polled.is_pending()
+        let is_refused = matches!(&polled, Poll::Ready(answer) if !answer.status().is_success());
+        if !is_refused
             && std::mem::take(&mut asks)
             && respond.send_informational(bare(StatusCode::CONTINUE)).is_err()
         {
@@ -415,6 +429,15 @@ mod tests {
             tokio::spawn(async move { h2.accept().await.is_none() });
             sending.await.unwrap();
             assert_eq!(answer.await.unwrap().into_body().trailers().await.unwrap(), Some(trailers));
+        }
+    }
+
+    #[test]
+    fn a_copied_uri_keeps_no_buffer_alive() {
+        for text in ["http://x/a?b", "https://x", "x:1", "/a", "*"] {
+            let buffer = Bytes::from(text.to_owned());
+            let copy = copy_of(&Uri::from_maybe_shared(buffer.clone()).unwrap()).unwrap();
+            assert!(copy == text && buffer.is_unique(), "{text}");
         }
     }
 }

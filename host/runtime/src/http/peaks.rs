@@ -12,7 +12,7 @@ const ALL_FIELDS: usize = 256 << 10;
 /// The most that one connection has needed so far.
 #[derive(Default)]
 pub(super) struct Peaks {
-    /// Bytes of a head of several frames. The buffer in which its strings are decoded has twice as many.
+    /// Bytes of a head of several frames. The buffer in which its strings are decoded has twice as many, and grows by doubling.
     head: usize,
     /// Bytes of trailers, which h2 keeps decoded if nobody reads their body.
     trailers: usize,
@@ -36,6 +36,6 @@ impl Peaks {
         if self.is_trailing {
             self.trailers = self.trailers.max(self.arrived);
         }
-        streams * STREAM + 2 * self.head + ALL_FIELDS.min(self.trailers * FIELD)
+        streams * STREAM + 4 * self.head + ALL_FIELDS.min(self.trailers * FIELD)
     }
 }

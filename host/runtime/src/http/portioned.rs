@@ -114,6 +114,10 @@ impl<'a, R: AsyncRead> Portioned<'a, R> {
 impl Costs<'_> {
     /// An error ends the connection.
     fn count(&mut self, frame: &Frame<'_>) -> Result<()> {
+        // h2 would say so itself, but keep what it has of the head for as long as its client does not read that.
+        if self.head.is_some() && (frame.kind != CONTINUATION || frame.length > LARGEST) {
+            return Err(Error::other("the client has broken off a head"));
+        }
         self.ends_head = frame.flags & END_HEADERS != 0;
         self.portions.count(frame);
         match frame.kind {
@@ -215,13 +219,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_promise_ends_its_connection() {
-        let sent =
-            [vec![0; PREFACE], frame(PUSH_PROMISE, END_HEADERS, 1, &[0, 0, 0, 2, 0x82, 0x82])].concat();
-        Portioned::new(&sent[..], &Portions::default(), Spare::of(0))
-            .read_to_end(&mut Vec::new())
-            .await
-            .unwrap_err();
+    async fn a_promise_or_a_head_that_breaks_off_ends_its_connection() {
+        let broken_by = |kind, length| {
+            [frame(HEADERS, 0, 1, &[0]), frame(kind, END_HEADERS, 1, &vec![0; length])].concat()
+        };
+        let promise = frame(PUSH_PROMISE, END_HEADERS, 1, &[0, 0, 0, 2, 0x82, 0x82]);
+        for frames in [promise, broken_by(DATA, 1), broken_by(CONTINUATION, LARGEST + 1)] {
+            let (sent, portions) = ([vec![0; PREFACE], frames].concat(), Portions::default());
+            Portioned::new(&sent[..], &portions, Spare::of(1))
+                .read_to_end(&mut Vec::new())
+                .await
+                .unwrap_err();
+        }
     }
 
     #[tokio::test]
@@ -244,7 +253,7 @@ mod tests {
         // Its table is empty from the start.
         let start =
             [vec![0; PREFACE], frame(SETTINGS, 1, 0, &[]), frame(HEADERS, END_HEADERS, 1, &[NO_TABLE])];
-        let rest = frame(CONTINUATION, 0, 3, &[0; LARGEST]).repeat(6);
+        let rest = frame(CONTINUATION, 0, 3, &[0; LARGEST]).repeat(3);
         let head = [frame(HEADERS, 0, 3, &[0; 10]), rest, frame(CONTINUATION, END_HEADERS, 3, &[0])].concat();
         let [trailers, request] = [1, 3].map(|stream| frame(HEADERS, END_HEADERS, stream, &[0; 10_000]));
         for (streams, frames, borrowed) in [
