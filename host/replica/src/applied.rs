@@ -56,6 +56,8 @@ impl Change {
         if all || self.entries.len() > MAX_ENTRIES {
             self.entries.clear();
         }
+        // Who keeps changes counts their entries, not the room for them.
+        self.entries.shrink_to_fit();
         self.op = later.op;
         self.removed |= later.removed;
     }
@@ -103,7 +105,7 @@ impl Changes {
         list.extend(self.more.into_values());
         for change in &mut list {
             if change.entries.len() > MAX_ENTRIES {
-                change.entries.clear();
+                change.entries = Vec::new();
             }
         }
         list

@@ -13,6 +13,9 @@ use super::kept::Kept;
 /// Who holds or waits: one turn of one draft.
 pub(crate) type TurnId = u64;
 
+/// Bytes of documents that can take a millisecond to free.
+const SLOW_TO_FREE: usize = 2 << 20;
+
 /// A document in memory.
 #[derive(Debug)]
 pub(crate) struct Open {
@@ -142,8 +145,10 @@ impl Texts {
             return;
         }
         let gone = self.table().kept.put(key, open, self.max_kept_bytes);
-        // Large documents take a moment to go; nobody waits for that.
-        drop(gone);
+        if gone.iter().map(|open| open.document.memory()).sum::<usize>() > SLOW_TO_FREE {
+            // They may be another module's, and this may be the committer. Without a thread they are freed here.
+            let _ = std::thread::Builder::new().name("numax-free".to_owned()).spawn(move || drop(gone));
+        }
     }
 
     /// Forgets the documents in memory: some of what is in them was rolled back.

@@ -729,3 +729,13 @@ fn a_fold_is_synced_although_the_log_has_not_moved() {
     node.core.flush(false).unwrap();
     assert!(node.core.begin_flush(true).is_some());
 }
+
+#[test]
+fn letters_behind_a_paste_leave_its_fold_to_the_background() {
+    let (mut node, mut writer) = with_a_due_text();
+    for _ in 0..200 {
+        writer.commit(|draft| draft.text_insert(&key("t"), 0, "y").unwrap());
+    }
+    node.pull(&mut writer).unwrap();
+    fold(&mut node);
+}

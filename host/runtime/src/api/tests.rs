@@ -262,3 +262,12 @@ async fn handlers_read_and_write_although_requests_hold_all_memory() {
     registers::Host::get(&mut handlers, "k".to_owned()).await.unwrap();
     registers::Host::get(&mut request, "k".to_owned()).await.unwrap_err();
 }
+
+#[tokio::test]
+async fn a_call_is_excused_the_load_of_a_document_and_no_other_work_on_it() {
+    let [mut session] = sessions(empty_replica(), "docs = ['*']", [1]);
+    docs::Host::insert(&mut session, "t".to_owned(), "text".to_owned(), 0, "x".to_owned()).await.unwrap();
+    let for_load = session.cpu().excused();
+    docs::Host::insert(&mut session, "t".to_owned(), "text".to_owned(), 0, "y".to_owned()).await.unwrap();
+    assert!(!for_load.is_zero() && session.cpu().excused() == for_load);
+}

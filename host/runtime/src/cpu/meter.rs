@@ -17,6 +17,9 @@ use tokio::task::JoinError;
 /// repeat on the threads of its neighbours.
 const STALL: Duration = Duration::from_millis(15);
 
+/// How much a call is excused before it pays for all, so that one which loads documents without end still ends.
+const EXCUSED: Duration = Duration::from_secs(2);
+
 /// Measures the calls of one instance.
 #[derive(Debug)]
 pub(crate) struct CpuMeter {
@@ -42,6 +45,8 @@ struct Call {
     /// It is one of those that want a processor.
     computes: bool,
     used: Duration,
+    /// What it has been [excused](CpuMeter::excuse), less what it has waited since.
+    excused: Duration,
     /// Its slice on a processor.
     slice: Option<Slice>,
     /// It waits for its next slice.
@@ -168,9 +173,23 @@ impl CpuMeter {
         done
     }
 
+    /// Gives the running call back what it has paid for a miss in a cache that all modules share: a neighbour can bring that about.
+    pub(crate) fn excuse(&self, time: Duration) {
+        let mut call = self.call();
+        if call.excused < EXCUSED {
+            (call.used, call.excused) = (call.used.saturating_sub(time), call.excused + time);
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn excused(&self) -> Duration {
+        self.call().excused
+    }
+
     fn poll_begins(&self) {
         let mut call = self.call();
         if let (Some(since), Some(quota)) = (call.waits.take(), self.quota) {
+            call.excused = call.excused.saturating_sub(since.elapsed());
             let earned = quota.as_secs_f64() * since.elapsed().as_secs_f64();
             call.used =
                 call.used.saturating_sub(Duration::try_from_secs_f64(earned).unwrap_or(Duration::MAX));
@@ -357,5 +376,15 @@ mod tests {
         for stall in stalls {
             stall.await.unwrap();
         }
+    }
+
+    #[test]
+    fn a_call_is_excused_only_so_much() {
+        let grant =
+            crate::session::ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None);
+        let meter = CpuMeter::new(None, grant.processors().clone(), Arc::default());
+        meter.call().used = 4 * EXCUSED;
+        (0..2).for_each(|_| meter.excuse(2 * EXCUSED));
+        assert_eq!(meter.call().used, 2 * EXCUSED);
     }
 }

@@ -204,4 +204,15 @@ pub(super) mod tests {
         (1..18).for_each(|number| m.put(of_batch(number)));
         assert_eq!(m.take(100).await, Mail::Missed);
     }
+
+    #[test]
+    fn merged_changes_keep_no_room_for_entries_that_they_have_lost() {
+        let m = Mailbox::default();
+        for numbers in [0..600, 600..1200] {
+            let mut letter = letter("k", OpKind::Add);
+            letter.change.entries = numbers.map(|number| number.to_string().into()).collect();
+            m.put(letter);
+        }
+        assert_eq!(m.inner().letters.pop_first().unwrap().1.change.entries.capacity(), 0);
+    }
 }

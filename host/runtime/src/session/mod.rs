@@ -22,6 +22,7 @@ use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
 use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_os::process::thread_time;
 use numax_policy::{Capability, KeyPattern, Subject, Values};
 use numax_replica::{Draft, DraftError, Mark, Reader, Replica, WriterId};
 use std::collections::BTreeMap;
@@ -267,7 +268,6 @@ impl Session {
         // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
         // loses nothing.
         self.step(|draft| draft.text_hold(&key)).await?;
-        self.load_text(&key).await?;
         let edited = self.step_apart(key, input, step).await;
         drop(held);
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
@@ -390,15 +390,17 @@ impl Session {
                     }
                 };
                 let key = key.clone();
-                let done;
+                let (done, loading);
                 let work = move |draft: &mut Draft| {
                     // Rows that were loaded before the wait for this thread would be stale after it.
                     draft.load_inline(true);
+                    let loading = load_text(draft, &key);
                     let done = step(draft, &key);
                     draft.load_inline(false);
-                    (done, step)
+                    (done, loading, step)
                 };
-                (done, step) = self.apart(size, work).await?;
+                (done, loading, step) = self.apart(size, work).await?;
+                self.cpu.excuse(loading);
                 match done {
                     Ok(done) => return Ok(done),
                     Err(error) => self.prepare_retry(error).await?,
@@ -407,25 +409,6 @@ impl Session {
         };
         let result = result.await;
         self.end_step(mark, result)
-    }
-
-    /// Loads a large document by itself. A call whose quota that takes ends before it edits: an edited document goes with its turn, and
-    /// each next call would fail in the same way.
-    async fn load_text(&mut self, key: &Key) -> Result<(), SessionError> {
-        if !self.open().await?.draft.text_is_cold(key)
-            || Size::of_document(self.step(|draft| draft.text_weight(key, 0)).await?) == Size::Small
-        {
-            return Ok(());
-        }
-        let key = key.clone();
-        let load = move |draft: &mut Draft| {
-            draft.load_inline(true);
-            let loaded = draft.text_load(&key);
-            draft.load_inline(false);
-            loaded
-        };
-        self.apart(Size::Large, load).await??;
-        self.cpu.check().map_err(|quota| SessionError::Quota(self.out_of_cpu(quota).to_string()))
     }
 
     /// Lends the draft to another thread. The running call pays for what is done there.
@@ -619,4 +602,10 @@ impl Session {
             other => RunError::Unavailable(other.to_string()),
         })
     }
+}
+
+/// Brings a document to memory if it is not there, and says how much processor time that took. An error is left to the step that needs it.
+fn load_text(draft: &Draft, key: &Key) -> Duration {
+    let began = draft.text_is_cold(key).then(thread_time).filter(|_| draft.text_load(key).is_ok());
+    began.map_or(Duration::ZERO, |began| thread_time().saturating_sub(began))
 }

@@ -74,12 +74,12 @@ impl Fold {
     /// The same for all rows but the head, which it answers.
     pub(super) fn replace(&self, rows: &mut dyn RowsMut, head: Head) -> Result<Head, ApplyError> {
         let folded = Head { next: head.first.saturating_add(self.of.updates.len() as u64), ..head };
+        let update_bytes = head.update_bytes.saturating_sub(self.update_bytes);
         // The state may have shrunk, and a head with more updates than that allows is taken for damaged.
-        let rest = Head { first: folded.next, state_bytes: self.state.len() as u64, ..head };
+        let rest = Head { first: folded.next, state_bytes: self.state.len() as u64, update_bytes, ..head };
         if !rest.is_possible() || self.of != gather(rows, folded, head.first)? {
             return Ok(head);
         }
-        let update_bytes = head.update_bytes.saturating_sub(self.update_bytes);
         Ok(Head { next: head.next, update_bytes, ..store(rows, folded, &self.state)? })
     }
 }

@@ -89,7 +89,7 @@ impl Head {
 
     /// Whether it has no more updates than there can be: a damaged head must not make anybody read for ever.
     fn is_possible(self) -> bool {
-        let most = OVERDUE * (FOLD_ROWS + (self.state_bytes >> 10));
+        let most = OVERDUE * (FOLD_ROWS + (self.next_state_bytes() >> 10));
         self.next.checked_sub(self.first).is_some_and(|count| count <= most)
     }
 
@@ -113,13 +113,18 @@ impl Head {
         Self { next: self.next + 1, update_bytes: self.update_bytes + bytes, ..self }
     }
 
-    fn most_rows(self) -> u64 {
-        FOLD_ROWS.min(FEW_ROWS + (self.state_bytes >> 8)) + (self.state_bytes >> 10)
+    /// Bytes that its state may have after a fold that takes its time. Its writer has made that already, and edits it as a text of that size.
+    fn next_state_bytes(self) -> u64 {
+        let more =
+            if self.update_bytes < FOLD_BYTES { 0 } else { self.update_bytes.min(MAX_TEXT_UPDATE as u64) };
+        self.state_bytes.saturating_add(more)
     }
 
     /// How many times as many updates it has as make it due, where `least` bytes of them do that to a small text.
     fn times_due(self, least: u64) -> u64 {
-        let by_rows = (self.next - self.first) / self.most_rows();
+        let bytes = self.next_state_bytes();
+        let most_rows = FOLD_ROWS.min(FEW_ROWS + (bytes >> 8)) + (bytes >> 10);
+        let by_rows = (self.next - self.first) / most_rows;
         by_rows.max(self.update_bytes / least.max(self.state_bytes / 2))
     }
 
