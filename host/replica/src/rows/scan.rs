@@ -188,6 +188,9 @@ fn scan_heads(engine: &dyn KvRead, range: &Range, limit: usize) -> Result<Page, 
     Ok(page)
 }
 
+/// Rows that one [`merge`] passes over: the committer waits for the state meanwhile.
+const PASSED: usize = 1024;
+
 /// The engine's page with the overlays over it: up to `limit` rows, and what is left of the range. `keep` chooses rows by
 /// name (heads).
 pub(crate) fn merge(
@@ -206,8 +209,15 @@ pub(crate) fn merge(
     let engine =
         page.rows.iter().filter(|(row, _)| range.contains(row)).map(|(row, value)| (row, Some(value)));
     let mut out: Vec<(Bytes, Bytes)> = Vec::new();
-    for (row, value) in overlaid(newer, engine, range.back).take_while(|(row, _)| known(row)) {
-        let Some(value) = value.filter(|_| keep(row)) else { continue };
+    for (seen, (row, value)) in
+        overlaid(newer, engine, range.back).take_while(|(row, _)| known(row)).enumerate()
+    {
+        let Some(value) = value.filter(|_| keep(row)) else {
+            if seen - out.len() == PASSED {
+                return (out, Some(range.behind(row)));
+            }
+            continue;
+        };
         if out.len() == limit {
             let rest = out.last().map(|(row, _)| range.behind(row));
             return (out, rest);

@@ -105,9 +105,11 @@ impl<'a> Access<'a> {
             if !heads && let Some(page) = whole(&state, range, limit) {
                 return Ok(scan::merge(&state, range, &page, limit, keep));
             }
-            if let Some(page) = self.supplied(&state, &want) {
-                return Ok(scan::merge(&state, range, page, limit, keep));
-            }
+        }
+        if let Some((lease, page)) = self.supplied.get(&want)
+            && let Some(part) = self.merge(range, (lease, page), limit, keep)
+        {
+            return Ok(part);
         }
         if !self.inline {
             self.missed.borrow_mut().push(want);
@@ -115,11 +117,33 @@ impl<'a> Access<'a> {
         }
         loop {
             let (lease, page) = self.shared.load(&want, self.enough).map_err(|error| row_error(&error))?;
-            let state = self.shared.state();
-            if lease.holds(&state) {
-                return Ok(scan::merge(&state, range, &page, limit, keep));
+            if let Some(part) = self.merge(range, (&lease, &page), limit, keep) {
+                return Ok(part);
             }
         }
+    }
+
+    /// Uses a page up, and lets the committer in between. None if it is stale from the start.
+    fn merge(
+        &self,
+        range: &Range,
+        (lease, page): (&Lease, &Page),
+        limit: usize,
+        keep: impl Fn(&[u8]) -> bool,
+    ) -> Option<Part> {
+        let part = |range: &Range, limit| {
+            let state = self.shared.state();
+            lease.holds(&state).then(|| scan::merge(&state, range, page, limit, &keep))
+        };
+        let (mut rows, mut rest) = part(range, limit)?;
+        while rows.len() < limit
+            && rest != page.rest
+            && let Some((more, behind)) = rest.as_ref().and_then(|rest| part(rest, limit - rows.len()))
+        {
+            rows.extend(more);
+            rest = behind;
+        }
+        Some((rows, rest))
     }
 }
 

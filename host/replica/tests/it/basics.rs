@@ -203,3 +203,26 @@ fn notices_say_what_changed_in_log_order() {
         .collect();
     assert!(tickets[0] < tickets[1] && tickets[0] == applied.position && tickets[1] == node.core.position());
 }
+
+#[test]
+fn a_listing_passes_over_thousands_of_removals_that_are_not_flushed() {
+    let (mut node, name) = (Node::new(1), |number: usize| bytes(&format!("{number:04}")));
+    let add = |node: &mut Node, step| {
+        node.commit(|draft| (0..5000).step_by(step).for_each(|n| draft.set_add(&key("s"), name(n)).unwrap()));
+    };
+    add(&mut node, 2050);
+    node.core.flush(true).unwrap();
+    add(&mut node, 1);
+    let left = [0, 1025, 2050, 3076, 4999];
+    node.commit(|draft| {
+        (0..5000).filter(|n| !left.contains(n)).for_each(|n| {
+            draft.set_remove(&key("s"), &name(n)).unwrap();
+        });
+    });
+    for back in [false, true] {
+        let mut found =
+            node.draft().set_elements(&key("s"), &Range { back, ..Range::default() }, 9).unwrap().items;
+        found.sort();
+        assert_eq!(found, left.map(name));
+    }
+}
