@@ -48,8 +48,8 @@
 //
 // # Goroutines
 //
-// They run while a handler runs or waits, and go on in the next call. Calls to the host block all of them, except for
-// sleeping and waiting for channels.
+// They run while a handler runs or waits, and go on in their instance's next call; a request's as a rule has none. Calls to
+// the host block all of them, except for sleeping and waiting for channels.
 package numax
 
 import (

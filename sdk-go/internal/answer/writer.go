@@ -15,6 +15,9 @@ import (
 // with net/http's own server.
 const smallBody = 4 << 10
 
+// sniffed is how many bytes http.DetectContentType looks at.
+const sniffed = 512
+
 // Sink is where an answer goes.
 type Sink interface {
 	// Head sends the head; once, and first.
@@ -69,9 +72,13 @@ func (w *writer) Write(p []byte) (int, error) {
 		w.small = append(w.small, p...)
 		return len(p), nil
 	}
+	rest := p
+	if !w.sent && len(w.small) < sniffed {
+		w.small, rest = append(w.small, p[:sniffed]...), p[sniffed:]
+	}
 	w.send(false)
 	if w.failure == nil && !w.isHead {
-		w.failure = w.to.Write(p)
+		w.failure = w.to.Write(rest)
 	}
 	if w.failure != nil {
 		return 0, w.failure
@@ -133,7 +140,8 @@ func run(h http.Handler, w *writer, r *http.Request) (complete bool) {
 		}
 		turn.Rollback()
 		if p != http.ErrAbortHandler {
-			fmt.Fprintf(os.Stderr, "http: panic serving %s %s: %v\n%s", r.Method, r.URL, p, debug.Stack())
+			// The message comes last: the host's line about this request quotes the end of its output.
+			fmt.Fprintf(os.Stderr, "%shttp: panic serving %s %s: %v\n", debug.Stack(), r.Method, r.URL, p)
 		}
 		if !w.sent && p != http.ErrAbortHandler {
 			w.header, w.status, w.small = http.Header{}, 0, nil

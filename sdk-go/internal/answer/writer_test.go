@@ -150,3 +150,11 @@ func TestAnAnswerThatIsBrokenOffTakesBack(t *testing.T) {
 		t.Error(tries, err)
 	}
 }
+
+func TestALargeFirstWriteHasItsType(t *testing.T) {
+	page := "<html>" + strings.Repeat("x", smallBody)
+	m := answer("GET", &memory{}, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, page) })
+	if m.header.Get("Content-Type") != "text/html; charset=utf-8" || m.body.String() != page {
+		t.Fatal(m.header, m.body.Len())
+	}
+}
