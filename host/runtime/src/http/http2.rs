@@ -1,7 +1,7 @@
 //! HTTP/2, on h2 itself. A client can stall one stream by flow control while its socket stays lively, and hyper would neither
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
-use super::connections::{self, Connection, Queued, Side};
+use super::connections::{Connection, Queued, Side};
 use super::paced::Rounds;
 use super::portioned::{Portioned, Portions};
 use super::received::Received;
@@ -11,7 +11,7 @@ use super::spare::SentHeads;
 use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
 use h2::{Error, Reason, SendStream};
-use http::header::{COOKIE, DATE, EXPECT};
+use http::header::{COOKIE, DATE};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
@@ -147,8 +147,10 @@ fn poll_arrivals(
         let (fields, cookies) = (request.headers().len(), request.headers().get_all(COOKIE).iter().count());
         // At once, as in HTTP/1: thousands of them are hundreds of kilobytes while their request waits. Cookies become one header.
         if fields - cookies.min(COOKIES).saturating_sub(1) > max_headers {
+            let mut refusal = Response::new(());
+            *refusal.status_mut() = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
             // It fails if the client has cancelled the stream.
-            let _ = respond.send_response(bare(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE), true);
+            let _ = respond.send_response(refusal, true);
             continue;
         }
         let Some(room) = connection.room_for_stream().map(Ok).or_else(|| connection.queue_stream().map(Err))
@@ -224,7 +226,12 @@ async fn exchange(
     let busy = room.begin();
     join_cookies(request.headers_mut());
     let is_head = request.method() == Method::HEAD;
-    let Some(answer) = await_answer(worker, request, &busy, respond).await else { return Ok(()) };
+    // No `100 Continue`: HAProxy 2.6 drops the body of an answer whose head it reads together with that.
+    let answer = tokio::select! {
+        biased;
+        _ = poll_fn(|cx| respond.poll_reset(cx)) => return Ok(()),
+        answer = worker.answer(request, &busy) => answer,
+    };
     let (mut head, body) = answer.into_parts();
     if !heads.make_room(&head.headers) {
         return Err(Reason::ENHANCE_YOUR_CALM.into());
@@ -240,39 +247,6 @@ async fn exchange(
     let mut clock = Clock::new(worker.config.slow_timeout, room.silence(Side::Answer));
     taken(gone, 0, &mut clock, room).await?;
     if bodiless { Ok(()) } else { send(body, length, stream, clock, room, heads).await }
-}
-
-/// None if the client cancels its request. One that asks whether to send its body is told to, unless it is refused at once.
-async fn await_answer(
-    worker: &Worker,
-    request: Request<Received>,
-    busy: &connections::Request,
-    respond: &mut SendResponse<Bytes>,
-) -> Option<Response<WasiBody>> {
-    let mut asks =
-        request.headers().get(EXPECT).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"100-continue"));
-    let mut answer = pin!(worker.answer(request, busy));
-    poll_fn(|cx| {
-        if respond.poll_reset(cx).is_ready() {
-            return Poll::Ready(None);
-        }
-        let polled = answer.as_mut().poll(cx);
-        let is_refused = matches!(&polled, Poll::Ready(answer) if !answer.status().is_success());
-        if !is_refused
-            && std::mem::take(&mut asks)
-            && respond.send_informational(bare(StatusCode::CONTINUE)).is_err()
-        {
-            return Poll::Ready(None);
-        }
-        polled.map(Some)
-    })
-    .await
-}
-
-fn bare(status: StatusCode) -> Response<()> {
-    let mut response = Response::new(());
-    *response.status_mut() = status;
-    response
 }
 
 /// Sends a body of which so many bytes are left, if that is known. Each piece waits until the one before is gone, so h2 never

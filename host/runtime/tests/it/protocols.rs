@@ -71,19 +71,6 @@ async fn streams_are_served_side_by_side_and_end_with_their_clients() {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_is_told_to_send_its_body() {
-    let node = Node::new();
-    let server = serve(&node, load(Guest::Web, "h2-expect", OPEN)).await;
-    let mut client = connect(server.addr()).await;
-    let request = Request::post("http://test/echo").header("expect", "100-continue").body(()).unwrap();
-    let (mut answer, mut body) = client.send_request(request, false).unwrap();
-    let interim = soon("the word", std::future::poll_fn(|cx| answer.poll_informational(cx))).await;
-    assert_eq!(interim.unwrap().unwrap().status(), 100);
-    body.send_data("abc".into(), true).unwrap();
-    assert_eq!(text(soon("an answer", answer).await.unwrap()).await.unwrap(), "abc");
-}
-
-#[tokio::test]
 async fn large_heads_are_served_and_of_many_headers_only_cookies() {
     let node = Node::new();
     let server = serve(&node, load(Guest::Web, "h2-headers", OPEN)).await;
