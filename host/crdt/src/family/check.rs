@@ -43,8 +43,7 @@ impl Op {
             Kind::List => lists::check(name, value)?,
             Kind::Doc => match value {
                 Some(update) if name.is_empty() && self.takes.is_empty() => {
-                    text::State::read_update(update)
-                        .map_err(|_| CodecError::Malformed { what: "text update" })?;
+                    text::check_update(update).map_err(|_| CodecError::Malformed { what: "text update" })?;
                 }
                 _ => return malformed,
             },

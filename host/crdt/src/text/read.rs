@@ -105,7 +105,7 @@ impl State {
 /// # Errors
 /// When the bytes are none.
 pub fn read_state_vector(bytes: &[u8]) -> Result<Clocks, UpdateError> {
-    let mut input = Input { bytes, at: 0 };
+    let mut input = Input { bytes, at: 0, skims: false };
     let mut clocks = Clocks::new();
     for _ in 0..input.number("count")? {
         let client = input.client()?;
@@ -118,7 +118,7 @@ pub fn read_state_vector(bytes: &[u8]) -> Result<Clocks, UpdateError> {
 }
 
 fn read(bytes: &[u8], form: Form) -> Result<State, UpdateError> {
-    let mut input = Input { bytes, at: 0 };
+    let mut input = Input { bytes, at: 0, skims: false };
     let mut items: BTreeMap<u64, Vec<Item>> = BTreeMap::new();
     for _ in 0..input.number("count")? {
         let structs = input.number("count")?;
@@ -138,25 +138,38 @@ fn read(bytes: &[u8], form: Form) -> Result<State, UpdateError> {
             };
         }
     }
-    let deletes = input.deletes()?;
-    input.finish()?;
-    for (client, items) in &items {
-        let known = deletes.get(client);
-        let dead = items.iter().filter(|item| item.units.is_none());
-        let named = |item: &Item| known.is_some_and(|known| known.covers(item.clock, item.end()));
-        if !dead.into_iter().all(named) {
-            return Err(UpdateError::Malformed {
-                what: "a deleted item that is not deleted",
-                at: bytes.len(),
-            });
+    let all = items.iter().flat_map(|(client, items)| items.iter().map(|item| (*client, item)));
+    let dead = all.filter(|(_, item)| item.units.is_none());
+    let deletes = input.deletes(dead.map(|(client, item)| (client, item.clock, item.end())))?;
+    Ok(State::collect(items, deletes))
+}
+
+/// Whether [`State::read_update`] takes these bytes, whatever their size. All writers wait for this, so it builds no items.
+///
+/// # Errors
+/// The same.
+pub fn check_update(bytes: &[u8]) -> Result<(), UpdateError> {
+    let (mut input, mut dead) = (Input { bytes, at: 0, skims: true }, Vec::new());
+    for _ in 0..input.number("count")? {
+        let (structs, client, mut clock) = (input.number("count")?, input.client()?, input.clock(0)?);
+        for _ in 0..structs {
+            clock = match input.item(clock, Form::Yjs, None)? {
+                Ok(item) => {
+                    dead.extend(item.units.is_none().then(|| (client, item.clock, item.end())));
+                    item.end()
+                }
+                Err(gap) => gap,
+            };
         }
     }
-    Ok(State::collect(items, deletes))
+    input.deletes(dead).map(drop)
 }
 
 struct Input<'a> {
     bytes: &'a [u8],
     at: usize,
+    /// The strings of its items are checked and left empty.
+    skims: bool,
 }
 
 impl<'a> Input<'a> {
@@ -244,12 +257,16 @@ impl<'a> Input<'a> {
             };
         }
         let text = self.slice()?;
+        let counted = |units: Vec<u16>| (units.len(), units);
         let units = match form {
-            Form::Yjs => std::str::from_utf8(text).ok().map(|text| text.encode_utf16().collect::<Vec<u16>>()),
-            Form::Stored => stored_units(text),
+            Form::Yjs if self.skims => {
+                std::str::from_utf8(text).ok().map(|text| (text.encode_utf16().count(), Vec::new()))
+            }
+            Form::Yjs => std::str::from_utf8(text).ok().map(|text| counted(text.encode_utf16().collect())),
+            Form::Stored => stored_units(text).map(counted),
         };
-        let units = units.filter(|units| !units.is_empty()).ok_or_else(|| self.malformed("string"))?;
-        let len = u32::try_from(units.len()).unwrap_or(u32::MAX);
+        let (len, units) = units.filter(|(len, _)| *len > 0).ok_or_else(|| self.malformed("string"))?;
+        let len = u32::try_from(len).unwrap_or(u32::MAX);
         if clock.saturating_add(len) > MAX_TEXT_CLOCK {
             return Err(self.malformed("clock"));
         }
@@ -273,19 +290,28 @@ impl<'a> Input<'a> {
         Ok((origin, right))
     }
 
-    fn deletes(&mut self) -> Result<Deletes, UpdateError> {
-        let mut deletes: BTreeMap<u64, Vec<(u32, u32)>> = BTreeMap::new();
+    /// The end of an update: its deletions, which have to cover the clocks of its `dead` items.
+    fn deletes(&mut self, dead: impl IntoIterator<Item = (u64, u32, u32)>) -> Result<Deletes, UpdateError> {
+        let mut all = Vec::new();
         for _ in 0..self.number("count")? {
             let client = self.client()?;
-            let own = deletes.entry(client).or_default();
             for _ in 0..self.number("count")? {
                 let start = self.clock(0)?;
-                let end = self.clock(start)?;
-                own.push((start, end));
+                all.push((client, (start, self.clock(start)?)));
             }
         }
-        let sets = deletes.into_iter().map(|(client, ranges)| (client, Ranges::collect(ranges)));
-        Ok(sets.filter(|(_, ranges)| !ranges.is_empty()).collect())
+        self.finish()?;
+        all.sort_by_key(|(client, _)| *client);
+        let sets = all.chunk_by(|one, next| one.0 == next.0).filter_map(|own| {
+            Some((own.first()?.0, Ranges::collect(own.iter().map(|(_, range)| *range).collect())))
+        });
+        let deletes: Deletes = sets.filter(|(_, ranges)| !ranges.is_empty()).collect();
+        let is_named = |(client, start, end)| deletes.get(&client).is_some_and(|own| own.covers(start, end));
+        if dead.into_iter().all(is_named) {
+            Ok(deletes)
+        } else {
+            Err(self.malformed("a deleted item that is not deleted"))
+        }
     }
 
     fn finish(&self) -> Result<(), UpdateError> {

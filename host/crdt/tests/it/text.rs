@@ -464,3 +464,21 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_check_of_an_update_agrees_with_reading_it_whatever_byte_is_changed() {
+    let (mut one, mut other) = (Document::new(1), Document::new(300));
+    one.insert(0, "a😀cdé").unwrap();
+    other.load(one.state());
+    other.insert(4, "xyz").unwrap();
+    other.remove(3, 3).unwrap();
+    let (update, mut taken) = (other.state().write_update(), 0);
+    for (at, byte) in (0..update.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+        let mut changed = update.clone();
+        changed[at] = byte;
+        let checked = text::check_update(&changed);
+        assert_eq!(checked, State::read_update(&changed).map(drop));
+        taken += usize::from(checked.is_ok());
+    }
+    assert!(taken > update.len() && taken < 128 * update.len(), "{taken}");
+}
