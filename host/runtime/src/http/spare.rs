@@ -17,6 +17,8 @@ const FREE: usize = 32 << 10;
 #[derive(Clone)]
 pub(super) struct Spare {
     pub(super) all: Arc<Semaphore>,
+    /// Steps of it that are for heads that are arriving.
+    pub(super) reserve: usize,
     /// The part of it that this connection's client may have.
     pub(super) client: Arc<Semaphore>,
 }
@@ -27,7 +29,9 @@ pub(super) type Borrowed = [OwnedSemaphorePermit; 2];
 impl Spare {
     /// A step that may be kept as long as the connection.
     pub(super) fn borrow(&self) -> Option<Borrowed> {
-        if self.client.available_permits() > RESERVE { self.borrow_briefly() } else { None }
+        let has_more =
+            self.client.available_permits() > RESERVE && self.all.available_permits() > self.reserve;
+        if has_more { self.borrow_briefly() } else { None }
     }
 
     pub(super) fn borrow_briefly(&self) -> Option<Borrowed> {
@@ -71,7 +75,11 @@ fn encoded(byte: u8) -> usize {
 impl Spare {
     /// So many steps, all of which its client may keep.
     pub(super) fn of(steps: usize) -> Spare {
-        Spare { all: Arc::new(Semaphore::new(steps)), client: Arc::new(Semaphore::new(steps + RESERVE)) }
+        Spare {
+            all: Arc::new(Semaphore::new(steps)),
+            reserve: 0,
+            client: Arc::new(Semaphore::new(steps + RESERVE)),
+        }
     }
 }
 
@@ -103,8 +111,10 @@ mod tests {
 
     #[test]
     fn what_connections_keep_leaves_room_for_heads_that_arrive() {
-        let spare = Spare { all: Spare::of(100).all, ..Spare::of(3) };
-        let kept = Vec::from_iter(std::iter::from_fn(|| spare.borrow()));
-        assert!(kept.len() == 3 && spare.borrow_briefly().is_some());
+        let of_client = Spare { all: Spare::of(100).all, ..Spare::of(3) };
+        for spare in [of_client, Spare { reserve: 2, ..Spare::of(5) }] {
+            let kept = Vec::from_iter(std::iter::from_fn(|| spare.borrow()));
+            assert!(kept.len() == 3 && spare.borrow_briefly().is_some());
+        }
     }
 }

@@ -51,6 +51,7 @@ pub(super) struct Connections {
     ahead: usize,
     /// See [`Spare`].
     spare: Arc<Semaphore>,
+    spare_reserve: usize,
     clients: Clients,
     /// Those that are not busy, for modules to share.
     quiet: Arc<Supply>,
@@ -69,6 +70,7 @@ impl Connections {
             sockets: Arc::new(Semaphore::new(sockets)),
             ahead: limit.div_ceil(128),
             spare: Arc::new(Semaphore::new(limit / 4)),
+            spare_reserve: limit / 32,
             clients: Clients::new(limit.div_ceil(32)),
             quiet: Arc::new(Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX))),
             open: Mutex::default(),
@@ -315,7 +317,11 @@ impl Connection {
 
     /// What it may borrow.
     pub(super) fn spare(&self) -> Spare {
-        Spare { all: self.all.spare.clone(), client: self.state.client.spare.clone() }
+        Spare {
+            all: self.all.spare.clone(),
+            reserve: self.all.spare_reserve,
+            client: self.state.client.spare.clone(),
+        }
     }
 
     /// Lets one of its streams wait for room, if something gives way to it.
