@@ -1,6 +1,6 @@
 //! WASI preview 1: wasmtime's, with the grants and commit points that the same calls have for a component.
 //!
-//! A core module has no folders and no sockets, so only three functions need wrapping.
+//! A core module has no folders and no sockets, so only five functions need wrapping.
 
 use super::call::Call;
 use crate::instance::Data;
@@ -23,12 +23,17 @@ pub(super) const FUNCTIONS: &str = "args_get args_sizes_get clock_res_get clock_
 /// Subscriptions of one `poll_oneoff`, each of which takes memory of the host. There are only clocks and three streams to wait for.
 const MAX_SUBSCRIPTIONS: u32 = 128;
 
+/// Buffers of one read or write, as many as Linux takes. Passing over millions of empty ones cannot be interrupted.
+const MAX_BUFFERS: u32 = 1024;
+
 pub(super) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     p1::add_to_linker_async(l, |data| &mut data.legacy().wasi)?;
     l.allow_shadowing(true);
     l.func_wrap(PREVIEW1, "random_get", random_get)?;
     l.func_wrap_async(PREVIEW1, "poll_oneoff", |caller, args| Box::new(poll_oneoff(caller, args)))?;
     l.func_wrap_async(PREVIEW1, "proc_exit", |caller, (code,)| Box::new(proc_exit(caller, code)))?;
+    l.func_wrap_async(PREVIEW1, "fd_read", |caller, args| Box::new(fd_read(caller, args)))?;
+    l.func_wrap_async(PREVIEW1, "fd_write", |caller, args| Box::new(fd_write(caller, args)))?;
     l.allow_shadowing(false);
     Ok(())
 }
@@ -62,6 +67,28 @@ async fn poll_oneoff(
     caller.data_mut().session.commit().await?;
     let (wasi, mut memory) = context(&mut caller)?;
     original::poll_oneoff(wasi, &mut memory, wanted, events, count, out).await
+}
+
+async fn fd_read(
+    mut caller: Caller<'_, Data>,
+    (fd, buffers, count, out): (i32, i32, i32, i32),
+) -> Result<i32> {
+    if count.cast_unsigned() > MAX_BUFFERS {
+        return Ok(p1::types::Errno::Inval as i32);
+    }
+    let (wasi, mut memory) = context(&mut caller)?;
+    original::fd_read(wasi, &mut memory, fd, buffers, count, out).await
+}
+
+async fn fd_write(
+    mut caller: Caller<'_, Data>,
+    (fd, buffers, count, out): (i32, i32, i32, i32),
+) -> Result<i32> {
+    if count.cast_unsigned() > MAX_BUFFERS {
+        return Ok(p1::types::Errno::Inval as i32);
+    }
+    let (wasi, mut memory) = context(&mut caller)?;
+    original::fd_write(wasi, &mut memory, fd, buffers, count, out).await
 }
 
 async fn proc_exit(mut caller: Caller<'_, Data>, code: i32) -> Result<()> {
