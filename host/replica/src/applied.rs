@@ -57,7 +57,7 @@ impl Change {
             self.entries.clear();
         }
         // Who keeps changes counts their entries, not the room for them.
-        self.entries.shrink_to_fit();
+        self.entries.shrink_to(2 * self.entries.len());
         self.op = later.op;
         self.removed |= later.removed;
     }

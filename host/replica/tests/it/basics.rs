@@ -222,7 +222,9 @@ fn a_listing_passes_over_thousands_of_removals_that_are_not_flushed() {
     for back in [false, true] {
         let mut found =
             node.draft().set_elements(&key("s"), &Range { back, ..Range::default() }, 9).unwrap().items;
-        found.sort();
+        if back {
+            found.reverse();
+        }
         assert_eq!(found, left.map(name));
     }
 }
