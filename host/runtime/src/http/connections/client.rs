@@ -118,9 +118,9 @@ impl Client {
         size(self.requests())
     }
 
-    /// The same if those in the lobby were open too.
-    pub(super) fn size_with_waiting(&self) -> u32 {
-        size(self.open() + self.waiting.load(Ordering::Relaxed))
+    /// The same if those in the lobby were open too, or by its recent `arrivals` if those are more.
+    pub(super) fn size_with_waiting(&self, arrivals: usize) -> u32 {
+        size(arrivals.max(self.open() + self.waiting.load(Ordering::Relaxed)))
     }
 }
 

@@ -1,29 +1,24 @@
 //! Where new connections wait for room, those of small clients first. In the kernel's queue one client could stand before all others.
 
+use super::arrivals::Arrivals;
 use super::client::Client;
 use super::{Connection, Connections, RETRY};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 use tokio::sync::Notify;
-use tokio::time::{Duration, Instant, sleep, timeout};
-
-/// How long a crowd of small clients may stand in the kernel's queue. Nobody counts what they have there, and all wait in order.
-const BURST: Duration = Duration::from_secs(2);
-
-/// The rank of all small clients. Lower ones are for those with fewer connections than that, in a crowd that outlasts a [`BURST`].
-const SMALL: usize = 8;
+use tokio::time::{sleep, timeout};
 
 /// Sockets that nobody reads yet.
 pub(in crate::http) struct Lobby<S> {
     all: Arc<Connections>,
     seats: usize,
-    /// By their clients' ranks when they came or [stepped back](Lobby::step_back), and then in order.
-    waiting: Mutex<BTreeMap<(usize, u64), (S, Seat)>>,
+    /// By their clients' sizes when they came or [stepped back](Lobby::step_back), and then in order.
+    waiting: Mutex<BTreeMap<(u32, u64), (S, Seat)>>,
     came: Notify,
-    /// When it became crowded, until half of it is free again.
-    crowded_at: Mutex<Option<Instant>>,
+    arrivals: Mutex<Arrivals>,
 }
 
 /// Counts for its client.
@@ -45,11 +40,11 @@ impl<S> Lobby<S> {
             seats: seats.max(1),
             waiting: Mutex::default(),
             came: Notify::new(),
-            crowded_at: Mutex::default(),
+            arrivals: Mutex::new(Arrivals::new(Instant::now())),
         }
     }
 
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<(usize, u64), (S, Seat)>> {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<(u32, u64), (S, Seat)>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -61,16 +56,15 @@ impl<S> Lobby<S> {
         {
             return Some((socket, connection));
         }
-        // A burst of small clients loses nothing: the rest of it stays in the kernel's queue.
-        while !self.is_overrun() && self.is_crowded() {
+        // A crowd of small clients loses nothing: the rest of it stays in the kernel's queue.
+        while self.is_crowded() {
             sleep(RETRY).await;
         }
         let client = self.all.clients.at(from);
-        let rank = match client.open() + client.waiting.load(Ordering::Relaxed) {
-            few @ ..SMALL if self.is_overrun() => few,
-            _ => SMALL + client.size_with_waiting() as usize,
-        };
-        let place = (rank, self.all.next.fetch_add(1, Ordering::Relaxed));
+        let place = (
+            client.size_with_waiting(self.count_arrival(&client)),
+            self.all.next.fetch_add(1, Ordering::Relaxed),
+        );
         client.waiting.fetch_add(1, Ordering::Relaxed);
         let mut waiting = self.waiting();
         waiting.insert(place, (socket, Seat { from, client }));
@@ -81,19 +75,17 @@ impl<S> Lobby<S> {
         None
     }
 
-    fn is_crowded(&self) -> bool {
-        let waiting = self.waiting();
-        waiting.len() >= self.seats && waiting.last_key_value().is_some_and(|((rank, _), _)| *rank <= SMALL)
+    /// Gives the number of a client's before it. While half of the seats are free, nobody waits in the kernel's queue and none counts.
+    fn count_arrival(&self, client: &Client) -> usize {
+        if self.waiting().len() < self.seats / 2 {
+            return 0;
+        }
+        self.arrivals.lock().unwrap_or_else(PoisonError::into_inner).count(client.id, Instant::now())
     }
 
-    /// Whether a crowd has outlasted a burst.
-    fn is_overrun(&self) -> bool {
-        let mut crowded_at = self.crowded_at.lock().unwrap_or_else(PoisonError::into_inner);
-        crowded_at.take_if(|_| self.waiting().len() <= self.seats / 2);
-        if self.is_crowded() {
-            crowded_at.get_or_insert_with(Instant::now);
-        }
-        crowded_at.is_some_and(|at| at.elapsed() > BURST)
+    fn is_crowded(&self) -> bool {
+        let waiting = self.waiting();
+        waiting.len() >= self.seats && waiting.last_key_value().is_some_and(|((size, _), _)| *size == 0)
     }
 
     /// Makes room for the first that waits.
@@ -121,11 +113,8 @@ impl<S> Lobby<S> {
         let mut waiting = self.waiting();
         let stuck: Vec<_> =
             waiting.extract_if(.., |_, (_, seat)| open > 0 && seat.client.open() >= open).collect();
-        for ((rank, _), (socket, seat)) in stuck {
-            let place = (
-                rank.max(SMALL + seat.client.size() as usize),
-                self.all.next.fetch_add(1, Ordering::Relaxed),
-            );
+        for ((size, _), (socket, seat)) in stuck {
+            let place = (size.max(seat.client.size()), self.all.next.fetch_add(1, Ordering::Relaxed));
             waiting.insert(place, (socket, seat));
         }
     }
@@ -136,13 +125,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_crowd_that_stays_lets_a_new_client_go_first() {
-        let (lobby, from) = (Lobby::new(Connections::new(1), 6), |number| IpAddr::from([10, 0, 0, number]));
-        let inside = lobby.enter(1, from(1)).await.unwrap();
-        for number in [1, 2, 3, 1, 2, 3, 1, 2, 9, 3] {
-            assert!(timeout(30 * BURST, lobby.enter(number, from(number))).await.unwrap().is_none());
+    async fn who_comes_again_and_again_gives_his_seat_to_a_visitor() {
+        let (lobby, from) = (Lobby::new(Connections::new(1), 1), |number| IpAddr::from([10, 0, 0, number]));
+        let _inside = lobby.enter(1, from(1)).await.unwrap();
+        for _ in 0..100 {
+            lobby.waiting().clear();
+            assert!(lobby.enter(2, from(2)).await.is_none());
         }
-        drop(inside);
-        assert_eq!((lobby.next().await.0, lobby.waiting().len()), (9, 5));
+        assert!(!lobby.is_crowded());
+        assert!(lobby.enter(3, from(3)).await.is_none());
+        assert!(lobby.is_crowded() && lobby.waiting().values().all(|(number, _)| *number == 3));
     }
 }

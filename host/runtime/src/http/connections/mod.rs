@@ -1,6 +1,7 @@
 //! The open connections: no more than there is room for, none that is idle keeps another one out, and one module's requests
 //! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
+mod arrivals;
 mod asker;
 mod client;
 mod lobby;
