@@ -13,15 +13,19 @@ const PURGE_DELAY: c_int = 15;
 const LARGE_MACHINE: u64 = 4 << 30;
 
 #[expect(unsafe_code, reason = "the allocator's crate has no call for its options")]
-// SAFETY: these are the signatures of mimalloc.h, and both functions ignore an option that there is not.
+// SAFETY: these are the signatures of mimalloc.h, and the functions take any number.
 unsafe extern "C" {
     safe fn mi_option_set(option: c_int, value: c_long);
     #[cfg(test)]
     safe fn mi_option_get(option: c_int) -> c_long;
+    #[cfg(test)]
+    safe fn mi_good_size(size: usize) -> usize;
 }
 
 /// Makes it give free pages back soon on a machine with so little memory. To be called before there are other threads.
 pub(crate) fn fit(memory: u64) {
+    // Its feature `no_thp` only keeps it from asking for them, and many kernels give them unasked.
+    numax_os::memory::refuse_huge_pages();
     if memory < LARGE_MACHINE && std::env::var_os("MIMALLOC_PURGE_DELAY").is_none() {
         mi_option_set(PURGE_DELAY, 10);
     }
@@ -37,5 +41,13 @@ mod tests {
         assert_eq!(mi_option_get(PURGE_DELAY), 1000, "the option has another number now");
         fit(512 << 20);
         assert_eq!(mi_option_get(PURGE_DELAY), 10);
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        assert!(!status.contains("THP_enabled:\t1"));
+    }
+
+    #[test]
+    fn large_blocks_share_no_pages() {
+        // Those that do are rounded up to a size class.
+        assert_ne!(mi_good_size(129 << 10), 160 << 10, "the C flags of .cargo/config.toml were not used");
     }
 }

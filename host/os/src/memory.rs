@@ -51,6 +51,19 @@ fn shrunk(bytes: u64, available: u64) -> u64 {
     bytes / MADE_FOR_MIB * (available >> 20).clamp(MADE_FOR_MIB / 8, MADE_FOR_MIB)
 }
 
+/// Keeps Linux from giving this process and its children transparent huge pages: each is resident as a whole for one byte that is in use.
+#[cfg_attr(
+    target_os = "linux",
+    expect(unsafe_code, reason = "rustix has it only with all of its calls for threads")
+)]
+pub fn refuse_huge_pages() {
+    #[cfg(target_os = "linux")]
+    // SAFETY: this option takes numbers, and touches no memory.
+    unsafe {
+        libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize);
+    }
+}
+
 /// Bytes of memory that this process has now. Only Linux tells; elsewhere it is zero.
 #[must_use]
 pub fn resident() -> u64 {
