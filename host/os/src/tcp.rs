@@ -30,6 +30,19 @@ pub fn largest_send_buffer() -> u32 {
     sizes.split_whitespace().last().and_then(|largest| largest.parse().ok()).unwrap_or(4 << 20)
 }
 
+/// The `net.ipv4.tcp_mem` that lets all connections of the machine have so many bytes, if the present one does not. Only Linux tells, and not
+/// in a container.
+#[must_use]
+pub fn memory_setting_for(bytes: usize) -> Option<String> {
+    raised(&std::fs::read_to_string("/proc/sys/net/ipv4/tcp_mem").ok()?, bytes)
+}
+
+fn raised(setting: &str, bytes: usize) -> Option<String> {
+    // Where pages are larger, this asks for more than is needed.
+    let (pages, most) = (bytes >> 12, setting.split_whitespace().last()?.parse::<usize>().ok()?);
+    (most < pages).then(|| format!("{} {pages} {}", pages / 4 * 3, pages / 4 * 5))
+}
+
 /// Bytes that were written and that the other side has not acknowledged; the end of the stream counts as one. Only Linux tells;
 /// elsewhere, and once the connection has been reset, it is zero.
 #[must_use]
@@ -72,5 +85,11 @@ mod tests {
         drop(reader);
         writer.readable().await.unwrap();
         assert_eq!(undelivered(&writer), 0);
+    }
+
+    #[test]
+    fn the_setting_that_is_advised_is_enough() {
+        let advised = raised("5500\t7300\t11000\n", 100 << 20).unwrap();
+        assert_eq!((advised.as_str(), raised(&advised, 100 << 20)), ("19200 25600 32000", None));
     }
 }

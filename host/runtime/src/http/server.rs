@@ -105,6 +105,14 @@ impl HttpServer {
                 config.max_connections
             );
         }
+        if !addr.ip().is_loopback()
+            && let Some(setting) =
+                numax_os::tcp::memory_setting_for(max_connections.saturating_mul(buffers.bound + receive))
+        {
+            tracing::warn!(
+                "clients can fill the system's memory for TCP, and then uploads crawl; run: sysctl net.ipv4.tcp_mem='{setting}'"
+            );
+        }
         let certificate = match config.tls.clone() {
             Some(files) => Some(Certificate::load(files).await?),
             None => None,
