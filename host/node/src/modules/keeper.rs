@@ -265,6 +265,10 @@ impl Keeper {
             status.restarts += 1;
             status.trouble = Some(error.to_string());
         });
+        if self.reactive.as_mut().is_some_and(Reactive::take_dropped) {
+            // Or whoever can store bad values would stop the handler for a minute with each.
+            self.backoff = Backoff::new();
+        }
         let pause = self.backoff.failed(Instant::now());
         match self.first.take() {
             // Whoever hears it says it.

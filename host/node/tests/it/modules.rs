@@ -121,6 +121,21 @@ async fn one_that_crashes_again_and_again_leaves_nine_alone() {
 }
 
 #[tokio::test]
+async fn a_handler_gets_past_many_values_that_trap_it() {
+    let site = Site::new().await;
+    let module = ModuleConfig { env: env("WATCH", "w:*"), ..site.module("reactor", "picky", "/") };
+    site.modules.start(module).await.unwrap();
+    // Pauses that went on doubling would take minutes.
+    for n in 0..8 {
+        site.node.increment(&format!("w:trap{n}"), 1).await;
+    }
+    site.node.increment("w:ping", 1).await;
+    site.node.reaches("w:pong", 1).await;
+    assert!(site.modules.status("picky").unwrap().restarts >= 3 * 8);
+    site.end().await;
+}
+
+#[tokio::test]
 async fn a_name_and_a_route_belong_to_one_module() {
     let site = Site::new().await;
     site.modules.start(site.module("web", "one", "/*")).await.unwrap();

@@ -25,7 +25,7 @@ pub(super) struct Cost {
 /// How many bytes of rows count as one of a batch: a removal takes few, and all writers wait while its row is read.
 const REPLACED_PER_BYTE: usize = 16;
 
-/// How many bytes of rows count as one of a text: all writers wait while a commit folds it, which takes far longer than reading.
+/// How many bytes of rows count as one of a text: to fold it takes far longer than to read it.
 const REPLACED_PER_TEXT_BYTE: usize = 16;
 
 /// Bytes of rows that a turn may overwrite or remove.

@@ -64,6 +64,8 @@ pub struct Reactive {
     /// The timers of an instance that has failed, for the next one.
     stopped: Option<Schedule>,
     delivery: Delivery,
+    /// The last call has ended its instance, over a change that will not come again.
+    has_dropped: bool,
     /// There while every value is delivered, because changes were missed.
     replay: Option<Replay>,
     /// Counts events, so that a replay gets its [part](SELDOM) of them.
@@ -124,6 +126,7 @@ impl Reactive {
             failure: None,
             stopped: None,
             delivery: Delivery::default(),
+            has_dropped: false,
             watches: Arc::default(),
             mailbox: Arc::default(),
             feed: None,
@@ -247,6 +250,11 @@ impl Reactive {
         }
     }
 
+    /// Whether the last failure was over a change that is dropped now, so that the next instance may well run. Says so once.
+    pub fn take_dropped(&mut self) -> bool {
+        std::mem::take(&mut self.has_dropped)
+    }
+
     /// How many changes the handler has yet to take.
     fn waiting(&self) -> usize {
         self.mailbox.waiting() + self.delivery.left()
@@ -330,6 +338,7 @@ impl Reactive {
             _ => Outcome::Failed,
         };
         if let Some(Letter { change, .. }) = self.delivery.ended(outcome, tokio::time::Instant::now()) {
+            self.has_dropped = result.is_err();
             let (kind, key) = (change.kind, format!("{:?}", change.key));
             if grant.may_log_bytes(key.len()) {
                 tracing::error!(module = grant.name(), %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");

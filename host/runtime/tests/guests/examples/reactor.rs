@@ -100,7 +100,7 @@ fn change(change: &Change) -> Result {
     match key.as_str() {
         // Watched as well: what an instance writes itself, it is not told of.
         "w:ping" => Counter("w:pong").increment(1)?,
-        "w:trap" => panic!("as asked"),
+        key if key.trim_end_matches(char::is_numeric) == "w:trap" => panic!("as asked"),
         "w:fail" => Err(Error::Invalid("as asked".into()))?,
         "w:unavailable" if FAILURES.replace(FAILURES.get() + 1) < 4 => {
             // A call that the node cannot serve.
