@@ -14,7 +14,7 @@ use std::time::Instant;
 use tokio::sync::Semaphore;
 
 /// Connections and streams that tell no client from another: a browser opens six.
-const FEW: usize = 8;
+pub(super) const FEW: usize = 8;
 
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
@@ -118,9 +118,9 @@ impl Client {
         size(self.requests())
     }
 
-    /// The same if those in the lobby were open too, or by its recent `arrivals` if those are more.
-    pub(super) fn size_with_waiting(&self, arrivals: usize) -> u32 {
-        size(arrivals.max(self.open() + self.waiting.load(Ordering::Relaxed)))
+    /// The same if those in the lobby were open too.
+    pub(super) fn size_with_waiting(&self) -> u32 {
+        size(self.open() + self.waiting.load(Ordering::Relaxed))
     }
 }
 
@@ -145,7 +145,7 @@ pub(super) fn is_far_more(these: usize, those: usize) -> bool {
 }
 
 /// Zero for a browser, and one more for about twice as many.
-fn size(connections: usize) -> u32 {
+pub(super) fn size(connections: usize) -> u32 {
     (connections / FEW + 1).ilog2()
 }
 

@@ -1,9 +1,9 @@
 //! The open connections: no more than there is room for, none that is idle keeps another one out, and one module's requests
 //! do not keep all of them busy. Each stream of HTTP/2 counts as a connection of its own, because it holds as much.
 
-mod arrivals;
 mod asker;
 mod client;
+mod debts;
 mod lobby;
 mod place;
 mod request;
@@ -16,6 +16,7 @@ use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
 use client::{Client, Clients, is_far_more};
+use debts::Debts;
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};
@@ -54,7 +55,8 @@ pub(super) struct Connections {
     spare: Arc<Semaphore>,
     spare_reserve: usize,
     clients: Clients,
-    /// Those that are not busy, for modules to share.
+    debts: Mutex<Debts>,
+    /// Those that are not busy, for modules to share. Some sockets are not among them, or a few full modules would stop the lobby.
     quiet: Arc<Supply>,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
@@ -73,7 +75,8 @@ impl Connections {
             spare: Arc::new(Semaphore::new(limit / 4)),
             spare_reserve: limit / 32,
             clients: Clients::new(limit.div_ceil(32)),
-            quiet: Arc::new(Supply::new(u64::try_from(sockets).unwrap_or(u64::MAX))),
+            debts: Mutex::default(),
+            quiet: Arc::new(Supply::new(u64::try_from(sockets - limit / 32).unwrap_or(u64::MAX))),
             open: Mutex::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),
@@ -84,6 +87,10 @@ impl Connections {
 
     fn open(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<State>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn debts(&self) -> MutexGuard<'_, Debts> {
+        self.debts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> u64 {
@@ -103,11 +110,16 @@ impl Connections {
         Some(self.enter_socket(self.clients.at(from), socket, room))
     }
 
-    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it.
+    #[cfg(test)]
     pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
+        self.make_room(from, false).await
+    }
+
+    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it, unless it [is new](State::is_new).
+    async fn make_room(self: &Arc<Self>, from: IpAddr, urgently: bool) -> Connection {
         let client = self.clients.at(from);
-        let socket = self.take(&self.sockets, &client, Kind::is_socket).await;
-        let room = self.take(&self.room, &client, Kind::has_room).await;
+        let socket = self.take(&self.sockets, &client, Kind::is_socket, urgently).await;
+        let room = self.take(&self.room, &client, Kind::has_room, urgently).await;
         self.enter_socket(client, socket, room)
     }
 
@@ -129,13 +141,14 @@ impl Connections {
         of: &Arc<Semaphore>,
         client: &Client,
         has: fn(&Kind) -> bool,
+        urgently: bool,
     ) -> OwnedSemaphorePermit {
         loop {
             if let Ok(permit) = of.clone().try_acquire_owned() {
                 return permit;
             }
             self.search(Search::new(Need::Admission, None, client.size()), client.open(), || {
-                self.close_ahead(client, has)
+                self.close_ahead(client, has, urgently)
             });
             if let Ok(Ok(permit)) = tokio::time::timeout(RETRY, of.clone().acquire_owned()).await {
                 return permit;
@@ -144,9 +157,9 @@ impl Connections {
     }
 
     /// Closes some of those that `has` names, for a client's new connections. False if none is closing.
-    fn close_ahead(&self, client: &Client, has: fn(&Kind) -> bool) -> bool {
+    fn close_ahead(&self, client: &Client, has: fn(&Kind) -> bool, urgently: bool) -> bool {
         let (now, has) = (self.now(), |state: &State| has(&state.kind));
-        let may = |state: &State| has(state) && (!state.kind.is_socket() || state.opened + NEW <= now);
+        let may = |state: &State| has(state) && !state.is_new(now, urgently);
         let peer = |state: &State| may(state) && !client.outweighs(&state.client);
         // These give way in a moment.
         let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
@@ -175,7 +188,7 @@ impl Connections {
         let state = Arc::new(State::new(kind, client, self.now()));
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.open().insert(id, state.clone());
-        Connection { all: self.clone(), id, state, _room: room, socket: None }
+        Connection { all: self.clone(), id, state, _room: room, socket: None, is_charged: false }
     }
 
     /// Closes the connection that has been idle longest, if one is.
@@ -259,6 +272,8 @@ pub(super) struct Connection {
     state: Arc<State>,
     _room: Option<OwnedSemaphorePermit>,
     socket: Option<OwnedSemaphorePermit>,
+    /// It has come through a congested lobby; see [`debts`].
+    is_charged: bool,
 }
 
 impl Connection {
@@ -422,8 +437,13 @@ impl Drop for Connection {
         self.all.open().remove(&self.id);
         self.state.client.open.fetch_sub(1, Ordering::Relaxed);
         self.state.client.sockets.fetch_sub(self.socket.is_some().into(), Ordering::Relaxed);
+        let (state, now) = (&self.state, self.all.now());
         // Its state may live on with a guest.
-        self.state.release(self.all.now());
+        state.release(now);
+        if self.is_charged {
+            let time = state.first_claimed.load(Ordering::Relaxed).min(now).saturating_sub(state.opened);
+            self.all.debts().charge(state.client.id, time, now);
+        }
     }
 }
 

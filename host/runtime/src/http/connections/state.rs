@@ -1,5 +1,6 @@
 //! What is known of an open connection or stream: enough to judge whether it gives way.
 
+use super::NEW;
 use super::client::Client;
 use super::place::Place;
 use crate::grant::ModuleGrant;
@@ -70,6 +71,8 @@ pub(super) struct State {
     pub(super) endless: AtomicU64,
     /// The same for when a module took its request.
     pub(super) claimed: AtomicU64,
+    /// The same for the first time that one did, or that of one of its streams.
+    pub(super) first_claimed: AtomicU64,
     /// It has a request whose answer has not all been sent.
     pub(super) asked: AtomicBool,
     /// The number of its latest request.
@@ -115,6 +118,7 @@ impl State {
             waits: [BUSY.into(), BUSY.into()],
             endless: BUSY.into(),
             claimed: BUSY.into(),
+            first_claimed: BUSY.into(),
             asked: false.into(),
             latest: 0.into(),
             over: false.into(),
@@ -139,7 +143,9 @@ impl State {
     pub(super) fn hold(&self, place: Place, now: u64) {
         self.claimed.store(if matches!(self.kind, Kind::Guest) { BUSY } else { now }, Ordering::Relaxed);
         self.idle.store(BUSY, Ordering::Relaxed);
-        *self.kind.carrier().unwrap_or(self).last() = Some(place.grant().clone());
+        let socket = self.kind.carrier().unwrap_or(self);
+        socket.first_claimed.fetch_min(now, Ordering::Relaxed);
+        *socket.last() = Some(place.grant().clone());
         *self.place() = Some(place);
     }
 
@@ -158,6 +164,12 @@ impl State {
             0 => self.idle.load(Ordering::Relaxed).min(silent),
             _ => silent,
         }
+    }
+
+    /// Whether it is a socket whose request may still be on its way. If room is needed `urgently`, only its first one counts.
+    pub(super) fn is_new(&self, now: u64, urgently: bool) -> bool {
+        let has_had_its_turn = urgently && self.first_claimed.load(Ordering::Relaxed) != BUSY;
+        self.kind.is_socket() && now < self.opened + NEW && !has_had_its_turn
     }
 
     /// Since when its answer has been endless.

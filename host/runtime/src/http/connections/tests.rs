@@ -124,9 +124,12 @@ async fn a_large_client_does_not_end_the_streams_of_a_small_one() {
     }
     while let Some(connection) = all.try_admit(HERE) {
         let request = Arc::new(connection).begin();
-        assert!(request.claim(&grant(), Duration::MAX).await);
+        // The last sockets are for no module.
+        assert!(request.claim(&grant(), Duration::MAX).await || large.len() >= 239);
+        request.connection().state.idle.store(BUSY, Ordering::Relaxed);
         large.push(request);
     }
+    assert!(!large[240].connection().state.is_claimed());
     assert!(!large[0].connection().close_for_stream() && !upload.state.closing.load(Ordering::Relaxed));
     assert!(small.close_for_stream());
 }
@@ -623,7 +626,7 @@ async fn a_flood_cannot_make_a_few_slow_downloads_look_like_a_crowd() {
     slow.begins(Duration::from_millis(SILENCE));
     tokio::time::sleep(Duration::from_millis(NEW)).await;
     flood.extend(std::iter::from_fn(|| all.try_admit(HERE)));
-    all.close_ahead(&flood[0].state.client, Kind::is_socket);
+    all.close_ahead(&flood[0].state.client, Kind::is_socket, false);
     assert!(!download.connection.state.closing.load(Ordering::Relaxed), "by being too new to count");
     flood.iter().take(40).for_each(|stale| stale.state.idle.store(0, Ordering::Relaxed));
     while flood[0].close_for_stream() {}
