@@ -10,7 +10,7 @@ use crate::shares::Open;
 use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_os::files::without_links;
 use numax_policy::Policy;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
@@ -27,6 +27,9 @@ const TYPES: &str = "wasi:filesystem/types";
 /// wasmtime holds the whole listing of a folder, which takes about so many times what the folder does on the disk.
 const LISTING: u64 = 4;
 
+/// Names on the way to a folder that are looked at.
+const MAX_DEPTH: usize = 64;
+
 type Fd = Resource<Descriptor>;
 
 /// Opens the folders of a module's policy, and follows no link to those of a signed one. Blocking.
@@ -36,10 +39,15 @@ pub(crate) fn open(
     signed: bool,
 ) -> std::result::Result<WasiFilesystemCtx, LoadError> {
     let mut context = WasiCtxBuilder::new();
+    let writable = policy.fs().iter().filter(|folder| folder.write);
+    let writable = Vec::from_iter(writable.flat_map(|folder| folder.path().canonicalize()));
     for folder in policy.fs() {
         let rights = if folder.write { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
         let mut show = |path: &Path| context.preopened_dir(path, &folder.guest, rights).map(drop);
         let shown = match signed {
+            _ if can_be_replaced(&folder.path(), &writable) => Err(wasmtime::format_err!(
+                "it lies in one that the module may write, which could put a link in its place; move it out, or grant only the outer one"
+            )),
             true => without_links(&folder.base, &folder.host, show).unwrap_or_else(|error| Err(error.into())),
             false => show(&folder.path()),
         };
@@ -50,6 +58,16 @@ pub(crate) fn open(
         })?;
     }
     Ok(context.build().filesystem().clone())
+}
+
+/// Whether a name on the way to a folder stands in one of these.
+fn can_be_replaced(folder: &Path, writable: &[PathBuf]) -> bool {
+    let ways = [std::path::absolute(folder), folder.canonicalize()];
+    let names =
+        ways.iter().flatten().flat_map(|way| way.ancestors()).filter(|step| step.file_name().is_some());
+    // Or a policy could have thousands of long paths resolved for each of its folders.
+    let mut parents = names.take(MAX_DEPTH).filter_map(|name| name.parent()?.canonicalize().ok());
+    parents.any(|parent| writable.iter().any(|outer| parent.starts_with(outer)))
 }
 
 /// The result of a call as WIT has it; what is no error of a file ends the guest.

@@ -122,3 +122,30 @@ async fn within_the_reserve_of_a_disk_files_are_read_and_removed_and_do_not_grow
     assert_eq!(does(&server, "remove /rw/file\nlist /rw").await, "0");
     assert!(crate::logs::of("folders-full").iter().any(|line| line.contains("guests.disk_reserve")));
 }
+
+#[test]
+fn no_folder_is_given_that_the_module_could_replace() {
+    let (root, _) = folders();
+    for folder in ["rw/sub", "ro/sub"] {
+        fs::create_dir(root.path().join(folder)).unwrap();
+    }
+    for (link, to) in [("rw/out", ".."), ("in", "rw/sub")] {
+        numax_os::files::symlink(to, root.path().join(link)).unwrap();
+    }
+    let is_refused = |[written, read]: [&str; 2]| {
+        let file = root.path().join("policy.toml");
+        let grants = format!(
+            "{{ host = '{read}', guest = '/a' }}, {{ host = '{written}', guest = '/b', write = true }}"
+        );
+        fs::write(&file, format!("{OPEN}fs = [{grants}]")).unwrap();
+        let loaded = Module::load(
+            &engine(),
+            Guest::Outside.path(),
+            Policy::load(&file).unwrap(),
+            ModuleOptions::default(),
+        );
+        loaded.inspect_err(|error| assert!(error.to_string().contains("in its place"), "{error}")).is_err()
+    };
+    assert_eq!([["rw", "rw/sub"], ["rw", "rw/out/ro"], ["rw", "in"]].map(is_refused), [true; 3]);
+    assert_eq!([["rw", "rw"], ["ro/sub", "ro"]].map(is_refused), [false; 2]);
+}
