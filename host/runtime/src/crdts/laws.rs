@@ -2,7 +2,6 @@
 
 use super::guest::{CrdtType, MAX_STATE, State};
 use crate::deterministic::FUEL_PER_MS;
-use crate::instance::DEFAULT_MEMORY;
 use numax_os::process::thread_time;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,12 +11,17 @@ use wasmtime::{Result, Store, StoreLimits, StoreLimitsBuilder, UpdateDeadline, e
 /// Triples of states that are tried.
 const ROUNDS: u64 = 200;
 
+/// MiB that the check may have. They are in no share, since it runs before its module does.
+const MEMORY_MIB: u64 = 16;
+
 /// Bytes of a state that an error shows.
 const SHOWN: usize = 60;
 
-/// Checks a component whose imports all trap, within so much CPU time. Blocking.
-pub(crate) fn check(component: &InstancePre<StoreLimits>, limit: Duration) -> Result<()> {
-    let memory = StoreLimitsBuilder::new().memory_size(DEFAULT_MEMORY.try_into()?).memories(1);
+/// Checks a component whose imports all trap, within so much CPU time and memory. Blocking.
+pub(crate) fn check(component: &InstancePre<StoreLimits>, limit: Duration, mib: Option<u64>) -> Result<()> {
+    let bytes = mib.unwrap_or(MEMORY_MIB).min(MEMORY_MIB) << 20;
+    let memory =
+        StoreLimitsBuilder::new().memory_size(bytes.try_into()?).trap_on_grow_failure(true).memories(1);
     let mut store = Store::new(component.engine(), memory.tables(16).table_elements(20_000).build());
     store.limiter(|limits| limits);
     store.set_hostcall_fuel(16 * MAX_STATE);

@@ -204,7 +204,9 @@ impl Artifact {
         let exports = Exports::find(&self.surface.exports, &pre, loaded).map_err(mismatch)?;
         #[cfg(feature = "experimental-crdts")]
         if exports.crdt.is_some() {
-            let checked = compiled.isolate().and_then(|alone| crate::crdts::check(&alone, engine.call_cpu()));
+            let checked = compiled.isolate().and_then(|alone| {
+                crate::crdts::check(&alone, engine.call_cpu(), self.policy.quotas().memory_max_mb)
+            });
             checked
                 .map_err(|e| LoadError::Laws { module: name.clone(), detail: e.root_cause().to_string() })?;
         }
