@@ -3,12 +3,19 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, Kind, OpKind, family::lists};
+use numax_crdt::{Dot, Key, Kind, OpKind, Range, family::lists, rows::past};
 
 use crate::draft::WriterId;
 
 /// Entries that a change names; where there are more it names none.
 const MAX_ENTRIES: usize = 1000;
+
+/// Bytes of memory that a change and an entry take beside their names, about.
+const CHANGE_BYTES: usize = 256;
+const ENTRY_BYTES: usize = 64;
+
+/// Bytes of keys by which changes are told apart when some are [shed](Changes::shed).
+const MAX_PREFIX: usize = 256;
 
 /// A batch that was applied, or a state transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,8 +32,8 @@ pub struct Applied {
     pub writer: Option<WriterId>,
     /// What changed for a reader: one entry per value.
     pub changes: Vec<Change>,
-    /// More has changed than is listed: watchers have to look at everything.
-    pub missed: bool,
+    /// Keys among which more has changed than is listed: their watchers have to look at everything.
+    pub missed: Vec<(Kind, Range)>,
 }
 
 /// One value has changed.
@@ -63,12 +70,16 @@ impl Change {
     }
 }
 
+/// With its bytes of memory.
+type Counted = (Change, usize);
+
 /// The changes of a batch, one for each value.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     /// Most batches change one.
-    first: Option<Change>,
-    more: BTreeMap<(Kind, Key), Change>,
+    first: Option<Counted>,
+    more: BTreeMap<(Kind, Key), Counted>,
+    bytes: usize,
 }
 
 impl Changes {
@@ -80,29 +91,59 @@ impl Changes {
             Kind::List => row.map(lists::element_of),
             _ => None,
         };
-        let new = || Change { kind, key: key.clone(), op, entries: Vec::new(), removed: false };
-        let change = match &mut self.first {
-            Some(first) if (first.kind, &first.key) == (kind, key) => first,
+        let mut new = || {
+            let bytes = CHANGE_BYTES + key.as_bytes().len();
+            self.bytes += bytes;
+            (Change { kind, key: key.clone(), op, entries: Vec::new(), removed: false }, bytes)
+        };
+        let (change, bytes) = match &mut self.first {
+            Some(first) if (first.0.kind, &first.0.key) == (kind, key) => first,
             Some(_) => self.more.entry((kind, key.clone())).or_insert_with(new),
             first => first.insert(new()),
         };
         change.op = op;
         change.removed |= removed;
         // One entry above the limit marks that there were too many.
-        if change.entries.len() <= MAX_ENTRIES {
-            change.entries.extend(entry.filter(|entry| change.entries.last() != Some(entry)));
+        if let Some(entry) = entry
+            && change.entries.len() <= MAX_ENTRIES
+            && change.entries.last() != Some(&entry)
+        {
+            *bytes += ENTRY_BYTES + entry.len();
+            self.bytes += ENTRY_BYTES + entry.len();
+            change.entries.push(entry);
         }
     }
 
-    /// How many values have changed.
-    pub(crate) fn len(&self) -> usize {
-        self.more.len() + usize::from(self.first.is_some())
+    /// If they take more than so many bytes, forgets those under the prefix that has most, and gives its keys. Modules are granted
+    /// prefixes, so one that writes much costs the watchers of others nothing.
+    pub(crate) fn shed(&mut self, most: usize) -> Option<(Kind, Range)> {
+        if self.bytes <= most {
+            return None;
+        }
+        self.more.extend(self.first.take().map(|first| ((first.0.kind, first.0.key.clone()), first)));
+        let all =
+            Vec::from_iter(self.more.iter().map(|((kind, key), (_, bytes))| (*kind, key.as_bytes(), *bytes)));
+        let weight = |part: &&[(Kind, &[u8], usize)]| part.iter().map(|(.., bytes)| bytes).sum::<usize>();
+        let mut part = all.chunk_by(|a, b| a.0 == b.0).max_by_key(weight)?;
+        let (least, mut prefix) = (weight(&part) / 8, Vec::new());
+        while let at @ ..MAX_PREFIX = prefix.len()
+            && let Some(narrower @ [(_, key, _), ..]) =
+                part.chunk_by(|a, b| a.1.get(at) == b.1.get(at)).max_by_key(weight)
+            && let Some(byte) = key.get(at).filter(|_| weight(&narrower) > least)
+        {
+            part = narrower;
+            prefix.push(*byte);
+        }
+        let family = part.first()?.0;
+        self.bytes -= weight(&part);
+        self.more.retain(|(kind, key), _| *kind != family || !key.as_bytes().starts_with(&prefix));
+        self.first = self.more.pop_first().map(|(_, first)| first);
+        Some((family, Range { to: past(&prefix), from: prefix.into(), back: false }))
     }
 
     pub(crate) fn into_list(self) -> Vec<Change> {
-        let mut list = Vec::with_capacity(self.len());
-        list.extend(self.first);
-        list.extend(self.more.into_values());
+        let mut list = Vec::with_capacity(self.more.len() + usize::from(self.first.is_some()));
+        list.extend(self.first.into_iter().chain(self.more.into_values()).map(|(change, _)| change));
         for change in &mut list {
             if change.entries.len() > MAX_ENTRIES {
                 change.entries = Vec::new();

@@ -80,6 +80,11 @@ impl Reader {
         self.shared.is_crowded()
     }
 
+    /// How many times more slowly still, because the disk's last room has to outlast a state transfer. Mostly 1.
+    pub fn scarcity(&self) -> usize {
+        usize::try_from(self.shared.scarcity()).unwrap_or(usize::MAX)
+    }
+
     /// Whether reads see a batch. What a state transfer brings counts only at its end.
     pub fn has(&self, batch: numax_crdt::Dot) -> bool {
         self.shared.has(batch)

@@ -28,7 +28,9 @@ impl Cluster {
     pub(super) fn asked(&mut self, link: LinkId, id: u64, wanted: Wanted, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link).filter(|link| link.serving.last < id) else { return };
         state.serving.last = id;
-        if matches!(wanted, Wanted::Log(None)) {
+        if matches!(wanted, Wanted::Log(None))
+            || matches!(&wanted, Wanted::State { from, .. } if !from.is_empty())
+        {
             state.lags_until = self.now.plus(self.config.sync_interval_ms);
         }
         state.serving.waiting = Some((id, wanted));

@@ -90,7 +90,7 @@ impl Store {
                 let states =
                     one.iter().chain(&two).map(|write| numax_crdt::text::State::load(&write.value).unwrap());
                 let state = numax_crdt::text::State::union(states.collect());
-                text::begin(&mut view, &state, last).unwrap();
+                assert!(text::Union::of(None, state).unwrap().write(None, &mut view, key, last).unwrap());
                 continue;
             }
             // What the other has as well is told without its content.

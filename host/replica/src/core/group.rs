@@ -45,6 +45,8 @@ pub enum Request {
     },
     /// What the protocol asks for.
     Peer(Ask),
+    /// The same as [`Ask::TakePage`], with less left to do.
+    Page(Box<super::Prepared>),
 }
 
 /// The outcome of a request.
@@ -141,8 +143,8 @@ impl Core {
                         .map(|(held, ticket)| Response::Compared(held, ticket))
                 }
                 Request::Peer(Ask::Ingest(batches)) => Ok(self.ingest_all(&mut group, batches, now_ms)),
-                Request::Peer(ask) => {
-                    steps.push((results.len(), ask));
+                step @ (Request::Peer(_) | Request::Page(_)) => {
+                    steps.push((results.len(), step));
                     results.push(Err(CommitError::Closed));
                     continue;
                 }
@@ -160,8 +162,8 @@ impl Core {
             return failed(self.refused(error));
         }
         let mut applied = self.publish(group);
-        for (at, ask) in steps {
-            let result = self.transfer(ask, &mut applied).map_err(|error| self.refused(error));
+        for (at, step) in steps {
+            let result = self.transfer(step, &mut applied).map_err(|error| self.refused(error));
             if let Some(place) = results.get_mut(at) {
                 *place = result.map(|()| Response::Told(self.progress()));
             }
@@ -170,10 +172,11 @@ impl Core {
     }
 
     /// Does a step of a state transfer.
-    fn transfer(&mut self, ask: Ask, applied: &mut Vec<Arc<Applied>>) -> Result<(), CoreError> {
-        match ask {
-            Ask::TakePage(page) => self.take_page(page)?,
-            Ask::Unite => self.unite()?,
+    fn transfer(&mut self, step: Request, applied: &mut Vec<Arc<Applied>>) -> Result<(), CoreError> {
+        match step {
+            Request::Page(page) => self.take_prepared(*page)?,
+            Request::Peer(Ask::TakePage(page)) => self.take_page(page)?,
+            Request::Peer(Ask::Unite) => self.unite()?,
             _ => self.go_on_with_transfer()?,
         }
         applied.extend(self.replace_rows()?.map(Arc::new));

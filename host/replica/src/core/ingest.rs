@@ -160,7 +160,7 @@ impl Core {
             remote: true,
             writer: None,
             changes,
-            missed: false,
+            missed: Vec::new(),
         }));
         Ok(())
     }

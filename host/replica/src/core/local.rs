@@ -71,7 +71,7 @@ impl Core {
             remote: false,
             writer: Some(batch.writer),
             changes: changes.into_list(),
-            missed: false,
+            missed: Vec::new(),
         }));
         Ok(CommitTicket { position, dot: Some(dot) })
     }

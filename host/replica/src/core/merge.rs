@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use numax_crdt::{
     Dot, Key, Kind, OpKind, VersionVector, Write, apply,
-    family::{entries, is_replicated, text},
+    family::{entries, is_replicated, text::Union},
     row,
-    text::State,
+    rows::Rows,
 };
 
-use super::{generation::Generation, page::Content};
+use super::{generation::Generation, page::Content, prepare::Unions};
 use crate::{
     applied::Changes,
     error::{CoreError, invalid},
@@ -24,6 +24,7 @@ use crate::{
 pub(super) struct Merge<'a> {
     pub access: &'a Access<'a>,
     pub rule: Rule,
+    pub unions: &'a Unions,
     pub we_know: &'a VersionVector,
     pub they_know: &'a VersionVector,
 }
@@ -86,19 +87,27 @@ impl Merge<'_> {
         theirs: Option<&Content>,
     ) -> Result<(), CoreError> {
         let view = View::new(self.access, Kind::Doc, key);
-        let (ours, _) = if is_ours { text::read(&view)? } else { Default::default() };
-        let mut state: State = ours.clone();
-        if let Some(Content::Text(theirs)) = theirs {
-            state.merge(theirs.clone());
-        }
-        if state != ours || !is_ours {
-            changes.add(Kind::Doc, key, None, OpKind::Edit);
-        }
+        let ours = is_ours.then_some::<&dyn Rows>(&view);
+        let theirs = if let Some(Content::Text(theirs)) = theirs { Some(theirs) } else { None };
         // The last writer is not known.
         let last: Option<Dot> = into.heads.first().copied();
         let last = last.ok_or_else(|| invalid("a page of state has rows that no batch wrote"))?;
         let mut rows = StagedRows::new(&into.shared, &mut into.staging, Kind::Doc, key);
-        Ok(text::begin(&mut rows, &state, last)?)
+        let alone = theirs.is_none().then(|| Union::alone(ours)).transpose()?;
+        let adds = match alone.as_ref().or(self.unions.get(key)) {
+            Some(ahead) if ahead.write(ours, &mut rows, key, last)? => ahead.adds,
+            _ => {
+                let union = Union::of(ours, theirs.cloned().unwrap_or_default())?;
+                if !union.write(ours, &mut rows, key, last)? {
+                    return Err(invalid("a text has changed while it was merged"));
+                }
+                union.adds
+            }
+        };
+        if adds || !is_ours {
+            changes.add(Kind::Doc, key, None, OpKind::Edit);
+        }
+        Ok(())
     }
 }
 

@@ -21,6 +21,7 @@ use super::{
     generation::Generation,
     merge::Merge,
     page::{Content, Page},
+    prepare::{Prepared, Unions},
 };
 use crate::{
     applied::{Applied, Changes},
@@ -39,8 +40,8 @@ use crate::{
 const STEP: usize = 512;
 /// The same in bytes, about.
 const STEP_BYTES: usize = 4 << 20;
-/// Changed values that are listed; beyond, watchers have to look at everything.
-const MAX_CHANGES: usize = 10_000;
+/// Bytes of the changes that are listed; beyond, some watchers have to look at everything.
+const MAX_CHANGES: usize = 8 << 20;
 
 /// Rows that are being built.
 pub(super) struct Incoming {
@@ -59,9 +60,13 @@ pub(super) struct Incoming {
     pub knows: VersionVector,
     /// The page that is being merged.
     page: Option<Page>,
+    /// Those of its texts that were merged ahead.
+    unions: Unions,
+    /// Operations that the last step has read from the log.
+    tail: usize,
     /// The changes that readers will see.
     changes: Changes,
-    missed: bool,
+    missed: Vec<(Kind, Range)>,
 }
 
 impl Incoming {
@@ -76,8 +81,10 @@ impl Incoming {
             abridged: false,
             knows: VersionVector::new(),
             page: None,
+            unions: Unions::new(),
+            tail: 0,
             changes: Changes::default(),
-            missed: false,
+            missed: Vec::new(),
         }
     }
 
@@ -90,7 +97,8 @@ impl Incoming {
         let Some(Filled { until, rule }) = notes.filled else { return Ok(None) };
         let flushed = Flushed::new(notes.position, 0);
         // Earlier changes were not kept.
-        Ok(Some((Self { until, flushed, missed: true, ..Self::new(rows, rule) }, notes.position)))
+        let missed = Kind::ALL.map(|kind| (kind, Range::default())).into();
+        Ok(Some((Self { until, flushed, missed, ..Self::new(rows, rule) }, notes.position)))
     }
 
     fn waits(&self) -> bool {
@@ -168,8 +176,10 @@ impl Incoming {
         let to = page.to.clone().unwrap_or_else(end_of_rows);
         let mut range = Range { from: self.until.clone(), to: Some(to.clone()), back: false };
         let part = Access::new(&now.shared, &supplied, true).up_to(STEP_BYTES);
+        // Each step reads all batches that are newer than the page. Were it short beside those, they would come faster than steps end.
+        let step = STEP.max(std::mem::take(&mut self.tail));
         let (own, rest) =
-            if self.rule == Rule::Replace { Default::default() } else { part.rows(&range, STEP, false)? };
+            if self.rule == Rule::Replace { Default::default() } else { part.rows(&range, step, false)? };
         let to = rest.map_or(to, |rest| rest.from);
         range.to = Some(to.clone());
 
@@ -184,6 +194,7 @@ impl Incoming {
         let merge = Merge {
             access: &access,
             rule: self.rule,
+            unions: &self.unions,
             we_know: if config.has_bug(Planted::TakenRows) { &nobody } else { we_know },
             they_know: if config.has_bug(Planted::KeptRows) { &nobody } else { &page.vector },
         };
@@ -199,6 +210,7 @@ impl Incoming {
             let heads = name::value_prefix(Kind::Heads, b"");
             let applied = log.lacking(&known, &knows, log_end, |batch| {
                 let batch = Batch::decode(batch)?;
+                self.tail += batch.ops.len();
                 if !knows.covers(batch.dot()) {
                     return Ok(());
                 }
@@ -214,9 +226,7 @@ impl Incoming {
             }
         }
         self.rows.stage_heads()?;
-        if self.changes.len() > MAX_CHANGES {
-            (self.changes, self.missed) = (Changes::default(), true);
-        }
+        self.missed.extend(std::iter::from_fn(|| self.changes.shed(MAX_CHANGES)));
         Ok(to)
     }
 
@@ -279,6 +289,10 @@ impl Core {
     /// Takes a page of a peer's state. A first page restarts the transfer.
     pub(super) fn take_page(&mut self, bytes: Bytes) -> Result<(), CoreError> {
         let page = Page::decode(bytes).map_err(|error| invalid(&error.to_string()))?;
+        self.take_prepared(Prepared { page, unions: Unions::new() })
+    }
+
+    pub(super) fn take_prepared(&mut self, Prepared { page, unions }: Prepared) -> Result<(), CoreError> {
         if !self.is_distrusted() && !self.config.has_bug(Planted::Unchecked) {
             self.check_rows()?;
         }
@@ -290,6 +304,7 @@ impl Core {
             Some(incoming) if incoming.until == page.from => {
                 let (is_first, distrusted) = (page.from == first_row(), incoming.rule == Rule::Replace);
                 incoming.page = abridge::complete(page, &self.now.shared)?;
+                incoming.unions = unions;
                 incoming.abridged = incoming.page.is_some();
                 let done = self.go_on_with_transfer();
                 match done {
@@ -312,6 +327,11 @@ impl Core {
     }
 
     fn begin_transfer(&mut self, page: &Page) -> Result<(), CoreError> {
+        if self.incoming.is_none() && self.saved.makes_room() {
+            return Err(CoreError::Refused(CommitError::Unavailable(
+                "the disk is short; the log is trimmed first".to_string(),
+            )));
+        }
         let rule = self.incoming.as_ref().map_or(Rule::Merge, |incoming| incoming.rule);
         if rule == Rule::Unite && !self.now.vector.covers_vector(&page.vector) {
             // Without those batches, what they removed would stay.

@@ -29,6 +29,13 @@ use crate::{
 /// Time before a checkpoint that failed is tried again. Each try reads all rows, and may take the disk's last room.
 const RETRY_MS: u64 = 60_000;
 
+/// Spare bytes below which writers are [slowed](crate::Reader::scarcity) in proportion during a state transfer, and by how much at most.
+const SCARCE: u64 = 256 << 20;
+const MAX_SCARCITY: u64 = 64;
+
+/// Spare bytes with which the largest batch is still taken.
+const LAST_ROOM: u64 = 16 << 20;
+
 /// The checkpoint of the rows.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
@@ -55,6 +62,11 @@ impl Saved {
     pub(super) fn forget(&mut self) {
         (self.position, self.looked, self.rests) = (None, true, 0);
         (self.begun, self.verified) = (None, None);
+    }
+
+    /// Whether a log that lacks room is about to be trimmed, which a state transfer would prevent.
+    pub(super) fn makes_room(&self) -> bool {
+        self.is_crowded && (self.saving || !self.looked)
     }
 
     /// When to look again whether a checkpoint fits, also if nothing is written.
@@ -161,6 +173,9 @@ impl Core {
         let (room, copy_fits) = self.room();
         self.saved.is_crowded = bytes.saturating_sub(self.config.segment_bytes) > room / 2;
         self.note_crowding();
+        let is_stuck = self.saved.is_crowded && self.incoming.is_some();
+        let spare = if is_stuck { self.generations.spare().max(1) } else { u64::MAX };
+        self.now.shared.set_scarcity((SCARCE / spare).clamp(1, MAX_SCARCITY));
         let is_short = bytes <= self.config.op_log_budget.saturating_add(self.config.segment_bytes);
         if self.is_broken() || is_short && !self.saved.is_crowded && !self.lacks_checkpoint(copy_fits) {
             self.saved.is_overdue = false;
@@ -168,14 +183,17 @@ impl Core {
         }
         let budget = self.config.op_log_budget.max(self.now.shared.engine().disk_bytes());
         if let Some(incoming) = &mut self.incoming {
-            // A transfer needs the batches that came since it began. One that does not progress must not fill the
-            // disk, unless it replaces lost rows, which need the log anyway.
-            let grown = incoming.log_since_progress(self.log.end());
-            if !self.is_distrusted() && grown > budget.saturating_add(self.config.segment_bytes) {
-                tracing::warn!("the state transfer does not progress; it will start over");
-                self.abandon_transfer();
+            // A transfer needs the batches that came since it began. It must not fill the disk with them, unless it replaces
+            // lost rows, which need the log anyway.
+            let stands = incoming.log_since_progress(self.log.end())
+                > budget.saturating_add(self.config.segment_bytes);
+            let is_disk_full = spare < LAST_ROOM.min(bytes / 4);
+            if self.is_distrusted() || !stands && !is_disk_full {
+                return None;
             }
-            return None;
+            let why = if stands { "does not progress" } else { "leaves the log no room on the disk" };
+            tracing::warn!("the state transfer {why}; it will start over");
+            self.abandon_transfer();
         }
         if !self.saved.looked {
             self.saved.looked = true;

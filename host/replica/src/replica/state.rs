@@ -45,34 +45,38 @@ impl Replica {
     ///
     /// # Errors
     /// Why it was not done. Of batches some may have been applied.
-    pub async fn ask(&self, mut ask: Ask) -> Result<Told, CommitError> {
+    pub async fn ask(&self, ask: Ask) -> Result<Told, CommitError> {
         let bytes = match &ask {
             Ask::Ingest(batches) => batches.iter().map(Bytes::len).sum(),
             Ask::TakePage(page) => page.len(),
             _ => 0,
         };
-        if matches!(ask, Ask::TakePage(_)) {
+        let mut request = Request::Peer(ask);
+        if let Request::Peer(Ask::TakePage(page)) = &request {
             // The committer must not wait for the checksum of all rows, nor the caller's thread for the committer's lock.
             // The committer reads the result.
-            let inner = self.inner.clone();
-            let check = tokio::task::spawn_blocking(move || {
-                let unchecked = {
+            let (inner, page) = (self.inner.clone(), page.clone());
+            let prepared = tokio::task::spawn_blocking(move || {
+                let (unchecked, prepare) = {
                     let core = &mut inner.machine().core;
                     core.page_moves(inner.now());
-                    core.unchecked()
+                    (core.unchecked(), core.prepare_page(page))
                 };
                 if let Ok(Some(rows)) = unchecked {
                     let _ = rows.check();
                 }
+                prepare()
             });
-            let _ = check.await;
+            if let Ok(Some(page)) = prepared.await {
+                request = Request::Page(page);
+            }
         }
         let mut done = Ingested::default();
         loop {
-            match self.inner.queue.submit(Request::Peer(ask), bytes, ()).await? {
+            match self.inner.queue.submit(request, bytes, ()).await? {
                 Response::Partly(part, rest) => {
                     done += part;
-                    ask = Ask::Ingest(rest);
+                    request = Request::Peer(Ask::Ingest(rest));
                 }
                 Response::Told(Told::Ingested(part)) => {
                     done += part;

@@ -47,6 +47,8 @@ pub(crate) struct Shared {
     damage_is_known: AtomicBool,
     /// See [`Reader::is_crowded`](crate::Reader::is_crowded).
     crowded: AtomicBool,
+    /// See [`Reader::scarcity`](crate::Reader::scarcity).
+    scarcity: AtomicU64,
     /// Texts that are being edited.
     pub(crate) texts: Arc<crate::texts::Texts>,
 }
@@ -83,6 +85,7 @@ impl Shared {
             generation: AtomicU64::new(0),
             damage_is_known: AtomicBool::new(false),
             crowded: AtomicBool::new(false),
+            scarcity: AtomicU64::new(1),
             texts: Arc::new(crate::texts::Texts::new(config.text_cache_bytes)),
         }
     }
@@ -207,6 +210,14 @@ impl Shared {
 
     pub(crate) fn set_crowded(&self, crowded: bool) {
         self.crowded.store(crowded, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_scarcity(&self, times: u64) {
+        self.scarcity.store(times, Ordering::Relaxed);
+    }
+
+    pub(crate) fn scarcity(&self) -> u64 {
+        self.scarcity.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_crowded(&self) -> bool {

@@ -233,6 +233,33 @@ fn batches_that_come_during_a_transfer_are_kept_over_a_crash() {
     assert_eq!(new.hash(), old.hash());
 }
 
+/// Those of a transfer in one page.
+fn notices(new: &mut Node, old: &mut Node) -> Vec<Arc<numax_replica::Applied>> {
+    let page = new.page(old, 8 << 20);
+    let mut applied = new.group(vec![Request::Peer(Ask::TakePage(page))]).applied;
+    while applied.is_empty() {
+        new.core.flush(true).unwrap();
+        applied = new.group(vec![Request::Peer(Ask::FinishTransfer)]).applied;
+    }
+    applied
+}
+
+#[test]
+fn very_many_changes_under_some_prefixes_hide_none_between_them() {
+    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let many =
+        Vec::from_iter((0..20_000).flat_map(|n| [format!("a:{n}"), format!("z:{n}")]).map(|name| key(&name)));
+    for keys in many.chunks(1000).chain([&[key("few")][..]]) {
+        old.commit(|draft| keys.iter().for_each(|key| draft.register_set(key, bytes("")).unwrap()));
+    }
+    let notice = notices(&mut new, &mut old).remove(0);
+    let listed = std::collections::BTreeSet::from_iter(notice.changes.iter().map(|change| &change.key));
+    let is_missed =
+        |key: &[u8]| notice.missed.iter().any(|(kind, keys)| *kind == Kind::Register && keys.contains(key));
+    assert!(listed.len() < many.len() && listed.contains(&key("few")) && !is_missed(b"few"));
+    assert!(many.iter().all(|key| listed.contains(key) || is_missed(key.as_bytes())));
+}
+
 #[test]
 fn watchers_are_told_of_every_value_that_changed() {
     let (mut old, mut new) = (Node::new(1), Node::new(2));
@@ -240,19 +267,58 @@ fn watchers_are_told_of_every_value_that_changed() {
     exchange(&mut [&mut old, &mut new]);
     old.commit(|draft| draft.set_remove(&key("s"), b"1").unwrap());
     old.commit(|draft| draft.register_set(&key("r001"), bytes("other")).unwrap());
-    let page = new.page(&mut old, 1 << 20);
-    let mut applied = new.group(vec![Request::Peer(Ask::TakePage(page))]).applied;
-    while applied.is_empty() {
-        new.core.flush(true).unwrap();
-        applied = new.group(vec![Request::Peer(Ask::FinishTransfer)]).applied;
-    }
-    assert_eq!((applied.len(), applied[0].dot, applied[0].remote, applied[0].missed), (1, None, true, false));
+    let applied = notices(&mut new, &mut old);
+    assert_eq!(
+        (applied.len(), applied[0].dot, applied[0].remote, applied[0].missed.len()),
+        (1, None, true, 0)
+    );
     let changes: Vec<_> = applied[0]
         .changes
         .iter()
         .map(|change| (change.kind, change.key.to_string(), change.removed))
         .collect();
     assert_eq!(changes, [(Kind::Register, "r001".to_string(), false), (Kind::Set, "s".to_string(), true)]);
+}
+
+#[test]
+fn a_text_that_was_merged_ahead_keeps_what_is_typed_or_folded_meanwhile() {
+    for edits in [0, 2, 300] {
+        let (mut old, mut new) = (Node::new(1), Node::new(2));
+        let edit =
+            |node: &mut Node, text| drop(node.commit(|draft| draft.text_insert(&key("t"), 0, text).unwrap()));
+        edit(&mut old, "theirs");
+        edit(&mut new, "ours");
+        let page = new.page(&mut old, 1 << 20);
+        let prepared = new.core.prepare_page(page)().unwrap();
+        (0..edits).for_each(|_| edit(&mut new, "x"));
+        new.group(vec![Request::Page(prepared)]).results.remove(0).unwrap();
+        while new.core.transfer_state().is_some() {
+            new.core.flush(true).unwrap();
+            new.group(vec![Request::Peer(Ask::FinishTransfer)]);
+        }
+        exchange(&mut [&mut old, &mut new]);
+        assert_eq!(new.hash(), old.hash(), "{edits}");
+    }
+}
+
+#[test]
+fn a_long_tail_of_the_log_is_not_read_for_every_few_rows() {
+    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    let fill = |node: &mut Node, prefix: &str| {
+        node.commit(|draft| {
+            (0..5000).for_each(|n| draft.register_set(&key(&format!("{prefix}{n}")), bytes("")).unwrap())
+        })
+    };
+    fill(&mut new, "ours");
+    write(&mut old, 0, 1);
+    let page = new.page(&mut old, 1 << 20);
+    new.group(vec![Request::Peer(Ask::TakePage(page))]);
+    new.ingest(vec![fill(&mut old, "later").bytes.clone()]);
+    let steps = [(); 3].map(|()| {
+        new.group(vec![Request::Peer(Ask::FinishTransfer)]);
+        new.core.transfer_state().unwrap().from.windows(4).any(|part| part == b"ours")
+    });
+    assert_eq!(steps, [true, false, false]);
 }
 
 fn refused(node: &mut Node, page: Bytes) -> String {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use numax_crdt::VersionVector;
 use numax_replica::{
-    Core, CoreConfig, Durability, LogError,
+    Ask, Core, CoreConfig, Durability, LogError, Request,
     core::machine::{Event, Machine},
 };
 use numax_store::{
@@ -250,6 +250,29 @@ fn a_log_within_its_budget_leaves_room_for_the_checkpoint_and_says_when_it_is_sh
     node.core.finish_save(checkpoint.run());
     write(&mut node, 1);
     assert!(!node.core.reader().is_crowded());
+}
+
+#[test]
+fn a_transfer_slows_writers_on_a_short_disk_and_gives_way_before_that_is_full() {
+    let mut node = Node::with(CoreConfig { segment_bytes: 2_000, ..config(1, Durability::Fsync) });
+    let (rows, mut peer) = (Arc::new(Tight(node.rows.clone(), 8_000)), Node::new(2));
+    node.core = Core::open(node.config.clone(), Arc::new(node.disk.clone()), rows, NOW).unwrap();
+    write(&mut peer, 10);
+    let first = Request::Peer(Ask::TakePage(node.page(&mut peer, 1)));
+    node.transfer(first.clone()).unwrap();
+    let mut was_slowed = false;
+    let checkpoint = (0..50).find_map(|_| {
+        was_slowed |= node.core.reader().scarcity() > 1;
+        node.commit(|draft| draft.register_set(&key("r"), vec![0; 1_000].into()).unwrap());
+        node.core.flush(true).unwrap();
+        node.core.tidy(NOW)
+    });
+    assert!(was_slowed && node.transfer(first).is_err());
+    node.core.finish_save(checkpoint.unwrap().run());
+    write(&mut node, 100);
+    assert!(log_bytes(&node) < 16_000 && node.core.reader().scarcity() == 1);
+    node.take_state(&mut peer, 1_000);
+    assert_eq!(node.counter("n"), 110);
 }
 
 #[test]

@@ -66,6 +66,15 @@ impl Listener {
             && self.readable(change.kind, change.key.as_bytes())
     }
 
+    /// Whether it may want a change of any of these values.
+    fn may_want(&self, kind: Kind, keys: &Range) -> bool {
+        let Some(watch) = &self.watch else { return true };
+        let meets = |patterns| stretch(patterns, keys).is_some();
+        meets(&watch.stores)
+            || meets(&self.grant.policy().access(kind).read)
+                && watch.families.iter().any(|(family, watched)| *family == kind && meets(watched))
+    }
+
     fn readable(&self, kind: Kind, key: &[u8]) -> bool {
         self.grant.policy().access(kind).can_read(key) && std::str::from_utf8(key).is_ok()
             || keyvalue::is_granted(self.grant.policy(), key)
@@ -126,7 +135,11 @@ impl Watches {
         if listeners.iter().all(|listener| applied.writer == Some(listener.own)) {
             return;
         }
-        if applied.missed {
+        if applied
+            .missed
+            .iter()
+            .any(|(kind, keys)| listeners.iter().any(|listener| listener.may_want(*kind, keys)))
+        {
             return mailbox.miss();
         }
         let wanted =
@@ -240,5 +253,20 @@ mod tests {
         let seen = [2 * FAR, 1000, 1000, 2 * FAR, 2 * FAR, 2 * FAR];
         let cut = (0..).zip(seen).map(|(n, bytes)| far.is_for_long(bytes, start + n * FAR_FOR));
         assert_eq!(cut.collect::<Vec<_>>(), [false, false, false, false, true, false]);
+    }
+
+    #[test]
+    fn a_module_misses_only_what_it_watches_and_may_read() {
+        let policy =
+            numax_policy::Policy::parse("[capabilities]\nmaps = ['b:*']\nsets = ['*']", "test").unwrap();
+        let watch =
+            Some(Watched::new(&[Watch { kind: Kind::Map, keys: numax_policy::KeyPattern::below("") }]));
+        let listener =
+            Listener { grant: Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), own: 0, watch };
+        let misses = |kind, from: &'static str, to: &'static str| {
+            listener.may_want(kind, &Range { from: from.into(), to: Some(to.into()), back: false })
+        };
+        assert!(misses(Kind::Map, "b", "c") && misses(Kind::Map, "b:1", "b:2"));
+        assert!(!misses(Kind::Map, "a", "b") && !misses(Kind::Set, "b", "c"));
     }
 }

@@ -128,7 +128,8 @@ impl Session {
         let reader = self.open().await?.reader.clone();
         let bus = self.backend.bus();
         let is_crowded = || reader.is_crowded() || bus.is_lagging();
-        let room = self.grant.room_to_commit(self.cpu.client(), bytes, weight, is_crowded).await;
+        let paced = bytes.saturating_mul(reader.scarcity());
+        let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, is_crowded).await;
         if let Some(stored) = added_at {
             self.may_add_to(stored).await?;
         }

@@ -9,6 +9,7 @@
 //! A text exists from the first edit on, also while it is empty: nothing tells that without putting it together.
 
 mod fold;
+mod union;
 
 use bytes::Bytes;
 
@@ -25,6 +26,7 @@ use crate::{
     text::State,
 };
 pub use fold::{Fold, Folds, due};
+pub use union::Union;
 
 const KIND: Kind = Kind::Doc;
 
@@ -181,17 +183,6 @@ pub(crate) fn apply(rows: &mut dyn RowsMut, dot: Dot, op: &Op) -> Result<Option<
     Ok(Some(OpKind::Edit))
 }
 
-/// Writes a whole text where there is none yet.
-///
-/// # Errors
-/// When rows cannot be written.
-pub fn begin(rows: &mut dyn RowsMut, state: &State, last: Dot) -> Result<(), ApplyError> {
-    let last = (rows.intern(&last.origin), last.seq);
-    // A reader who has read nothing is before it.
-    let head = store(rows, Head { first: 1, next: 1, last, ..Head::default() }, &state.store())?;
-    Ok(rows.put(HEAD, head.encode())?)
-}
-
 /// Puts a stored state in the place of all rows but the head, which it answers.
 fn store(rows: &mut dyn RowsMut, head: Head, bytes: &[u8]) -> Result<Head, ApplyError> {
     let mut parts = 0;
@@ -209,7 +200,7 @@ fn store(rows: &mut dyn RowsMut, head: Head, bytes: &[u8]) -> Result<Head, Apply
 }
 
 /// Rows of a text, as they are stored.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Gathered {
     state: Vec<u8>,
     updates: Vec<Bytes>,
