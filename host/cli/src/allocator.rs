@@ -41,8 +41,6 @@ mod tests {
         assert_eq!(mi_option_get(PURGE_DELAY), 1000, "the option has another number now");
         fit(512 << 20);
         assert_eq!(mi_option_get(PURGE_DELAY), 10);
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        assert!(!status.contains("THP_enabled:\t1"));
     }
 
     #[test]

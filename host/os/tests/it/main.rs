@@ -76,3 +76,10 @@ fn a_private_file_is_its_owners_alone() {
         assert_eq!(owner::mode(&about) & 0o077, 0);
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn huge_pages_can_be_refused() {
+    numax_os::memory::refuse_huge_pages();
+    assert!(!fs::read_to_string("/proc/self/status").unwrap().contains("THP_enabled:\t1"));
+}
