@@ -63,7 +63,7 @@ pub(super) fn io_failed(dir: &Path, source: io::Error) -> KvError {
 }
 
 /// Bytes of the files in a directory and below it; what cannot be read counts nothing.
-#[cfg(feature = "fjall")]
+#[cfg(any(feature = "fjall", feature = "sled"))]
 pub(super) fn dir_bytes(dir: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(dir) else { return 0 };
     let size = |entry: fs::DirEntry| match entry.file_type() {

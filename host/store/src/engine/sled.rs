@@ -3,6 +3,8 @@
 //! - sled has no views of its own. So a batch first keeps, in memory, what the rows were that it overwrites, for each view
 //!   that is open: a view costs one more read for each row written while it lives, and the memory of those rows.
 //! - A flush of sled does not sync large values, which have files of their own, so all files are synced after it.
+//! - The files of overwritten large values are removed only when the segment of sled's log is full that has said so, which
+//!   takes gigabytes of them. So segments are filled up.
 //! - sled writes by itself, twice a second: that is turned off, so that a failure has somebody who is told.
 //! - On a full disk a flush may wait for ever. The reserve of [`Room`](crate::Room) keeps from that, as long as others do
 //!   not take it; the node then has to be killed, and finds what was synced.
@@ -18,7 +20,7 @@ use std::{
 
 use bytes::Bytes;
 
-use super::map::{Map, Read, Visit, Writes, io_failed, sync_tree};
+use super::map::{Map, Read, Visit, Writes, dir_bytes, io_failed, sync_tree};
 use crate::{
     kv::{Between, KvError},
     layers::{directed, overlaid},
@@ -29,6 +31,10 @@ const CACHE_BYTES: u64 = 64 << 20;
 /// Rows, and bytes, of a view that are read before one looks which of them were overwritten.
 const STEP: usize = 256;
 const STEP_BYTES: usize = 1 << 20;
+/// Bytes by which the files of large values may grow before the old ones are cleared away.
+const BLOB_GROWTH: u64 = 8 << 20;
+/// A value that is small enough for sled's log, and how many of them fill two of its segments.
+const FILLER: (usize, usize) = (100_000, 11);
 
 /// Whoever holds this may apply a batch, flush, open or close a database. A flush and the end of a database hold sled's
 /// process-wide lock shared while they wait for that database's own flusher, which wants it shared, too; a batch wants it
@@ -41,6 +47,8 @@ pub(super) struct Sled {
     db: Option<sled::Db>,
     dir: Arc<Path>,
     views: Mutex<Vec<Weak<Kept>>>,
+    /// The least that the files of large values have taken since they were last cleared.
+    blob_bytes: Mutex<u64>,
 }
 
 /// What rows were before they were overwritten.
@@ -94,6 +102,23 @@ fn scan(
 impl Sled {
     fn rows(&self) -> Result<&sled::Tree, KvError> {
         self.db.as_deref().ok_or(KvError::Closed)
+    }
+
+    /// Has sled remove the files of overwritten values. Those of the new ones must be synced.
+    fn clear_blobs(&self) -> sled::Result<()> {
+        let (mut least, bytes) = (lock(&self.blob_bytes), || dir_bytes(&self.dir.join("blobs")));
+        let now = bytes();
+        *least = now.min(*least);
+        let Some(db) = self.db.as_ref().filter(|_| now > *least + BLOB_GROWTH) else { return Ok(()) };
+        let _turn = lock(&TURN);
+        let filler = db.open_tree("filler")?;
+        for _ in 0..FILLER.1 {
+            filler.insert([], vec![0; FILLER.0])?;
+            filler.remove([])?;
+        }
+        db.flush()?;
+        *least = bytes();
+        Ok(())
     }
 
     /// Hands the views what these rows are, before they change.
@@ -181,7 +206,12 @@ impl Map for Sled {
             .flush_every_ms(None);
         let _turn = lock(&TURN);
         let db = config.open().map_err(|error| failed(dir, error))?;
-        Ok(Self { db: Some(db), dir: PathBuf::from(dir).into(), views: Mutex::default() })
+        Ok(Self {
+            db: Some(db),
+            dir: PathBuf::from(dir).into(),
+            views: Mutex::default(),
+            blob_bytes: Mutex::default(),
+        })
     }
 
     fn view(&self) -> Result<View, KvError> {
@@ -211,7 +241,8 @@ impl Map for Sled {
             let _turn = lock(&TURN);
             self.rows()?.flush().map_err(|error| failed(&self.dir, error))?;
         }
-        sync_tree(&self.dir)
+        sync_tree(&self.dir)?;
+        self.clear_blobs().map_err(|error| failed(&self.dir, error))
     }
 
     fn disk_bytes(&self) -> u64 {

@@ -165,3 +165,17 @@ fn several_databases_of_one_process_do_not_wait_for_each_other() {
         }
     }
 }
+
+#[test]
+fn sled_does_not_keep_large_values_that_were_overwritten() {
+    let mut bench = FileBench::new(Engine::Sled);
+    for round in 0..40 {
+        (0..4).for_each(|n| commit(&*bench.engine(), n, &vec![round; 500_000]));
+        bench.engine().sync().unwrap();
+    }
+    let blobs = fs::read_dir(bench.rows().join("blobs")).unwrap();
+    let bytes: u64 = blobs.flat_map(|blob| blob?.metadata()).map(|blob| blob.len()).sum();
+    assert!(bytes < 50_000_000, "{bytes} bytes for 2 MB of rows");
+    bench.reopen();
+    assert!(bench.engine().get(Table::Rows, &[0; 4]).unwrap().unwrap() == vec![39; 500_000]);
+}
