@@ -36,6 +36,12 @@ impl Key {
         &self.0
     }
 
+    /// A copy with memory of its own: one that was decoded shares that of its whole batch.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        Self(Bytes::copy_from_slice(&self.0))
+    }
+
     /// The key as text, if it is UTF-8. Guests see only such keys.
     pub fn as_str(&self) -> Option<&str> {
         std::str::from_utf8(&self.0).ok()

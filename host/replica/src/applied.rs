@@ -80,9 +80,15 @@ pub(crate) struct Changes {
     first: Option<Counted>,
     more: BTreeMap<(Kind, Key), Counted>,
     bytes: usize,
+    is_lasting: bool,
 }
 
 impl Changes {
+    /// For those of many batches. It copies names, each of which would keep its whole batch in memory.
+    pub(crate) fn lasting() -> Self {
+        Self { is_lasting: true, ..Self::default() }
+    }
+
     /// Adds a change of a row that readers can see.
     pub(crate) fn add(&mut self, kind: Kind, key: &Key, row: Option<&Bytes>, op: OpKind) {
         let removed = matches!(op, OpKind::Remove | OpKind::Clear);
@@ -91,6 +97,8 @@ impl Changes {
             Kind::List => row.map(lists::element_of),
             _ => None,
         };
+        let copy = self.is_lasting.then(|| key.detached());
+        let key = copy.as_ref().unwrap_or(key);
         let mut new = || {
             let bytes = CHANGE_BYTES + key.as_bytes().len();
             self.bytes += bytes;
@@ -110,7 +118,7 @@ impl Changes {
         {
             *bytes += ENTRY_BYTES + entry.len();
             self.bytes += ENTRY_BYTES + entry.len();
-            change.entries.push(entry);
+            change.entries.push(if self.is_lasting { Bytes::copy_from_slice(&entry) } else { entry });
         }
     }
 

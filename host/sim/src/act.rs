@@ -240,7 +240,11 @@ impl World<'_> {
     pub(crate) fn enqueue(&mut self, node: usize, asker: Asker, request: Request) {
         let at = self.soon(node, 0, 8);
         let Some(life) = self.nodes.get_mut(node).and_then(|node| node.life.as_mut()) else { return };
-        life.queue.push((asker, request));
+        let prepared = match &request {
+            Request::Peer(Ask::TakePage(page)) => life.store.core.prepare_page(page.clone())(),
+            _ => None,
+        };
+        life.queue.push((asker, prepared.map_or(request, Request::Page)));
         if !life.awake {
             life.awake = true;
             let life = life.number;

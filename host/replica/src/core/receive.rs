@@ -83,7 +83,7 @@ impl Incoming {
             page: None,
             unions: Unions::new(),
             tail: 0,
-            changes: Changes::default(),
+            changes: Changes::lasting(),
             missed: Vec::new(),
         }
     }
@@ -126,7 +126,17 @@ impl Incoming {
         let mut unheard = Changes::default();
         let changes = if noticed { &mut unheard } else { &mut self.changes };
         let there = Range { to: Some(self.until.clone()), ..Range::default() };
-        self.rows.apply(batch.dot(), &batch.heads, &batch.ops, Some(&there), changes)
+        self.rows.apply(batch.dot(), &batch.heads, &batch.ops, Some(&there), changes)?;
+        self.shed_changes();
+        Ok(())
+    }
+
+    fn shed_changes(&mut self) {
+        while let Some(range) = self.changes.shed(MAX_CHANGES) {
+            if !self.missed.contains(&range) {
+                self.missed.push(range);
+            }
+        }
     }
 
     /// The same for node-local writes.
@@ -226,7 +236,7 @@ impl Incoming {
             }
         }
         self.rows.stage_heads()?;
-        self.missed.extend(std::iter::from_fn(|| self.changes.shed(MAX_CHANGES)));
+        self.shed_changes();
         Ok(to)
     }
 

@@ -261,6 +261,17 @@ fn very_many_changes_under_some_prefixes_hide_none_between_them() {
 }
 
 #[test]
+fn the_changes_of_a_transfer_keep_no_batch_in_memory() {
+    let (mut old, mut new) = (Node::new(1), Node::new(2));
+    write(&mut old, 0, 3);
+    let notice = notices(&mut new, &mut old).remove(0);
+    assert!(notice.changes.iter().any(|change| !change.entries.is_empty()));
+    for change in &notice.changes {
+        assert!(change.entries.iter().chain([change.key.bytes()]).all(|name| name.is_unique()), "{change:?}");
+    }
+}
+
+#[test]
 fn watchers_are_told_of_every_value_that_changed() {
     let (mut old, mut new) = (Node::new(1), Node::new(2));
     write(&mut old, 0, 3);

@@ -32,9 +32,7 @@ impl Letter {
     /// Gives its names memory of their own. They share that of their whole batch, which they would keep alive.
     fn detach(&mut self) {
         let Change { key, entries, .. } = &mut self.change;
-        if let Ok(copy) = Key::new(Bytes::copy_from_slice(key.as_bytes())) {
-            *key = copy;
-        }
+        *key = key.detached();
         entries.iter_mut().for_each(|entry| *entry = Bytes::copy_from_slice(entry));
     }
 
