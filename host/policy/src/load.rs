@@ -64,7 +64,17 @@ impl Policy {
     /// # Errors
     /// As [`Policy::load`], and for pipes, devices and huge files.
     pub fn load_regular(path: &Path) -> Result<Self, PolicyError> {
-        Self::from_file(path, read_regular(path))
+        let is_named_so = |target: PathBuf| target.to_string_lossy().ends_with("policy.toml");
+        match Self::from_file(path, read_regular(path)) {
+            // The error would quote it, and it may be any file that the node can read.
+            Err(PolicyError::Invalid(_))
+                if path.is_symlink() && !path.canonicalize().is_ok_and(is_named_so) =>
+            {
+                let why = "it is a link to a file that is no valid policy; `numax policy validate` shows why";
+                Self::from_file(path, Err(io::Error::other(why)))
+            }
+            other => other,
+        }
     }
 
     /// The paths that a module is meant to serve by its policy's file, also if that has a mistake. Blocking.

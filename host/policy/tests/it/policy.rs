@@ -173,3 +173,14 @@ fn a_policy_has_room_for_full_lists_and_not_for_a_million_signs() {
     assert!(Policy::load(&file).unwrap_err().to_string().contains("at most 100000 keys"));
     assert_eq!(Policy::meant_routes(&file).iter().map(ToString::to_string).collect::<Vec<_>>(), ["/a"]);
 }
+
+#[test]
+fn only_a_policy_is_quoted_through_a_link() {
+    for (target, is_quoted) in [("secrets.env", false), ("real.policy.toml", true)] {
+        let folder = tempfile::tempdir().unwrap();
+        let link = folder.path().join("app.policy.toml");
+        std::fs::write(folder.path().join(target), "PASSWORD=sesame").unwrap();
+        std::os::unix::fs::symlink(target, &link).unwrap();
+        assert_eq!(Policy::load_regular(&link).unwrap_err().to_string().contains("sesame"), is_quoted);
+    }
+}
