@@ -17,7 +17,7 @@ type Store<'a> = StoreContextMut<'a, Data>;
 /// Who merges for an instance. A component cannot be called while it calls the host, so this is a second instance of it. In the
 /// same store it has the same limits of memory and CPU time.
 pub(crate) enum Merger {
-    Linked(InstancePre<Data>),
+    Linked { component: InstancePre<Data>, overhead: usize },
     Running(CrdtType),
 }
 
@@ -98,7 +98,8 @@ async fn merge(store: &mut Store<'_>, a: State, b: State) -> Result<State> {
     // Taken meanwhile, so that a `merge` which reads a value does not recurse.
     let guest = match store.data_mut().merger.take().ok_or_else(no_merger)? {
         Merger::Running(guest) => guest,
-        Merger::Linked(component) => {
+        Merger::Linked { component, overhead } => {
+            store.data_mut().memory.grow(overhead)?;
             let instance = component.instantiate_async(&mut *store).await?;
             CrdtType::of(&mut *store, instance)?
         }

@@ -57,7 +57,11 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
         session,
         legacy: None,
         #[cfg(feature = "experimental-crdts")]
-        merger: module.exports().crdt.clone().map(crate::crdts::Merger::Linked),
+        merger: module
+            .exports()
+            .crdt
+            .clone()
+            .map(|component| crate::crdts::Merger::Linked { component, overhead: module.overhead() }),
         outputs: Outputs::default(),
         errors,
         memory,

@@ -84,7 +84,7 @@ pub(crate) struct DiskShare {
     counting: Arc<tokio::sync::Mutex<()>>,
 }
 
-fn writable(policy: &Policy) -> Vec<PathBuf> {
+pub(super) fn writable(policy: &Policy) -> Vec<PathBuf> {
     policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
 }
 

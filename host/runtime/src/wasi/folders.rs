@@ -39,8 +39,7 @@ pub(crate) fn open(
     signed: bool,
 ) -> std::result::Result<WasiFilesystemCtx, LoadError> {
     let mut context = WasiCtxBuilder::new();
-    let writable = policy.fs().iter().filter(|folder| folder.write);
-    let writable = Vec::from_iter(writable.flat_map(|folder| folder.path().canonicalize()));
+    let writable = Vec::from_iter(super::disk::writable(policy).iter().flat_map(std::fs::canonicalize));
     for folder in policy.fs() {
         let rights = if folder.write { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
         let mut show = |path: &Path| context.preopened_dir(path, &folder.guest, rights).map(drop);
