@@ -56,6 +56,10 @@ impl Supply {
         taken.is_ok()
     }
 
+    pub(crate) fn free(&self) -> u64 {
+        self.free.load(Ordering::Relaxed)
+    }
+
     /// Whether less than an eighth is free.
     pub(crate) fn is_short(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.total / 8

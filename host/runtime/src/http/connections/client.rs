@@ -2,13 +2,14 @@
 //!
 //! It decides only who gives way when there is no room. So a proxy, from which all come, may have all there is.
 
+use super::NEW;
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::in_use::InUse;
 use numax_os::ports::client_at;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use tokio::sync::Semaphore;
@@ -32,6 +33,12 @@ pub(super) struct Client {
     pub(super) memory: AtomicU64,
     /// Its connections in the lobby.
     pub(super) waiting: AtomicUsize,
+    /// When the last of those is due.
+    pub(super) due: AtomicU64,
+    /// From when on it [spares](Client::spares_one) another.
+    spares: AtomicU64,
+    /// A module has taken one of its requests.
+    pub(super) has_asked: AtomicBool,
     /// Its part of what connections may borrow.
     pub(super) spare: Arc<Semaphore>,
     /// The module that turns it away, and until when.
@@ -96,6 +103,12 @@ impl Client {
 
     fn has_more_requests(&self, other: &Client, margin: usize) -> bool {
         self.requests() > 2 * other.requests() + margin
+    }
+
+    /// Whether a socket that gets in now is one of the few that have their time to ask, however large their client is.
+    pub(super) fn spares_one(&self, now: u64) -> bool {
+        let next = |from| (from <= now).then_some(now + NEW / FEW as u64);
+        self.spares.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
@@ -172,6 +185,9 @@ impl Clients {
             guests: 0.into(),
             memory: 0.into(),
             waiting: 0.into(),
+            due: 0.into(),
+            spares: 0.into(),
+            has_asked: false.into(),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),
         })

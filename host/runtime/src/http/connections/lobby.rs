@@ -1,10 +1,13 @@
-//! Where new connections wait for room, those of small clients first. In the kernel's queue one client could stand before all others.
+//! Where new connections wait for room. In the kernel's queue one client could stand before all others.
+//!
+//! Those of small clients go first, in the order in which they came. The other clients have a part of the turns, and share it by fair
+//! queueing: each of a client's seats is due its [price](super::debts::Debts::price) after the one before.
 
 use super::client::{Client, size};
 use super::{Connection, Connections, NEW, RETRY};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -12,59 +15,52 @@ use tokio::time::{sleep, timeout};
 /// Clients that are not small keep one seat in so many, and have a turn after so many others: an office gets in during a rush.
 const PARTS: usize = 8;
 
-/// Milliseconds between those turns, in each of which nothing may give way for a whole [`RETRY`].
-const TURN: u64 = 100;
-
-/// A client's size, and a number in order.
-type Rank = (u32, u64);
+/// When the seats of small clients are due.
+const AT_ONCE: u64 = 0;
 
 /// Sockets that nobody reads yet.
 pub(in crate::http) struct Lobby<S> {
     all: Arc<Connections>,
     seats: usize,
-    /// By their clients' sizes when they came or [stepped back](Lobby::step_back), and then in order.
-    waiting: Mutex<BTreeMap<Rank, (S, Seat)>>,
+    queue: Mutex<Queue<S>>,
     came: Notify,
-    /// How many were let in since the last turn of a client that is not small, and when that was.
-    passed: Mutex<(usize, u64)>,
+}
+
+struct Queue<S> {
+    /// By when they are due, and then in the order in which they came.
+    waiting: BTreeMap<(u64, u64), (S, Seat)>,
+    /// When the last one was due that has had a turn. It is no time of day.
+    clock: u64,
+    /// Turns of small clients since another had one.
+    passed: usize,
 }
 
 /// Counts for its client.
 struct Seat {
-    from: IpAddr,
     client: Arc<Client>,
     since: u64,
+    price: u64,
 }
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        self.client.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.client.waiting.fetch_sub(1, Relaxed);
     }
 }
 
 impl<S> Lobby<S> {
     pub(in crate::http) fn new(all: Arc<Connections>, seats: usize) -> Self {
-        Lobby {
-            all,
-            seats: seats.max(1),
-            waiting: Mutex::default(),
-            came: Notify::new(),
-            passed: Mutex::default(),
-        }
+        let queue = Mutex::new(Queue { waiting: BTreeMap::new(), clock: AT_ONCE, passed: 0 });
+        Lobby { all, seats: seats.max(1), queue, came: Notify::new() }
     }
 
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<Rank, (S, Seat)>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn queue(&self) -> MutexGuard<'_, Queue<S>> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn passed(&self) -> MutexGuard<'_, (usize, u64)> {
-        self.passed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Lets a socket in if there is room. Else it waits for [`Lobby::next`], and if too many do, the latest of the largest client is
-    /// closed.
+    /// Lets a socket in if there is room. Else it waits for [`Lobby::next`], and if too many do, the one that is due last is closed.
     pub(in crate::http) async fn enter(&self, socket: S, from: IpAddr) -> Option<(S, Connection)> {
-        if self.waiting().is_empty()
+        if self.queue().waiting.is_empty()
             && let Some(connection) = self.all.try_admit(from)
         {
             return Some((socket, connection));
@@ -73,90 +69,93 @@ impl<S> Lobby<S> {
         while self.is_crowded() {
             sleep(RETRY).await;
         }
-        let client = self.all.clients.at(from);
-        let rank = (
-            client.size_with_waiting().max(self.size_by_debt(&client)),
-            self.all.next.fetch_add(1, Ordering::Relaxed),
-        );
-        client.waiting.fetch_add(1, Ordering::Relaxed);
-        let mut waiting = self.waiting();
-        waiting.insert(rank, (socket, Seat { from, client, since: self.all.now() }));
-        if waiting.len() > self.seats {
-            waiting.pop_last();
+        let (client, mut queue) = (self.all.clients.at(from), self.queue());
+        let is_small = client.size_with_waiting() == 0 && !self.is_in_debt(&client);
+        client.waiting.fetch_add(1, Relaxed);
+        let mut seat = Seat { client, since: self.all.now(), price: 0 };
+        let due = if is_small { AT_ONCE } else { self.schedule(&mut seat, queue.clock) };
+        queue.waiting.insert((due, self.all.next.fetch_add(1, Relaxed)), (socket, seat));
+        if queue.waiting.len() > self.seats
+            && let Some((_, (_, closed))) = queue.waiting.pop_last()
+        {
+            closed.client.due.fetch_sub(closed.price, Relaxed);
         }
         self.came.notify_one();
         None
     }
 
-    fn size_by_debt(&self, client: &Client) -> u32 {
-        size(self.all.debts().of(client.id, self.all.now()))
-    }
-
-    fn is_crowded(&self) -> bool {
-        let waiting = self.waiting();
-        waiting.len() >= self.seats
-            && waiting.keys().nth_back(self.seats / PARTS).is_some_and(|(size, _)| *size == 0)
-    }
-
-    /// Whose turn it is, from where, and since when it waits.
-    fn first(&self) -> Option<(Rank, IpAddr, u64)> {
-        let (mut waiting, now) = (self.waiting(), self.all.now());
-        // Its client may have run into debt since it came.
-        while let Some(first) = waiting.first_entry()
-            && let size = self.size_by_debt(&first.get().1.client)
-            && size > first.key().0
-        {
-            let ((_, number), seated) = first.remove_entry();
-            waiting.insert((size, number), seated);
-        }
-        let mut passed = self.passed();
-        let (times, since) = *passed;
-        let larger = waiting.range((1, 0)..).next().filter(|_| times >= PARTS && now >= since + TURN);
-        let (rank, (_, seat)) = larger.or(waiting.first_key_value())?;
-        if rank.0 > 0 {
-            *passed = (0, now);
-        }
-        Some((*rank, seat.from, seat.since))
-    }
-
-    /// Makes room for the first that waits.
+    /// Makes room, and lets in the one whose turn it is.
     pub(in crate::http) async fn next(&self) -> (S, Connection) {
         loop {
-            let Some((rank, from, since)) = self.first() else {
+            // For the smallest, whoever gets it: nothing may give way to a larger one, which would hold the door, or never get in.
+            let Some((smallest, small_since)) = self.smallest() else {
                 self.came.notified().await;
                 continue;
             };
-            let is_congested = since + NEW <= self.all.now() || self.is_crowded();
-            // Not for long: a smaller client may come, for which others give way that do not for this one.
-            let Ok(mut connection) =
-                timeout(RETRY, self.all.make_room(from, is_congested && rank.0 == 0)).await
-            else {
-                self.step_back(self.all.clients.at(from).open());
-                continue;
-            };
-            if let Some((socket, _)) = self.waiting().remove(&rank) {
-                self.passed().0 += 1;
-                connection.is_charged = is_congested;
+            let is_crowded = self.is_crowded();
+            let is_long = |since| is_crowded || since + NEW <= self.all.now();
+            // Not for long: a still smaller one may come.
+            let room = timeout(RETRY, self.all.make_room(&smallest, small_since.is_some_and(is_long))).await;
+            if let Ok(room) = room
+                && let Some((socket, seat)) = self.take_turn()
+            {
+                let mut connection = self.all.enter_socket(seat.client.clone(), room);
+                connection.waited_long = Some(is_long(seat.since));
+                connection.state.spared.store(seat.client.spares_one(self.all.now()), Relaxed);
                 return (socket, connection);
             }
         }
     }
 
-    /// Nothing has given way to a client with so much `open`, and so nothing will to those with more. They all go behind the ones that
-    /// have less, or one that has grown since it came would hold the door.
-    fn step_back(&self, open: usize) {
-        let mut waiting = self.waiting();
-        let stuck: Vec<_> =
-            waiting.extract_if(.., |_, (_, seat)| open > 0 && seat.client.open() >= open).collect();
-        for ((size, _), (socket, seat)) in stuck {
-            let rank = (size.max(seat.client.size()), self.all.next.fetch_add(1, Ordering::Relaxed));
-            waiting.insert(rank, (socket, seat));
+    /// The waiting client that has least open, and since when a small one has waited.
+    fn smallest(&self) -> Option<(Arc<Client>, Option<u64>)> {
+        let queue = self.queue();
+        let clients = || queue.waiting.values().map(|(_, seat)| &seat.client);
+        let smallest =
+            clients().find(|it| it.open() == 0).or_else(|| clients().min_by_key(|it| it.open()))?;
+        let ((due, _), (_, first)) = queue.waiting.first_key_value()?;
+        Some((smallest.clone(), (*due == AT_ONCE).then_some(first.since)))
+    }
+
+    fn take_turn(&self) -> Option<(S, Seat)> {
+        let Queue { waiting, clock, passed } = &mut *self.queue();
+        // Its client may have run into debt since it came.
+        while let Some(first) = waiting.first_entry()
+            && first.key().0 == AT_ONCE
+            && self.is_in_debt(&first.get().1.client)
+        {
+            let ((_, number), (socket, mut seat)) = first.remove_entry();
+            waiting.insert((self.schedule(&mut seat, *clock), number), (socket, seat));
         }
+        let larger = waiting.range((AT_ONCE + 1, 0)..).next().filter(|_| *passed >= PARTS);
+        let (due, number) = *larger.or(waiting.first_key_value())?.0;
+        (*clock, *passed) = if due == AT_ONCE { (*clock, *passed + 1) } else { (due, 0) };
+        waiting.remove(&(due, number))
+    }
+
+    /// When a seat is due whose client is not small.
+    fn schedule(&self, seat: &mut Seat, clock: u64) -> u64 {
+        seat.price = self.all.debts().price(seat.client.id);
+        let due = seat.client.due.load(Relaxed).max(clock) + seat.price;
+        seat.client.due.store(due, Relaxed);
+        due
+    }
+
+    fn is_in_debt(&self, client: &Client) -> bool {
+        size(self.all.debts().of(client.id, self.all.now())) > 0
+    }
+
+    fn is_crowded(&self) -> bool {
+        let waiting = &self.queue().waiting;
+        waiting.len() >= self.seats
+            && waiting.keys().nth_back(self.seats / PARTS).is_some_and(|(due, _)| *due == AT_ONCE)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::debts::Blame;
+    use super::super::state::BUSY;
     use super::*;
 
     fn from(number: u8) -> IpAddr {
@@ -180,7 +179,7 @@ mod tests {
             let (_, first) = lobby.next().await;
             let state = &first.state;
             if asks {
-                state.first_claimed.store(state.opened, Ordering::Relaxed);
+                state.first_claimed.store(state.opened, Relaxed);
             }
             assert_eq!([false, true].map(|urgently| state.is_new(state.opened, urgently)), [true, !asks]);
             sleep(std::time::Duration::from_millis(NEW)).await;
@@ -192,11 +191,53 @@ mod tests {
     #[tokio::test]
     async fn a_larger_client_has_a_seat_and_a_turn_in_a_crowd() {
         let lobby = seated(20, 1..20).await;
-        lobby.all.debts().charge(lobby.all.clients.at(from(20)).id, NEW, 0);
+        lobby.all.debts().charge(lobby.all.clients.at(from(20)).id, NEW, Blame::Full, 0);
         lobby.enter(20, from(20)).await;
         assert!(lobby.is_crowded(), "the next to come would take its seat");
         for expected in [1, 2, 3, 4, 5, 6, 7, 8, 20, 9] {
             assert_eq!(lobby.next().await.0, expected);
         }
+    }
+
+    /// So many connections of a client that are busy, and take no room.
+    fn busy(all: &Arc<Connections>, client: u8, count: usize) -> Vec<Connection> {
+        let open = |_| all.enter(super::super::Kind::Guest, all.clients.at(from(client)), None);
+        (0..count).map(open).inspect(|it| it.state.idle.store(BUSY, Relaxed)).collect()
+    }
+
+    #[tokio::test]
+    async fn the_largest_client_takes_turns_with_a_crowd_and_has_more_than_those_who_waste_theirs() {
+        for (wasted, turns) in [(0, [1, 2, 9, 1, 2, 9]), (NEW, [9, 9, 9, 1, 2, 1])] {
+            let lobby = Lobby::new(Connections::new(1), 6);
+            let _open = [(1, 10), (2, 10), (9, 500)].map(|(client, open)| busy(&lobby.all, client, open));
+            for client in [1, 2] {
+                lobby.all.debts().charge(lobby.all.clients.at(from(client)).id, wasted, Blame::Full, 0);
+            }
+            let inside = lobby.all.try_admit(from(0));
+            for client in [1, 1, 1, 1, 2, 2, 2, 2, 9, 9, 9, 1, 2] {
+                lobby.enter(client, from(client)).await;
+            }
+            drop(inside);
+            for expected in turns {
+                assert_eq!(lobby.next().await.0, expected);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_large_client_gets_room_that_gives_way_only_to_another_and_has_time_to_ask() {
+        let lobby = Lobby::new(Connections::new(1), 6);
+        let _open = [(1, 8), (9, 500)].map(|(client, open)| busy(&lobby.all, client, open));
+        let idle = lobby.all.try_admit(from(0)).unwrap();
+        // Never for long, however slowly this test runs.
+        idle.state.idle.store(BUSY / 2, Relaxed);
+        for client in [9, 1] {
+            lobby.enter(client, from(client)).await;
+        }
+        let ((first, office), ()) = tokio::join!(lobby.next(), async move { idle.closed().await });
+        assert_eq!(first, 9);
+        let opened = office.state.opened;
+        assert_eq!([opened, opened + NEW].map(|now| office.state.is_spared(now)), [true, false]);
+        assert!(!office.state.client.spares_one(opened), "a flood would keep all its room");
     }
 }

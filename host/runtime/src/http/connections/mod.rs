@@ -16,7 +16,7 @@ use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
 use client::{Client, Clients, is_far_more};
-use debts::Debts;
+use debts::{Blame, Debts};
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};
@@ -42,6 +42,15 @@ const NEW: u64 = 250;
 
 /// Connections among which a search costs little.
 const FEW_OPEN: usize = 256;
+
+/// Connections that are not busy among which a silent one holds up the lobby little.
+const PLENTY: u64 = 40;
+
+/// The permits of a socket.
+struct Room {
+    socket: OwnedSemaphorePermit,
+    any: OwnedSemaphorePermit,
+}
 
 /// All connections of a server.
 pub(super) struct Connections {
@@ -106,32 +115,26 @@ impl Connections {
     /// Lets a connection in if there is room now. To look first and take it then would not do: a stream can have it in between.
     fn try_admit(self: &Arc<Self>, from: IpAddr) -> Option<Connection> {
         let socket = self.sockets.clone().try_acquire_owned().ok()?;
-        let room = self.room.clone().try_acquire_owned().ok()?;
-        Some(self.enter_socket(self.clients.at(from), socket, room))
+        let any = self.room.clone().try_acquire_owned().ok()?;
+        Some(self.enter_socket(self.clients.at(from), Room { socket, any }))
     }
 
     #[cfg(test)]
     pub(super) async fn admit(self: &Arc<Self>, from: IpAddr) -> Connection {
-        self.make_room(from, false).await
-    }
-
-    /// Lets a connection in. When there are too many, the one that has been idle longest is closed for it, unless it [is new](State::is_new).
-    async fn make_room(self: &Arc<Self>, from: IpAddr, urgently: bool) -> Connection {
         let client = self.clients.at(from);
-        let socket = self.take(&self.sockets, &client, Kind::is_socket, urgently).await;
-        let room = self.take(&self.room, &client, Kind::has_room, urgently).await;
-        self.enter_socket(client, socket, room)
+        self.enter_socket(client.clone(), self.make_room(&client, false).await)
     }
 
-    fn enter_socket(
-        self: &Arc<Self>,
-        client: Arc<Client>,
-        socket: OwnedSemaphorePermit,
-        room: OwnedSemaphorePermit,
-    ) -> Connection {
+    /// When there are too many connections, the one that has been idle longest is closed, unless it [is new](State::is_new).
+    async fn make_room(&self, client: &Client, urgently: bool) -> Room {
+        let socket = self.take(&self.sockets, client, Kind::is_socket, urgently).await;
+        Room { socket, any: self.take(&self.room, client, Kind::has_room, urgently).await }
+    }
+
+    fn enter_socket(self: &Arc<Self>, client: Arc<Client>, room: Room) -> Connection {
         client.sockets.fetch_add(1, Ordering::Relaxed);
-        let mut connection = self.enter(Kind::Socket, client, Some(room));
-        connection.socket = Some(socket);
+        let mut connection = self.enter(Kind::Socket, client, Some(room.any));
+        connection.socket = Some(room.socket);
         connection
     }
 
@@ -159,6 +162,9 @@ impl Connections {
     /// Closes some of those that `has` names, for a client's new connections. False if none is closing.
     fn close_ahead(&self, client: &Client, has: fn(&Kind) -> bool, urgently: bool) -> bool {
         let (now, has) = (self.now(), |state: &State| has(&state.kind));
+        let new = |urgently| self.open().values().filter(|state| state.is_new(now, urgently)).count();
+        // Among a silent crowd, to close the few that have had an answer would gain nothing.
+        let urgently = urgently && 4 * new(true) < 3 * new(false);
         let may = |state: &State| has(state) && !state.is_new(now, urgently);
         let peer = |state: &State| may(state) && !client.outweighs(&state.client);
         // These give way in a moment.
@@ -188,7 +194,7 @@ impl Connections {
         let state = Arc::new(State::new(kind, client, self.now()));
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.open().insert(id, state.clone());
-        Connection { all: self.clone(), id, state, _room: room, socket: None, is_charged: false }
+        Connection { all: self.clone(), id, state, _room: room, socket: None, waited_long: None }
     }
 
     /// Closes the connection that has been idle longest, if one is.
@@ -228,7 +234,8 @@ impl Connections {
 
     /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
     fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
-        let may = |state: &State| state.gives_way_to(client) && may(state);
+        let now = self.now();
+        let may = |state: &State| state.gives_way_to(client) && !state.is_spared(now) && may(state);
         if self.quiet.is_mostly_taken() {
             return self.evict(may, |_| 0).is_some();
         }
@@ -272,8 +279,8 @@ pub(super) struct Connection {
     state: Arc<State>,
     _room: Option<OwnedSemaphorePermit>,
     socket: Option<OwnedSemaphorePermit>,
-    /// It has come through a congested lobby; see [`debts`].
-    is_charged: bool,
+    /// If it has come through the lobby, whether that was congested; see [`debts`].
+    waited_long: Option<bool>,
 }
 
 impl Connection {
@@ -440,9 +447,14 @@ impl Drop for Connection {
         let (state, now) = (&self.state, self.all.now());
         // Its state may live on with a guest.
         state.release(now);
-        if self.is_charged {
+        if let Some(waited_long) = self.waited_long {
+            let blame = match state.client.has_asked.load(Ordering::Relaxed) {
+                _ if !waited_long => Blame::None,
+                true if self.all.quiet.free() >= PLENTY => Blame::Little,
+                _ => Blame::Full,
+            };
             let time = state.first_claimed.load(Ordering::Relaxed).min(now).saturating_sub(state.opened);
-            self.all.debts().charge(state.client.id, time, now);
+            self.all.debts().charge(state.client.id, time, blame, now);
         }
     }
 }

@@ -73,6 +73,8 @@ pub(super) struct State {
     pub(super) claimed: AtomicU64,
     /// The same for the first time that one did, or that of one of its streams.
     pub(super) first_claimed: AtomicU64,
+    /// While it is new it does not give way to a smaller client.
+    pub(super) spared: AtomicBool,
     /// It has a request whose answer has not all been sent.
     pub(super) asked: AtomicBool,
     /// The number of its latest request.
@@ -119,6 +121,7 @@ impl State {
             endless: BUSY.into(),
             claimed: BUSY.into(),
             first_claimed: BUSY.into(),
+            spared: false.into(),
             asked: false.into(),
             latest: 0.into(),
             over: false.into(),
@@ -144,7 +147,9 @@ impl State {
         self.claimed.store(if matches!(self.kind, Kind::Guest) { BUSY } else { now }, Ordering::Relaxed);
         self.idle.store(BUSY, Ordering::Relaxed);
         let socket = self.kind.carrier().unwrap_or(self);
-        socket.first_claimed.fetch_min(now, Ordering::Relaxed);
+        if socket.first_claimed.fetch_min(now, Ordering::Relaxed) == BUSY {
+            self.client.has_asked.store(true, Ordering::Relaxed);
+        }
         *socket.last() = Some(place.grant().clone());
         *self.place() = Some(place);
     }
@@ -170,6 +175,10 @@ impl State {
     pub(super) fn is_new(&self, now: u64, urgently: bool) -> bool {
         let has_had_its_turn = urgently && self.first_claimed.load(Ordering::Relaxed) != BUSY;
         self.kind.is_socket() && now < self.opened + NEW && !has_had_its_turn
+    }
+
+    pub(super) fn is_spared(&self, now: u64) -> bool {
+        self.spared.load(Ordering::Relaxed) && self.is_new(now, false)
     }
 
     /// Since when its answer has been endless.

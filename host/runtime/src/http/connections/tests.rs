@@ -208,8 +208,8 @@ async fn a_client_that_grows_while_it_waits_does_not_hold_the_door() {
     };
     let both =
         tokio::time::timeout(Duration::from_secs(60), async { tokio::join!(lobby.next(), giving_way) });
-    assert_eq!(both.await.expect("nobody was asked to make room for the second").0.0, 2);
-    assert_eq!(lobby.next().await.0, 1);
+    assert_eq!(both.await.expect("nobody was asked to make room for the second").0.0, 1);
+    assert_eq!(lobby.next().await.0, 2);
 }
 
 #[tokio::test]
