@@ -97,7 +97,7 @@ pub trait Connection: Send + Sync + fmt::Debug + 'static {
     /// Where the peer is.
     fn remote_addr(&self) -> SocketAddr;
 
-    /// Opens a stream of a class towards the peer. A class is sent before others of a higher number when the line is short.
+    /// Opens a stream of a class towards the peer. When the line is short, class 0 goes first, and the higher ones take turns.
     ///
     /// # Errors
     /// The connection is closed.
@@ -153,9 +153,10 @@ pub enum DialError {
     Refused(#[from] Refusal),
 }
 
-/// Streams of a lower rank go first. Class 255, the link's own, carries revocations, and comes before class 0.
+/// Streams of a lower rank go first. Class 255, the link's own, carries revocations, and comes before class 0. All above 0
+/// share the line: else one module's writes would keep all messages of its neighbours off it.
 fn rank(class: u8) -> u8 {
-    class.wrapping_add(1)
+    class.wrapping_add(1).min(2)
 }
 
 /// An IPv4 peer on a socket for both families appears as IPv6; people and rules know it as IPv4.

@@ -9,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::record::{MAX_DATA, Record};
 use crate::close::{CloseCode, Closed};
+use crate::transport::rank;
 
 /// The credit that a stream begins with; part of the protocol. 2 MiB is a gigabit at 16 ms.
 const WINDOW: usize = 2 * 1024 * 1024;
@@ -30,6 +31,8 @@ struct Sending {
     pieces: VecDeque<Bytes>,
     /// Sent, and not yet given back as credit.
     in_flight: usize,
+    /// Bytes that it has sent more than others of its rank, lately.
+    lead: usize,
     /// The end is to be sent behind the pieces.
     ends: bool,
 }
@@ -75,17 +78,23 @@ impl Streams {
             true => stream.ends,
             false => stream.in_flight < WINDOW,
         });
-        let (class, stream) = ready.min_by_key(|(class, _)| crate::transport::rank(**class))?;
+        let (&class, stream) = ready.min_by_key(|(class, stream)| (rank(**class), stream.lead))?;
         let Some(piece) = stream.pieces.front_mut() else {
             stream.ends = false;
-            return Some(Record::End(*class));
+            return Some(Record::End(class));
         };
         let data = piece.split_to(piece.len().min(WINDOW - stream.in_flight).min(MAX_DATA));
         if piece.is_empty() {
             stream.pieces.pop_front();
         }
         stream.in_flight += data.len();
-        Some(Record::Data(*class, data))
+        for (other, stream) in self.sending.iter_mut().filter(|(other, _)| rank(**other) == rank(class)) {
+            stream.lead = match *other == class {
+                true => MAX_DATA.min(stream.lead + data.len()),
+                false => stream.lead.saturating_sub(data.len()),
+            };
+        }
+        Some(Record::Data(class, data))
     }
 
     /// Takes in a record of the peer; an error ends the connection.
@@ -162,6 +171,17 @@ mod tests {
             let mut streams = Streams::default();
             let closed = records.into_iter().try_for_each(|record| streams.receive(record)).unwrap_err();
             assert!(closed.to_string().contains(what), "{closed}");
+        }
+    }
+
+    #[test]
+    fn small_messages_do_not_wait_for_a_flood_of_another_class() {
+        for (flood, small) in [(1, 2), (2, 1)] {
+            let mut here = Streams::default();
+            here.send(flood, &[vec![0; 4 * MAX_DATA].into()], false);
+            here.send(small, &vec!["hello".into(); 100], false);
+            (0..102).for_each(|_| drop(here.next_record()));
+            assert!(here.is_sent(small) && !here.is_sent(flood));
         }
     }
 }
