@@ -60,6 +60,7 @@ pub(crate) fn message_seeds() -> Vec<Bytes> {
         Message::AliasesKnown(1),
         Message::News(News { aliased: vec![(0, 12)], others: vector.clone() }),
         Message::Prune(vec![origin.node]),
+        Message::SlowDown,
         Message::Graft(vec![origin.node]),
         Message::Pull { id: 1, from: Some(vector) },
         Message::PullState { id: 2, from: Bytes::new(), vectors: Some(Vectors::default()), abridged: true },

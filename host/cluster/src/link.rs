@@ -52,14 +52,23 @@ pub(crate) struct Link {
     pub(crate) backlog: u64,
     /// How many of those may be fleeting messages.
     pub(crate) fleeting: u64,
+    /// Those that were sent beyond their limit.
+    pub(crate) overflow: Overflow,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
+    /// The same since it has asked us to slow down.
+    pub(crate) overrun_until: Millis,
+    /// Until when it is not told again to slow down.
+    pub(crate) slowed_until: Millis,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
 }
+
+/// Bytes of fleeting messages, by their publisher and the first segment of their topic.
+type Overflow = std::collections::BTreeMap<(NodeId, String), u64>;
 
 /// Something that a peer was asked for.
 #[derive(Debug)]
@@ -139,8 +148,11 @@ impl Link {
             no_state_until: Millis(0),
             backlog: 0,
             fleeting: 0,
+            overflow: Overflow::new(),
             dropped: false,
             lags_until: Millis(0),
+            overrun_until: Millis(0),
+            slowed_until: Millis(0),
             ingesting: 0,
             serving: Serving::default(),
         }

@@ -137,7 +137,7 @@ impl Changes {
         while let at @ ..MAX_PREFIX = prefix.len()
             && let Some(narrower @ [(_, key, _), ..]) =
                 part.chunk_by(|a, b| a.1.get(at) == b.1.get(at)).max_by_key(weight)
-            && let Some(byte) = key.get(at).filter(|_| weight(&narrower) > least)
+            && let Some(byte) = key.get(at).filter(|_| at == 0 || weight(&narrower) > least)
         {
             part = narrower;
             prefix.push(*byte);

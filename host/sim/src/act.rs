@@ -288,12 +288,25 @@ impl World<'_> {
                 }
                 // Not committed: the guest is told, and nothing of it may be there.
                 (Asker::Turn(_), _) => {}
+                (Asker::Protocol(request), Ok(Response::Partly(done, rest))) => {
+                    self.enqueue(node, Asker::Rest(request, done), Request::Peer(Ask::Ingest(rest)));
+                }
+                (Asker::Rest(request, mut done), Ok(Response::Partly(more, rest))) => {
+                    done += more;
+                    self.enqueue(node, Asker::Rest(request, done), Request::Peer(Ask::Ingest(rest)));
+                }
+                (Asker::Rest(request, mut done), Ok(Response::Told(Told::Ingested(more)))) => {
+                    done += more;
+                    answers.push((request, Ok(Told::Ingested(done))));
+                }
                 (Asker::Protocol(request), Ok(Response::Told(told))) => answers.push((request, Ok(told))),
-                (Asker::Protocol(request), Ok(other)) => {
+                (Asker::Protocol(request) | Asker::Rest(request, _), Ok(other)) => {
                     let detail = format!("an answer to another request than {request}: {other:?}");
                     return self.oracle.violation("turns", detail);
                 }
-                (Asker::Protocol(request), Err(error)) => answers.push((request, Err(error.to_string()))),
+                (Asker::Protocol(request) | Asker::Rest(request, _), Err(error)) => {
+                    answers.push((request, Err(error.to_string())))
+                }
             }
         }
         self.carry_out(node, number, None, effects);

@@ -127,6 +127,8 @@ pub enum Asker {
     Turn(u64),
     /// The protocol, under this number.
     Protocol(u64),
+    /// The same, for the rest of batches of which earlier groups have done so much.
+    Rest(u64, numax_crdt::Ingested),
 }
 
 /// A job of a datastore.

@@ -78,7 +78,7 @@ pub fn encode(message: &Message) -> Bytes {
             writers.iter().for_each(|writer| out.extend_from_slice(&writer.0));
         }
         Message::Fleeting(message) => put_fleeting(&mut out, message),
-        Message::Skipped { .. } => {}
+        Message::SlowDown | Message::Skipped { .. } => {}
     }
     out.into()
 }
@@ -99,7 +99,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
     let class = body.u8(WHAT)?;
     let kind = u16::from_be_bytes(body.array(WHAT)?);
     let wrong_class = DecodeError::WrongClass { kind, class };
-    if kind >= message::OPTIONAL {
+    if kind >= message::OPTIONAL && kind != message::SLOW_DOWN {
         return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);
     }
     let message = match kind {
@@ -136,6 +136,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::ALIASES_KNOWN => Message::AliasesKnown(alias(&mut body)?),
         message::NEWS => Message::News(news(&mut body)?),
         message::PRUNE => Message::Prune(writers(&mut body)?),
+        message::SLOW_DOWN => Message::SlowDown,
         message::GRAFT => Message::Graft(writers(&mut body)?),
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         _ => return Err(DecodeError::UnknownType(kind)),

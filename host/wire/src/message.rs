@@ -157,6 +157,8 @@ pub enum Message {
     Prune(Vec<NodeId>),
     /// "Push me again what these nodes write."
     Graft(Vec<NodeId>),
+    /// "What you write comes faster than I apply it."
+    SlowDown,
     /// Something that a module has published.
     Fleeting(Fleeting),
     /// Why the sender ends the link.
@@ -186,6 +188,7 @@ pub(crate) const FLEETING: u16 = 15;
 pub(crate) const ROWS: u16 = 16;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
+pub(crate) const SLOW_DOWN: u16 = OPTIONAL | 17;
 
 impl Message {
     /// The stream that the message takes.
@@ -218,6 +221,7 @@ impl Message {
             Self::News(_) => NEWS,
             Self::Prune(_) => PRUNE,
             Self::Graft(_) => GRAFT,
+            Self::SlowDown => SLOW_DOWN,
             Self::Fleeting(_) => FLEETING,
             Self::Skipped { kind } => *kind,
         }

@@ -6,6 +6,7 @@
 
 use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
+use crate::link::Link;
 use bytes::Bytes;
 use numax_crdt::Origin;
 use numax_swim::MAX_MEMBERS;
@@ -17,6 +18,9 @@ const REMEMBER_MS: u64 = 60 * 60 * 1_000;
 
 /// What a message takes of a link's queue beside its topic and payload.
 const OVERHEAD: usize = 128;
+
+/// Kinds of topics that are told apart on a full link.
+const MAX_KINDS: usize = 1024;
 
 /// What was published here and heard of others.
 #[derive(Debug)]
@@ -76,13 +80,30 @@ impl Cluster {
         for (&link, state) in &mut self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
             let part = if state.serving.sending.is_some() { 16 } else { 2 };
-            if state.ready()
-                && !has_it
-                && state.fleeting.min(state.backlog) <= self.config.backlog_bytes / part
-            {
-                state.fleeting += (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
+            if state.ready() && !has_it && takes(state, message, self.config.backlog_bytes / part) {
                 fx.push(Effect::Send { link, message: Message::Fleeting(message.clone()) });
             }
         }
     }
+}
+
+/// Counts a message for a link, if that has room. Beyond the `limit` each kind of topic has a little more: nothing slows a flood that is
+/// only relayed here, and it must not push out the messages of other modules.
+fn takes(link: &mut Link, message: &Fleeting, limit: u64) -> bool {
+    let bytes = (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
+    let waiting = link.fleeting.min(link.backlog);
+    if waiting <= limit {
+        link.overflow.clear();
+    } else if waiting > limit + limit / 2 || link.overflow.len() >= MAX_KINDS {
+        return false;
+    } else {
+        let kind = message.topic.split('.').next().unwrap_or_default();
+        let sent = link.overflow.entry((message.publisher.node, kind.to_owned())).or_default();
+        if *sent + bytes > limit / 32 {
+            return false;
+        }
+        *sent += bytes;
+    }
+    link.fleeting += bytes;
+    true
 }

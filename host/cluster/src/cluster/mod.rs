@@ -263,6 +263,7 @@ impl Cluster {
                 state.aliases_known = count.clamp(state.aliases_known, state.aliases_told)
             }
             Message::Prune(writers) => self.set_child(link, &writers, false),
+            Message::SlowDown => self.slow_down(link),
             Message::Graft(writers) => self.set_child(link, &writers, true),
             Message::Fleeting(message) => self.fleeting(link, message, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),

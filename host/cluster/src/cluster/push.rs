@@ -1,7 +1,7 @@
 //! New batches, out and in.
 
 use super::Cluster;
-use crate::event::{Effect, LinkId, Report};
+use crate::event::{Effect, LinkId, Millis, Report};
 use crate::link::Link;
 use crate::routes::Arrival;
 use bytes::Bytes;
@@ -14,6 +14,10 @@ const PUSH_BYTES: usize = 1024 * 1024;
 
 /// A page with more batches than this is catching up, and no repair of a few lost pushes.
 const FEW: usize = 32;
+
+/// Writers are told to slow down when batches have waited so many milliseconds for the log, and so many bytes of a link wait.
+const BEHIND_MS: u64 = 250;
+const BEHIND_BYTES: usize = 32 * 1024;
 
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +34,7 @@ pub(super) enum Source {
 pub(super) struct Ingest {
     link: LinkId,
     bytes: usize,
+    came: Millis,
     /// The last of them of each origin.
     last: VersionVector,
     /// What must be here for the batches to be applied, and was not when they came. Their sender has it.
@@ -154,12 +159,38 @@ impl Cluster {
         state.known.merge(&last);
         state.known.merge(&needs);
         state.ingesting += bytes;
-        self.ingests.insert(request, Ingest { link, bytes, last, needs, page });
+        self.tell_if_behind(link, &last, fx);
+        self.ingests.insert(request, Ingest { link, bytes, came: self.now, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
+    /// Tells the writers of some batches if this node does not keep up. Their links do not show it: those are read whatever waits.
+    fn tell_if_behind(&mut self, link: LinkId, written: &VersionVector, fx: &mut Vec<Effect>) {
+        let is_long =
+            self.ingests.values().next().is_some_and(|oldest| self.now.since(oldest.came) >= BEHIND_MS);
+        if !is_long || self.links.get(&link).is_none_or(|link| link.ingesting < BEHIND_BYTES) {
+            return;
+        }
+        for (&link, state) in self.links.iter_mut().filter(|(_, link)| link.ready()) {
+            if state.slowed_until <= self.now && written.iter().any(|(origin, _)| origin.node == state.peer) {
+                state.slowed_until = self.now.plus(BEHIND_MS / 2);
+                fx.push(Effect::Send { link, message: Message::SlowDown });
+            }
+        }
+    }
+
+    /// A peer does not keep up with what this node writes. It says so again while that lasts.
+    pub(super) fn slow_down(&mut self, link: LinkId) {
+        if let Some(state) = self.links.get_mut(&link) {
+            state.overrun_until = self.now.plus(4 * BEHIND_MS);
+        }
+    }
+
     pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
-        let Some(Ingest { link, bytes, last, needs, page }) = self.ingests.remove(&request) else { return };
+        let Some(Ingest { link, bytes, last, needs, page, .. }) = self.ingests.remove(&request) else {
+            return;
+        };
+        self.tell_if_behind(link, &last, fx);
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
             last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));
         }

@@ -40,14 +40,25 @@ fn a_message_is_delivered_and_passed_on_once_and_not_into_a_full_link() {
     let message = publish(&mut publisher);
     assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
     // Messages wait for one link, and batches for the other.
-    for _ in 0..80 {
+    for _ in 0..120 {
         relay.step(Event::Publish { topic: "flood".into(), payload: vec![0; 60_000].into() });
     }
-    relay.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 5 << 20)]));
+    relay.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 7 << 20)]));
     relay.step(Event::Backlog(vec![(LinkId(3), 9 << 20)]));
     let passed = Effect::Send { link: LinkId(3), message: message.clone() };
     assert_eq!(relay.frame(2, message.clone()), [passed, delivery()]);
     assert_eq!(relay.frame(3, message.clone()), []);
     assert_eq!(publisher.frame(3, message), []);
     assert!(relay.frame(3, publish(&mut publisher)).contains(&delivery()));
+}
+
+#[test]
+fn a_flood_leaves_room_for_the_messages_of_others() {
+    let mut node = among(1, &[2, 3, 4]);
+    node.step(Event::Backlog(vec![(LinkId(2), 100 << 20)]));
+    let mut copies = |topic: &str| {
+        sent(&node.step(Event::Publish { topic: topic.into(), payload: vec![0; 60_000].into() })).len()
+    };
+    assert!((0..100).any(|n| copies(&format!("flood.{n}")) == 2));
+    assert_eq!(["flood.on", "chat.room"].map(copies), [2, 3]);
 }

@@ -181,3 +181,21 @@ fn the_cost_of_a_push_does_not_grow_with_the_processes_that_have_written() {
     let (few, many) = (least(5), least(400));
     assert!(many <= few + few / 10, "{few} and {many} bytes of memory");
 }
+
+#[test]
+fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
+    let (mut slow, mut writer) = (Node::new(1, Config::default()), Node::new(2, Config::default()));
+    slow.ready(2, 2, &[]);
+    let told = [(1, 0), (2, 100), (3, 200), (4, 1)].map(|(seq, later)| {
+        slow.pass(later);
+        let effects = slow.frame(2, Message::Push(vec![batch(2, seq, 50_000).1]));
+        effects.contains(&Effect::Send { link: LinkId(2), message: Message::SlowDown })
+    });
+    assert_eq!(told, [false, false, true, false]);
+    writer.ready(1, 1, &[]);
+    writer.frame(1, Message::SlowDown);
+    assert!(writer.core.lagging_peer().is_some());
+    writer.pass(1_000);
+    writer.step(Event::Timer);
+    assert_eq!(writer.core.lagging_peer(), None);
+}

@@ -315,3 +315,13 @@ fn rows_are_united_with_those_of_the_peer_that_has_others_under_the_same_vector(
     assert_eq!(link, 4);
     assert_eq!(asked(&node.frame(4, state(id, None))), None, "the others have what we have");
 }
+
+#[test]
+fn a_peer_lags_from_its_second_page_of_state_on() {
+    let mut node = Node::new(1, Config::default());
+    node.ready(2, 2, &[]);
+    for (id, from, lags) in [(1, "", false), (2, "k", true)] {
+        node.frame(2, Message::PullState { id, from: from.into(), vectors: None, abridged: false });
+        assert_eq!(node.core.lagging_peer().is_some(), lags);
+    }
+}

@@ -81,7 +81,7 @@ pub(super) struct Group {
     pub holds: Vec<Holds>,
     /// Around the records with node-local writes.
     pub local: Option<(u64, u64)>,
-    /// Bytes of rows that were read for batches of peers.
+    /// Bytes of rows that were read for batches of peers, and some for each of their operations.
     pub read_for_peers: usize,
 }
 

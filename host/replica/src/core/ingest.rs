@@ -17,6 +17,9 @@ use crate::{
     rows::staging::StagedRows,
 };
 
+/// Bytes of rows as which an operation counts, so that a group ends after some thousands.
+const OP_READS: usize = 2 << 10;
+
 impl Core {
     /// Applies what can be applied of some encoded batches, until the group has read enough.
     pub(super) fn ingest_all(&mut self, group: &mut Group, batches: Vec<Bytes>, now_ms: u64) -> Response {
@@ -121,6 +124,7 @@ impl Core {
     fn apply_remote(&mut self, group: &mut Group, bytes: Bytes, now_ms: u64) -> Result<(), CoreError> {
         let batch = Batch::decode(bytes.clone())?;
         let dot = batch.dot();
+        group.read_for_peers += batch.ops.len() * OP_READS;
         if self.config.has_bug(Planted::Stranger) && batch.ops.iter().any(|op| op.kind == Kind::Set) {
             return Err(CoreError::Batch(numax_crdt::CodecError::Tag {
                 what: "kind",

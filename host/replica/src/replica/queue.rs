@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, oneshot};
 
 use crate::{
     core::{Request, Response},
@@ -11,6 +11,9 @@ use crate::{
 
 /// The unit in which waiting bytes are counted.
 const UNIT: usize = 1 << 10;
+
+/// Bytes of peers' batches that wait at a time. What a group leaves of them comes back for the next.
+const OF_PEERS: u32 = 512 << 10;
 
 /// Where the result of a request goes.
 type Reply = oneshot::Sender<Result<Response, CommitError>>;
@@ -29,6 +32,7 @@ pub(super) struct Queue {
     filled: Condvar,
     room: Arc<Semaphore>,
     units: usize,
+    of_peers: Semaphore,
 }
 
 #[derive(Default)]
@@ -42,11 +46,22 @@ struct State {
 impl Queue {
     pub(super) fn new(bytes: usize) -> Self {
         let units = (bytes / UNIT).clamp(1, Semaphore::MAX_PERMITS);
-        Self { state: Mutex::default(), filled: Condvar::new(), room: Arc::new(Semaphore::new(units)), units }
+        Self {
+            state: Mutex::default(),
+            filled: Condvar::new(),
+            room: Arc::new(Semaphore::new(units)),
+            units,
+            of_peers: Semaphore::new(OF_PEERS as usize),
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until so many bytes of peers' batches may be submitted. They must not take the room of this node's writers.
+    pub(super) async fn room_for_peers(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        self.of_peers.acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX).min(OF_PEERS)).await.ok()
     }
 
     /// Submits a request and waits for its result. Dropped before the submission it takes nothing, dropped after it

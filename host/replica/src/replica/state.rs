@@ -51,6 +51,10 @@ impl Replica {
             Ask::TakePage(page) => page.len(),
             _ => 0,
         };
+        let _room = match ask {
+            Ask::Ingest(_) => self.inner.queue.room_for_peers(bytes).await,
+            _ => None,
+        };
         let mut request = Request::Peer(ask);
         if let Request::Peer(Ask::TakePage(page)) = &request {
             // The committer must not wait for the checksum of all rows, nor the caller's thread for the committer's lock.

@@ -227,7 +227,11 @@ fn costs_after(origins: usize) -> [u64; 5] {
     let mut world = World::new(10);
     let mut known = processes(origins + ROUNDS);
     let news = known.split_off(origins);
-    assert!(world.core.run_group(vec![Request::Peer(Ask::Ingest(known))], NOW).results[0].is_ok());
+    for some in known.chunks(1000) {
+        assert!(
+            world.core.run_group(vec![Request::Peer(Ask::Ingest(some.to_vec()))], NOW).results[0].is_ok()
+        );
+    }
     let mut least = [u64::MAX; 5];
     for batch in news {
         let mut draft = Draft::new(world.core.reader(), 1);

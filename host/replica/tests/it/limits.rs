@@ -142,3 +142,19 @@ fn removals_of_a_peer_are_applied_in_groups_that_read_little() {
         assert_eq!(peer.hash(), node.hash());
     }
 }
+
+#[test]
+fn a_group_takes_only_some_thousand_operations_of_peers() {
+    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    let keys = Vec::from_iter((0..5000).map(|n| key(&n.to_string())));
+    let write = |_| {
+        node.commit(|draft| keys.iter().for_each(|key| draft.register_set(key, "".into()).unwrap()))
+            .bytes
+            .clone()
+    };
+    let Ok(Response::Partly(done, rest)) = peer.one(Request::Peer(Ask::Ingest((0..4).map(write).collect())))
+    else {
+        panic!("all were taken at once")
+    };
+    assert_eq!((done.applied, peer.ingest(rest).applied), (2, 2));
+}

@@ -247,8 +247,11 @@ fn notices(new: &mut Node, old: &mut Node) -> Vec<Arc<numax_replica::Applied>> {
 #[test]
 fn very_many_changes_under_some_prefixes_hide_none_between_them() {
     let (mut old, mut new) = (Node::new(1), Node::new(2));
-    let many =
-        Vec::from_iter((0..20_000).flat_map(|n| [format!("a:{n}"), format!("z:{n}")]).map(|name| key(&name)));
+    let many = Vec::from_iter(
+        (0..4000)
+            .flat_map(|n| "abcdevwxyz".chars().map(move |first| format!("{first}:{n}")))
+            .map(|name| key(&name)),
+    );
     for keys in many.chunks(1000).chain([&[key("few")][..]]) {
         old.commit(|draft| keys.iter().for_each(|key| draft.register_set(key, bytes("")).unwrap()));
     }

@@ -8,6 +8,9 @@ use bytes::Bytes;
 use numax_crdt::{Key, Kind, Op};
 use numax_replica::{Draft, LocalBatch, Reader};
 
+/// Bytes that a write counts at least while modules are slowed: a peer takes far longer for many small ones than for a large one.
+const PACED_WRITE: usize = 128;
+
 impl Session {
     /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
     /// for more, see [`Gate`].
@@ -75,7 +78,7 @@ impl Session {
         };
         self.grant.owe(batch.bytes().saturating_sub(charged));
         // Only now, or all commits of the module would wait for this one's turn on another thread.
-        let room = self.room_to_commit(stored.max(batch.bytes()), weight, added_at).await;
+        let room = self.room_to_commit(stored.max(batch.bytes()), batch.len(), weight, added_at).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
         self.keep_outbox_memory();
@@ -122,13 +125,17 @@ impl Session {
     async fn room_to_commit(
         &mut self,
         bytes: usize,
+        writes: usize,
         weight: usize,
         added_at: Option<usize>,
     ) -> Result<impl Send + use<>, SessionError> {
         let reader = self.open().await?.reader.clone();
         let bus = self.backend.bus();
-        let is_crowded = || reader.is_crowded() || bus.is_lagging();
-        let paced = bytes.saturating_mul(reader.scarcity());
+        let scarcity = reader.scarcity();
+        // What it owes for a short disk can be minutes, which must end with that.
+        let is_relieved = || scarcity > 1 && reader.scarcity() <= 1;
+        let is_crowded = || (reader.is_crowded() || bus.is_lagging()) && !is_relieved();
+        let paced = bytes.saturating_mul(scarcity).max(writes * PACED_WRITE);
         let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, is_crowded).await;
         if let Some(stored) = added_at {
             self.may_add_to(stored).await?;
@@ -162,7 +169,7 @@ impl Session {
     ) -> Result<Result<bool, SessionError>, RunError> {
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
-        let room = match self.room_to_commit(bytes, weight, Some(0)).await {
+        let room = match self.room_to_commit(bytes, 1, weight, Some(0)).await {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };

@@ -79,6 +79,7 @@ fn version_1_keeps_its_bytes() {
         &format!("00 000c 01 03 c801 {vv}"),
     );
     check(Message::Prune(vec![origin.node]), &format!("00 000d 01 {n11}"));
+    check(Message::SlowDown, "00 8011");
     check(Message::Graft(vec![origin.node]), &format!("00 000e 01 {n11}"));
     let fleeting =
         Fleeting { publisher: origin, number: 7, relay: true, topic: "a".into(), payload: "bc".into() };
