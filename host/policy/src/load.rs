@@ -1,6 +1,6 @@
 //! Where a policy's file is, and reading it.
 
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use crate::policy::{BUILT, Policy};
@@ -64,15 +64,8 @@ impl Policy {
     /// # Errors
     /// As [`Policy::load`], and for pipes, devices and huge files.
     pub fn load_regular(path: &Path) -> Result<Self, PolicyError> {
-        let is_named_so = |target: PathBuf| target.to_string_lossy().ends_with("policy.toml");
         match Self::from_file(path, read_regular(path)) {
-            // The error would quote it, and it may be any file that the node can read.
-            Err(PolicyError::Invalid(_))
-                if path.is_symlink() && !path.canonicalize().is_ok_and(is_named_so) =>
-            {
-                let why = "it is a link to a file that is no valid policy; `numax policy validate` shows why";
-                Self::from_file(path, Err(io::Error::other(why)))
-            }
+            Err(PolicyError::Invalid(_)) => Self::from_file(path, read_to_quote(path)),
             other => other,
         }
     }
@@ -130,6 +123,17 @@ impl Policy {
 
 fn read_regular(path: &Path) -> io::Result<String> {
     io::read_to_string(numax_os::files::read_regular(path, MAX_POLICY)?.as_slice())
+}
+
+/// Reads a policy for an error that quotes it. A link may lead to any file that the node can read, also one that was a link only a moment ago.
+fn read_to_quote(path: &Path) -> io::Result<String> {
+    let real = path.canonicalize()?;
+    if real.file_name() != path.file_name() && !real.to_string_lossy().ends_with("policy.toml") {
+        return Err(io::Error::other(
+            "it is a link to a file that is no valid policy; `numax policy validate` shows why",
+        ));
+    }
+    io::read_to_string(numax_os::files::open_canonical(&real)?.take(MAX_POLICY))
 }
 
 /// Where somebody may have written the policy of a project's module, the first that is there counting.

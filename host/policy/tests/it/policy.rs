@@ -180,7 +180,7 @@ fn only_a_policy_is_quoted_through_a_link() {
         let folder = tempfile::tempdir().unwrap();
         let link = folder.path().join("app.policy.toml");
         std::fs::write(folder.path().join(target), "PASSWORD=sesame").unwrap();
-        std::os::unix::fs::symlink(target, &link).unwrap();
+        numax_os::files::symlink(target, &link).unwrap();
         assert_eq!(Policy::load_regular(&link).unwrap_err().to_string().contains("sesame"), is_quoted);
     }
 }

@@ -10,7 +10,7 @@ use crate::shares::Open;
 use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_os::files::without_links;
 use numax_policy::Policy;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
@@ -27,8 +27,8 @@ const TYPES: &str = "wasi:filesystem/types";
 /// wasmtime holds the whole listing of a folder, which takes about so many times what the folder does on the disk.
 const LISTING: u64 = 4;
 
-/// Names on the way to a folder that are looked at.
-const MAX_DEPTH: usize = 64;
+/// Names on the way to a folder that are looked at, those in links included.
+const MAX_DEPTH: usize = 256;
 
 type Fd = Resource<Descriptor>;
 
@@ -59,14 +59,24 @@ pub(crate) fn open(
     Ok(context.build().filesystem().clone())
 }
 
-/// Whether a name on the way to a folder stands in one of these.
+/// Whether a name on the way to a folder stands in one of these, or the way is too long to tell.
 fn can_be_replaced(folder: &Path, writable: &[PathBuf]) -> bool {
-    let ways = [std::path::absolute(folder), folder.canonicalize()];
-    let names =
-        ways.iter().flatten().flat_map(|way| way.ancestors()).filter(|step| step.file_name().is_some());
-    // Or a policy could have thousands of long paths resolved for each of its folders.
-    let mut parents = names.take(MAX_DEPTH).filter_map(|name| name.parent()?.canonicalize().ok());
-    parents.any(|parent| writable.iter().any(|outer| parent.starts_with(outer)))
+    let (mut at, mut rest) = (PathBuf::new(), std::path::absolute(folder).unwrap_or_default());
+    for _ in 0..MAX_DEPTH {
+        let mut parts = rest.components();
+        let mut link = PathBuf::new();
+        match parts.next() {
+            None => return false,
+            Some(Component::ParentDir) => drop(at.pop()),
+            Some(Component::Normal(_)) if writable.iter().any(|outer| at.starts_with(outer)) => return true,
+            Some(part) => match at.join(part).read_link() {
+                Ok(target) => link = target,
+                Err(_) => at.push(part),
+            },
+        }
+        rest = link.join(parts);
+    }
+    !writable.is_empty()
 }
 
 /// The result of a call as WIT has it; what is no error of a file ends the guest.

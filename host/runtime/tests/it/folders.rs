@@ -129,7 +129,7 @@ fn no_folder_is_given_that_the_module_could_replace() {
     for folder in ["rw/sub", "ro/sub"] {
         fs::create_dir(root.path().join(folder)).unwrap();
     }
-    for (link, to) in [("rw/out", ".."), ("in", "rw/sub")] {
+    for (link, to) in [("rw/out", ".."), ("in", "rw/sub"), ("via", "rw/out/ro")] {
         numax_os::files::symlink(to, root.path().join(link)).unwrap();
     }
     let is_refused = |[written, read]: [&str; 2]| {
@@ -146,6 +146,9 @@ fn no_folder_is_given_that_the_module_could_replace() {
         );
         loaded.inspect_err(|error| assert!(error.to_string().contains("in its place"), "{error}")).is_err()
     };
-    assert_eq!([["rw", "rw/sub"], ["rw", "rw/out/ro"], ["rw", "in"]].map(is_refused), [true; 3]);
+    assert_eq!(
+        [["rw", "rw/sub"], ["rw", "rw/out/ro"], ["rw", "in"], ["rw", "via"]].map(is_refused),
+        [true; 4]
+    );
     assert_eq!([["rw", "rw"], ["ro/sub", "ro"]].map(is_refused), [false; 2]);
 }
