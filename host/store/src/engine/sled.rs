@@ -104,12 +104,12 @@ impl Sled {
         self.db.as_deref().ok_or(KvError::Closed)
     }
 
-    /// Has sled remove the files of overwritten values. Those of the new ones must be synced.
-    fn clear_blobs(&self) -> sled::Result<()> {
+    /// Has sled remove the files of overwritten values. Those of the new ones must be synced. True if it has written.
+    fn clear_blobs(&self) -> sled::Result<bool> {
         let (mut least, bytes) = (lock(&self.blob_bytes), || dir_bytes(&self.dir.join("blobs")));
         let now = bytes();
         *least = now.min(*least);
-        let Some(db) = self.db.as_ref().filter(|_| now > *least + BLOB_GROWTH) else { return Ok(()) };
+        let Some(db) = self.db.as_ref().filter(|_| now > *least + BLOB_GROWTH) else { return Ok(false) };
         let _turn = lock(&TURN);
         let filler = db.open_tree("filler")?;
         for _ in 0..FILLER.1 {
@@ -118,7 +118,7 @@ impl Sled {
         }
         db.flush()?;
         *least = bytes();
-        Ok(())
+        Ok(true)
     }
 
     /// Hands the views what these rows are, before they change.
@@ -242,7 +242,11 @@ impl Map for Sled {
             self.rows()?.flush().map_err(|error| failed(&self.dir, error))?;
         }
         sync_tree(&self.dir)?;
-        self.clear_blobs().map_err(|error| failed(&self.dir, error))
+        if self.clear_blobs().map_err(|error| failed(&self.dir, error))? {
+            // With any write sled may move other rows to new files.
+            sync_tree(&self.dir)?;
+        }
+        Ok(())
     }
 
     fn disk_bytes(&self) -> u64 {
