@@ -214,3 +214,24 @@ fn a_log_that_nobody_reads_holds_up_no_request() {
     node.kill().and_then(|()| node.wait()).unwrap();
     assert_eq!(statuses, ["500", "200"].map(|status| Some(status.to_owned())));
 }
+
+#[test]
+fn a_node_leaves_the_profiles_of_its_guests_when_it_ends() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    let args = [
+        "run",
+        "web.wasm",
+        "--http",
+        "127.0.0.1:0",
+        "--http-first-body",
+        "0B",
+        "--profile-guest",
+        "profiles",
+    ];
+    let mut node = Running::start(folder.path(), "node", &args);
+    assert!(ask(&mut node, "GET /instance").0.starts_with("HTTP/1.1 200"));
+    node.signal("TERM");
+    node.end().expect(0, &[]);
+    assert!(fs::read_to_string(folder.path().join("profiles/web.profile.json")).unwrap().contains("threads"));
+}

@@ -62,4 +62,10 @@ mod tests {
         backoff.started(now);
         assert!(backoff.failed(now + HEALTHY) <= FIRST);
     }
+
+    #[test]
+    fn modules_that_fail_together_do_not_come_back_together() {
+        let pauses = [(); 10].map(|()| Backoff::new().failed(Instant::now()));
+        assert!(pauses.iter().any(|pause| *pause != pauses[0]));
+    }
 }

@@ -111,3 +111,12 @@ async fn timers_messages_and_members_reach_a_module_that_runs_on_two_of_five_nod
         node.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_port_of_the_cluster_is_among_those_that_no_module_reaches() {
+    use numax_os::ports::{Protocol, is_own};
+    let world = World::new();
+    let running = world.node("a", &[]).await;
+    let bound = running.node.cluster_address().unwrap().listen.unwrap();
+    assert!(is_own(Protocol::Udp, bound) && is_own(Protocol::Tcp, bound));
+}

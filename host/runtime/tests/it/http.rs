@@ -568,16 +568,16 @@ async fn a_request_that_names_a_batch_sees_it_or_is_told_that_it_has_not_come() 
             }
         };
         let batch = here.applied().await.bytes.clone();
+        let asked = std::time::Instant::now();
         let (answer, ()) = tokio::join!(ask(next.addr(), "GET", "/visits", &named), async {
             // Time enough for an answer that does not wait.
             tokio::time::sleep(Duration::from_millis(30)).await;
             assert_eq!(get(next.addr(), "/visits").await.text(), (visits - 1).to_string());
             there.replica.ingest(vec![batch]).await.unwrap();
         });
-        assert!(
-            answer.text() == visits.to_string() || answer.head.header("set-cookie").is_some(),
-            "{answer:?}"
-        );
+        // On a machine that stands still it may give up, but never early.
+        let has_given_up = answer.head.header("set-cookie").is_some() && asked.elapsed().as_secs() > 0;
+        assert!(answer.text() == visits.to_string() || has_given_up, "{answer:?}");
         for server in [&first, &next] {
             let answer = ask(server.addr(), "GET", "/visits", &named).await;
             assert_eq!((answer.text(), answer.head.header("set-cookie")), (visits.to_string(), None));
