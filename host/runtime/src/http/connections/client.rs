@@ -17,6 +17,9 @@ use tokio::sync::Semaphore;
 /// Connections and streams that tell no client from another: a browser opens six.
 pub(super) const FEW: usize = 8;
 
+/// Sockets of a client that are [given grace](Client::gives_grace) at once.
+const GRACES: u64 = 6;
+
 /// Everybody at one address of IPv4, or in one network of IPv6.
 pub(super) struct Client {
     /// The same whenever it comes.
@@ -35,8 +38,10 @@ pub(super) struct Client {
     pub(super) waiting: AtomicUsize,
     /// When the last of those is due.
     pub(super) due: AtomicU64,
-    /// From when on it [spares](Client::spares_one) another.
-    spares: AtomicU64,
+    /// Until when it has used up the [grace](Client::gives_grace) for its sockets.
+    next_grace: AtomicU64,
+    /// One of its connections was evicted since its last turn in the lobby.
+    pub(super) was_evicted: AtomicBool,
     /// A module has taken one of its requests.
     pub(super) has_asked: AtomicBool,
     /// Its part of what connections may borrow.
@@ -106,9 +111,9 @@ impl Client {
     }
 
     /// Whether a socket that gets in now is one of the few that have their time to ask, however large their client is.
-    pub(super) fn spares_one(&self, now: u64) -> bool {
-        let next = |from| (from <= now).then_some(now + NEW / FEW as u64);
-        self.spares.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+    pub(super) fn gives_grace(&self, now: u64) -> bool {
+        let next = |from: u64| (from < now + NEW).then_some(from.max(now) + NEW.div_ceil(GRACES));
+        self.next_grace.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
@@ -186,7 +191,8 @@ impl Clients {
             memory: 0.into(),
             waiting: 0.into(),
             due: 0.into(),
-            spares: 0.into(),
+            next_grace: 0.into(),
+            was_evicted: false.into(),
             has_asked: false.into(),
             held_back: Mutex::default(),
             spare: Arc::new(Semaphore::new(self.spare)),

@@ -15,6 +15,9 @@ use tokio::time::{sleep, timeout};
 /// Clients that are not small keep one seat in so many, and have a turn after so many others: an office gets in during a rush.
 const PARTS: usize = 8;
 
+/// Milliseconds after which a seat's turn goes to the latest of its client.
+const PATIENCE: u64 = 1000;
+
 /// When the seats of small clients are due.
 const AT_ONCE: u64 = 0;
 
@@ -29,10 +32,23 @@ pub(in crate::http) struct Lobby<S> {
 struct Queue<S> {
     /// By when they are due, and then in the order in which they came.
     waiting: BTreeMap<(u64, u64), (S, Seat)>,
-    /// When the last one was due that has had a turn. It is no time of day.
+    /// Virtual time: when the seat was due that has had the last turn.
     clock: u64,
     /// Turns of small clients since another had one.
     passed: usize,
+}
+
+impl<S> Queue<S> {
+    /// Closes one of those that are due last. If it can, not a client's only one: one with a high price would never have a turn.
+    fn close_one(&mut self) {
+        let mut last = self.waiting.iter().rev().take(2 + self.waiting.len() / (2 * PARTS));
+        let one_of_several =
+            last.find(|((due, _), (_, seat))| *due != AT_ONCE && seat.client.waiting.load(Relaxed) > 1);
+        let place = one_of_several.or(self.waiting.last_key_value()).map(|(place, _)| *place);
+        if let Some((_, closed)) = place.and_then(|place| self.waiting.remove(&place)) {
+            closed.client.due.fetch_sub(closed.price, Relaxed);
+        }
+    }
 }
 
 /// Counts for its client.
@@ -58,7 +74,7 @@ impl<S> Lobby<S> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets a socket in if there is room. Else it waits for [`Lobby::next`], and if too many do, the one that is due last is closed.
+    /// Lets a socket in if there is room. Else it waits for [`Lobby::next`], and if too many do, one is closed.
     pub(in crate::http) async fn enter(&self, socket: S, from: IpAddr) -> Option<(S, Connection)> {
         if self.queue().waiting.is_empty()
             && let Some(connection) = self.all.try_admit(from)
@@ -75,10 +91,8 @@ impl<S> Lobby<S> {
         let mut seat = Seat { client, since: self.all.now(), price: 0 };
         let due = if is_small { AT_ONCE } else { self.schedule(&mut seat, queue.clock) };
         queue.waiting.insert((due, self.all.next.fetch_add(1, Relaxed)), (socket, seat));
-        if queue.waiting.len() > self.seats
-            && let Some((_, (_, closed))) = queue.waiting.pop_last()
-        {
-            closed.client.due.fetch_sub(closed.price, Relaxed);
+        if queue.waiting.len() > self.seats {
+            queue.close_one();
         }
         self.came.notify_one();
         None
@@ -87,7 +101,7 @@ impl<S> Lobby<S> {
     /// Makes room, and lets in the one whose turn it is.
     pub(in crate::http) async fn next(&self) -> (S, Connection) {
         loop {
-            // For the smallest, whoever gets it: nothing may give way to a larger one, which would hold the door, or never get in.
+            // With the rights of the smallest. A larger client may find nothing that gives way, and would then hold up all behind it.
             let Some((smallest, small_since)) = self.smallest() else {
                 self.came.notified().await;
                 continue;
@@ -97,11 +111,11 @@ impl<S> Lobby<S> {
             // Not for long: a still smaller one may come.
             let room = timeout(RETRY, self.all.make_room(&smallest, small_since.is_some_and(is_long))).await;
             if let Ok(room) = room
-                && let Some((socket, seat)) = self.take_turn()
+                && let Some((socket, seat)) = self.take_turn(&smallest)
             {
                 let mut connection = self.all.enter_socket(seat.client.clone(), room);
                 connection.waited_long = Some(is_long(seat.since));
-                connection.state.spared.store(seat.client.spares_one(self.all.now()), Relaxed);
+                connection.state.has_grace.store(seat.client.gives_grace(self.all.now()), Relaxed);
                 return (socket, connection);
             }
         }
@@ -117,7 +131,7 @@ impl<S> Lobby<S> {
         Some((smallest.clone(), (*due == AT_ONCE).then_some(first.since)))
     }
 
-    fn take_turn(&self) -> Option<(S, Seat)> {
+    fn take_turn(&self, smallest: &Client) -> Option<(S, Seat)> {
         let Queue { waiting, clock, passed } = &mut *self.queue();
         // Its client may have run into debt since it came.
         while let Some(first) = waiting.first_entry()
@@ -128,9 +142,25 @@ impl<S> Lobby<S> {
             waiting.insert((self.schedule(&mut seat, *clock), number), (socket, seat));
         }
         let larger = waiting.range((AT_ONCE + 1, 0)..).next().filter(|_| *passed >= PARTS);
-        let (due, number) = *larger.or(waiting.first_key_value())?.0;
+        let (&(due, number), (_, Seat { client, .. })) = larger.or(waiting.first_key_value())?;
+        // Or one waiting socket would have a proxy's requests cut, one after the other, to let in that proxy's next.
+        if client.was_evicted.swap(false, Relaxed)
+            && client.outweighs(smallest)
+            && let Some((&place, _)) = waiting.iter().find(|(_, (_, seat))| seat.client.id == smallest.id)
+        {
+            return waiting.remove(&place);
+        }
         (*clock, *passed) = if due == AT_ONCE { (*clock, *passed + 1) } else { (due, 0) };
-        waiting.remove(&(due, number))
+        let (mut socket, seat) = waiting.remove(&(due, number))?;
+        // A client that comes more often than it has turns would spend them all on users who have given up.
+        if due != AT_ONCE
+            && seat.since + PATIENCE <= self.all.now()
+            && let Some((latest, _)) =
+                waiting.values_mut().rfind(|(_, other)| other.client.id == seat.client.id)
+        {
+            std::mem::swap(&mut socket, latest);
+        }
+        Some((socket, seat))
     }
 
     /// When a seat is due whose client is not small.
@@ -237,7 +267,45 @@ mod tests {
         let ((first, office), ()) = tokio::join!(lobby.next(), async move { idle.closed().await });
         assert_eq!(first, 9);
         let opened = office.state.opened;
-        assert_eq!([opened, opened + NEW].map(|now| office.state.is_spared(now)), [true, false]);
-        assert!(!office.state.client.spares_one(opened), "a flood would keep all its room");
+        assert_eq!([opened, opened + NEW].map(|now| office.state.is_in_grace(now)), [true, false]);
+        assert!(!(0..10).all(|_| office.state.client.gives_grace(opened)), "a flood would keep all its room");
+    }
+
+    #[tokio::test]
+    async fn a_client_with_a_high_price_keeps_its_only_seat() {
+        let lobby = Lobby::new(Connections::new(1), 3);
+        let (_open, inside) = (busy(&lobby.all, 1, 10), lobby.all.try_admit(from(0)));
+        lobby.all.debts().charge(lobby.all.clients.at(from(9)).id, NEW, Blame::Full, 0);
+        for client in [1, 1, 1, 9, 1] {
+            lobby.enter(client, from(client)).await;
+        }
+        drop(inside);
+        for expected in [1, 1, 9] {
+            assert_eq!(lobby.next().await.0, expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn no_request_is_cut_to_let_in_its_own_clients_next() {
+        let lobby = Lobby::new(Connections::new(1), 3);
+        let (_open, request) = (busy(&lobby.all, 9, 100), lobby.all.try_admit(from(9)).unwrap());
+        request.state.idle.store(BUSY, Relaxed);
+        lobby.all.debts().charge(lobby.all.clients.at(from(1)).id, NEW, Blame::Full, 0);
+        for client in [9, 1] {
+            lobby.enter(client, from(client)).await;
+        }
+        assert_eq!(tokio::join!(lobby.next(), async move { request.closed().await }).0.0, 1);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_has_waited_long_sends_its_latest_first() {
+        let lobby = Lobby::new(Connections::new(1), 3);
+        let (_open, inside) = (busy(&lobby.all, 9, 10), lobby.all.try_admit(from(0)));
+        for socket in 1..=3 {
+            lobby.enter(socket, from(9)).await;
+        }
+        sleep(std::time::Duration::from_millis(PATIENCE)).await;
+        drop(inside);
+        assert_eq!(lobby.next().await.0, 3);
     }
 }

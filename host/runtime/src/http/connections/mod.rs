@@ -43,7 +43,7 @@ const NEW: u64 = 250;
 /// Connections among which a search costs little.
 const FEW_OPEN: usize = 256;
 
-/// Connections that are not busy among which a silent one holds up the lobby little.
+/// While so many connections are not busy, one that stays silent hardly slows the lobby.
 const PLENTY: u64 = 40;
 
 /// The permits of a socket.
@@ -235,7 +235,7 @@ impl Connections {
     /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
     fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
         let now = self.now();
-        let may = |state: &State| state.gives_way_to(client) && !state.is_spared(now) && may(state);
+        let may = |state: &State| state.gives_way_to(client) && !state.is_in_grace(now) && may(state);
         if self.quiet.is_mostly_taken() {
             return self.evict(may, |_| 0).is_some();
         }
@@ -250,6 +250,7 @@ impl Connections {
     fn evict(&self, may: impl Fn(&State) -> bool, rank: impl Fn(&State) -> u64) -> Option<Arc<State>> {
         self.choose(may, |state, now| rank(state) | now.saturating_sub(state.opened)).inspect(|state| {
             state.evicted.store(true, Ordering::Relaxed);
+            state.client.was_evicted.store(true, Ordering::Relaxed);
             state.close.notify_one();
         })
     }

@@ -74,7 +74,7 @@ pub(super) struct State {
     /// The same for the first time that one did, or that of one of its streams.
     pub(super) first_claimed: AtomicU64,
     /// While it is new it does not give way to a smaller client.
-    pub(super) spared: AtomicBool,
+    pub(super) has_grace: AtomicBool,
     /// It has a request whose answer has not all been sent.
     pub(super) asked: AtomicBool,
     /// The number of its latest request.
@@ -121,7 +121,7 @@ impl State {
             endless: BUSY.into(),
             claimed: BUSY.into(),
             first_claimed: BUSY.into(),
-            spared: false.into(),
+            has_grace: false.into(),
             asked: false.into(),
             latest: 0.into(),
             over: false.into(),
@@ -177,8 +177,8 @@ impl State {
         self.kind.is_socket() && now < self.opened + NEW && !has_had_its_turn
     }
 
-    pub(super) fn is_spared(&self, now: u64) -> bool {
-        self.spared.load(Ordering::Relaxed) && self.is_new(now, false)
+    pub(super) fn is_in_grace(&self, now: u64) -> bool {
+        self.has_grace.load(Ordering::Relaxed) && self.is_new(now, false)
     }
 
     /// Since when its answer has been endless.

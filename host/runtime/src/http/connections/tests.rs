@@ -182,7 +182,9 @@ async fn a_large_client_that_fills_the_lobby_neither_holds_the_door_nor_goes_fir
         std::mem::take(&mut large).len()
     };
     let ((first, _), admitted) = tokio::join!(lobby.next(), small);
-    assert_eq!([first, lobby.next().await.0, lobby.next().await.0], [100, admitted, admitted + 1]);
+    let mut rest = [lobby.next().await.0, lobby.next().await.0];
+    rest.sort_unstable();
+    assert_eq!((first, rest), (100, [admitted, admitted + 1]));
     assert!(lobby.enter(101, HERE).await.is_some(), "all others were closed");
 }
 
