@@ -89,7 +89,7 @@ async fn serve_streams(
         .handshake(stream);
     let patience = worker.config.slow_timeout;
     let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
-    let (mut streams, mut ending) = (JoinSet::new(), false);
+    let (mut streams, mut ending, mut is_first) = (JoinSet::new(), false, true);
     let heads = Arc::new(SentHeads::new(connection.spare()));
     loop {
         let idle = sleep(if ending { FAREWELL } else { patience });
@@ -106,7 +106,8 @@ async fn serve_streams(
             next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
                 let Some(arrivals) = next.transpose()? else { return Ok(()) };
                 for arrival in arrivals {
-                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival));
+                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival, is_first));
+                    is_first = false;
                 }
                 if ending || !portions.is_full() && h2.num_wired_streams() <= KEPT / 2 {
                     continue;
@@ -181,13 +182,15 @@ fn copy_of(uri: &Uri) -> Option<Uri> {
     Uri::from_parts(parts).ok()
 }
 
-/// Serves a stream until it ends, or another one needs its room.
+/// Serves a stream until it ends, or another one needs its room. A connection's first does not wait for its client's time: the
+/// connection could be closed as silent meanwhile.
 async fn admit(
     worker: Arc<Worker>,
     connection: Arc<Connection>,
     rounds: Arc<Rounds>,
     heads: Arc<SentHeads>,
     arrival: Arrival,
+    is_first: bool,
 ) {
     let Arrival { request, mut respond, room } = arrival;
     let room = match room {
@@ -205,11 +208,11 @@ async fn admit(
             exchange(&worker, &room, &heads, request, &mut respond).await
         });
         // Only its beginning, which is all of most: later its guest may hold what other clients wait for.
-        worker.scheduler.share(room.asker().client(), || !room.has_request(), exchange).await
+        worker.scheduler.share(room.asker().client(), || !is_first && !room.has_request(), exchange).await
     };
     let ended = tokio::select! {
         ended = serving => ended,
-        () = room.closed() => Err(if room.has_request() { Reason::CANCEL } else { Reason::REFUSED_STREAM }.into()),
+        () = room.closed() => Err(if room.was_claimed() { Reason::CANCEL } else { Reason::REFUSED_STREAM }.into()),
     };
     if let Err(error) = ended {
         respond.send_reset(error.reason().unwrap_or(Reason::INTERNAL_ERROR));

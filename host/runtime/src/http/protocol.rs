@@ -71,18 +71,21 @@ pub(super) async fn serve(
         }
         Ok::<(), Box<dyn Error + Send + Sync>>(served?)
     };
-    let has_ended = tokio::select! {
-        biased;
-        ended = serving => {
-            if let Err(error) = ended {
-                // What a module had to do with it was said where it happened.
-                tracing::debug!(?error, "a connection ended");
+    let has_ended = {
+        let serving = std::pin::pin!(serving);
+        tokio::select! {
+            biased;
+            ended = worker.scheduler.watch(|waits| connection.set_held_up(waits), serving) => {
+                if let Err(error) = ended {
+                    // What a module had to do with it was said where it happened.
+                    tracing::debug!(?error, "a connection ended");
+                }
+                true
             }
-            true
+            // Behind `serving`, which tells it what is wanted without waking it.
+            never = pace.fetch(&rounds, &worker.scheduler, client) => match never {},
+            () = connection.closed() => false,
         }
-        // Behind `serving`, which tells it what is wanted without waking it.
-        never = pace.fetch(&rounds, &worker.scheduler, client) => match never {},
-        () = connection.closed() => false,
     };
     // One that has ended by itself waits until that is acknowledged. One that gives way stays only for the rest of an answer.
     if !socket.is_cut_short()
@@ -105,6 +108,9 @@ async fn open<'a>(
     let mut first = [0; 4];
     if worker.certificate.is_none() {
         stream.peek(&mut first).await?;
+    } else {
+        // One that was reset while it waited still has its hello to read, and would get a signature.
+        stream.peer_addr()?;
     }
     let (input, output) = stream.split();
     let (input, output) = (Paced { input, pace }, PacedOutput { output, pace });

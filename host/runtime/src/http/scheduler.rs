@@ -29,6 +29,9 @@ const POLL: Duration = Duration::from_micros(16);
 /// What a client that has been quiet may use before it takes turns with the busy ones: a few pages.
 const CREDIT: Duration = Duration::from_millis(5);
 
+/// Polls within which a connection has shaken hands and asked.
+const FIRST_POLLS: u64 = 12;
+
 /// That of one worker, which has to [run](Scheduler::run) it.
 #[derive(Default)]
 pub(super) struct Scheduler {
@@ -49,6 +52,8 @@ struct State {
     /// By their tickets, which are given in order. Who is woken keeps his, in case the slice is used up before he runs.
     waiting: BTreeMap<u64, Waiter>,
     tickets: u64,
+    /// Polls that were charged.
+    polls: u64,
     /// How many clients have waited for this slice.
     contenders: usize,
     /// Who runs in this slice, even if newcomers use it up.
@@ -117,6 +122,32 @@ impl Scheduler {
         .await
     }
 
+    /// Polls a new connection, and `tells` after each poll whether it waits here, until that answers false. After some polls it does
+    /// not count as waiting any more: its client could draw that out.
+    pub(super) async fn watch<F: Future>(
+        &self,
+        tells: impl Fn(bool) -> bool,
+        mut connection: Pin<&mut F>,
+    ) -> F::Output {
+        let (mut left, counts) = (FIRST_POLLS, || {
+            let state = self.state();
+            (state.tickets, state.polls)
+        });
+        poll_fn(|cx| {
+            let before = (left > 0).then(counts);
+            let polled = connection.as_mut().poll(cx);
+            if let Some(before) = before {
+                let (tickets, polls) = counts();
+                left = left.saturating_sub(polls - before.1);
+                if !tells(left > 0 && tickets > before.0 && polled.is_pending()) {
+                    left = 0;
+                }
+            }
+            polled
+        })
+        .await
+    }
+
     /// Waits for a client's time, and takes so much of it for work that cannot be measured.
     pub(super) async fn pay(&self, client: ClientId, time: Duration) {
         if !time.is_zero() {
@@ -172,6 +203,7 @@ impl State {
             self.overtime += time;
         }
         self.spent += time;
+        self.polls += 1;
         if self.used.len() == self.used.capacity() {
             self.used.retain(|_, used| *used > self.floor);
             // Or the next poll would look at all of them again.
@@ -279,5 +311,25 @@ mod tests {
         assert!(!runs(&mut state, busy) && runs(&mut state, quiet));
         state.charge(quiet, SHORTEST);
         assert!(!runs(&mut state, quiet));
+    }
+
+    #[tokio::test]
+    async fn a_connection_is_said_to_wait_only_for_its_first_polls() {
+        let ((scheduler, _), told) = (flood(2, 2), std::cell::RefCell::new(Vec::new()));
+        let dear = pin!(async {
+            for _ in 0..FIRST_POLLS {
+                scheduler.pay(ClientId(0), CREDIT).await;
+            }
+            assert!(matches!(told.borrow()[..], [true, .., false]), "{told:?}");
+        });
+        scheduler
+            .watch(
+                |waits| {
+                    told.borrow_mut().push(waits);
+                    true
+                },
+                dear,
+            )
+            .await;
     }
 }

@@ -36,6 +36,8 @@ struct Queue<S> {
     clock: u64,
     /// Turns of small clients since another had one.
     passed: usize,
+    /// The average of those who have lately taken their only seat. Such a seat costs no more.
+    usual_price: u64,
 }
 
 impl<S> Queue<S> {
@@ -45,8 +47,19 @@ impl<S> Queue<S> {
         let one_of_several =
             last.find(|((due, _), (_, seat))| *due != AT_ONCE && seat.client.waiting.load(Relaxed) > 1);
         let place = one_of_several.or(self.waiting.last_key_value()).map(|(place, _)| *place);
-        if let Some((_, closed)) = place.and_then(|place| self.waiting.remove(&place)) {
-            closed.client.due.fetch_sub(closed.price, Relaxed);
+        let Some((mut socket, closed)) = place.and_then(|place| self.waiting.remove(&place)) else { return };
+        closed.client.due.fetch_sub(closed.price, Relaxed);
+        // The user of the newer socket is more likely to be there still.
+        self.swap_with_last(&mut socket, &closed);
+    }
+
+    /// Swaps the socket of a seat that has left for the one in its client's last seat.
+    fn swap_with_last(&mut self, socket: &mut S, left: &Seat) {
+        if left.client.waiting.load(Relaxed) > 1
+            && let Some((last, _)) =
+                self.waiting.values_mut().rfind(|(_, seat)| seat.client.id == left.client.id)
+        {
+            std::mem::swap(socket, last);
         }
     }
 }
@@ -66,7 +79,8 @@ impl Drop for Seat {
 
 impl<S> Lobby<S> {
     pub(in crate::http) fn new(all: Arc<Connections>, seats: usize) -> Self {
-        let queue = Mutex::new(Queue { waiting: BTreeMap::new(), clock: AT_ONCE, passed: 0 });
+        let queue =
+            Mutex::new(Queue { waiting: BTreeMap::new(), clock: AT_ONCE, passed: 0, usual_price: NEW });
         Lobby { all, seats: seats.max(1), queue, came: Notify::new() }
     }
 
@@ -89,7 +103,7 @@ impl<S> Lobby<S> {
         let is_small = client.size_with_waiting() == 0 && !self.is_in_debt(&client);
         client.waiting.fetch_add(1, Relaxed);
         let mut seat = Seat { client, since: self.all.now(), price: 0 };
-        let due = if is_small { AT_ONCE } else { self.schedule(&mut seat, queue.clock) };
+        let due = if is_small { AT_ONCE } else { self.schedule(&mut seat, &mut queue) };
         queue.waiting.insert((due, self.all.next.fetch_add(1, Relaxed)), (socket, seat));
         if queue.waiting.len() > self.seats {
             queue.close_one();
@@ -132,15 +146,17 @@ impl<S> Lobby<S> {
     }
 
     fn take_turn(&self, smallest: &Client) -> Option<(S, Seat)> {
-        let Queue { waiting, clock, passed } = &mut *self.queue();
+        let queue = &mut *self.queue();
         // Its client may have run into debt since it came.
-        while let Some(first) = waiting.first_entry()
+        while let Some(first) = queue.waiting.first_entry()
             && first.key().0 == AT_ONCE
             && self.is_in_debt(&first.get().1.client)
         {
             let ((_, number), (socket, mut seat)) = first.remove_entry();
-            waiting.insert((self.schedule(&mut seat, *clock), number), (socket, seat));
+            let due = self.schedule(&mut seat, queue);
+            queue.waiting.insert((due, number), (socket, seat));
         }
+        let Queue { waiting, clock, passed, .. } = queue;
         let larger = waiting.range((AT_ONCE + 1, 0)..).next().filter(|_| *passed >= PARTS);
         let (&(due, number), (_, Seat { client, .. })) = larger.or(waiting.first_key_value())?;
         // Or one waiting socket would have a proxy's requests cut, one after the other, to let in that proxy's next.
@@ -153,20 +169,21 @@ impl<S> Lobby<S> {
         (*clock, *passed) = if due == AT_ONCE { (*clock, *passed + 1) } else { (due, 0) };
         let (mut socket, seat) = waiting.remove(&(due, number))?;
         // A client that comes more often than it has turns would spend them all on users who have given up.
-        if due != AT_ONCE
-            && seat.since + PATIENCE <= self.all.now()
-            && let Some((latest, _)) =
-                waiting.values_mut().rfind(|(_, other)| other.client.id == seat.client.id)
-        {
-            std::mem::swap(&mut socket, latest);
+        if due != AT_ONCE && seat.since + PATIENCE <= self.all.now() {
+            queue.swap_with_last(&mut socket, &seat);
         }
         Some((socket, seat))
     }
 
     /// When a seat is due whose client is not small.
-    fn schedule(&self, seat: &mut Seat, clock: u64) -> u64 {
+    fn schedule(&self, seat: &mut Seat, queue: &mut Queue<S>) -> u64 {
         seat.price = self.all.debts().price(seat.client.id);
-        let due = seat.client.due.load(Relaxed).max(clock) + seat.price;
+        // Or a visitor who has left a socket unused would wait for many turns of each in a crowd that asks.
+        if seat.client.waiting.load(Relaxed) == 1 {
+            queue.usual_price = (15 * queue.usual_price + seat.price) / 16;
+            seat.price = seat.price.min(queue.usual_price);
+        }
+        let due = seat.client.due.load(Relaxed).max(queue.clock) + seat.price;
         seat.client.due.store(due, Relaxed);
         due
     }

@@ -416,6 +416,18 @@ impl Connection {
         self.state.has_request()
     }
 
+    /// Whether a module has ever taken a request of it. If none has, nothing has run.
+    pub(super) fn was_claimed(&self) -> bool {
+        self.state.first_claimed.load(Ordering::Relaxed) != BUSY
+    }
+
+    /// Notes whether it waits for its worker. False once a module has taken a request of it: then that does not matter any more.
+    pub(super) fn set_held_up(&self, waits: bool) -> bool {
+        let matters = !self.was_claimed();
+        self.state.set_held_up(waits && matters, self.all.now());
+        matters
+    }
+
     /// A poll of its task begins.
     pub(super) fn polled(&self) {
         self.state.answered.store(false, Ordering::Relaxed);
@@ -454,7 +466,7 @@ impl Drop for Connection {
                 true if self.all.quiet.free() >= PLENTY => Blame::Little,
                 _ => Blame::Full,
             };
-            let time = state.first_claimed.load(Ordering::Relaxed).min(now).saturating_sub(state.opened);
+            let time = state.own_time(state.first_claimed.load(Ordering::Relaxed).min(now));
             self.all.debts().charge(state.client.id, time, blame, now);
         }
     }

@@ -63,6 +63,10 @@ pub(super) struct State {
     pub(super) client: Arc<Client>,
     /// Milliseconds from the server's start to its own.
     pub(super) opened: u64,
+    /// The same, but later by the time for which it has waited for its worker before its first request.
+    heard: AtomicU64,
+    /// Since when it does that, or [`BUSY`].
+    held_up: AtomicU64,
     /// Milliseconds from the server's start to when it became idle, or [`BUSY`].
     pub(super) idle: AtomicU64,
     /// The same for when it began to wait for its client: for more of his request, and for him to take more of his answer.
@@ -116,6 +120,8 @@ impl State {
             kind,
             client,
             opened: now,
+            heard: now.into(),
+            held_up: BUSY.into(),
             idle: now.into(),
             waits: [BUSY.into(), BUSY.into()],
             endless: BUSY.into(),
@@ -150,6 +156,7 @@ impl State {
         if socket.first_claimed.fetch_min(now, Ordering::Relaxed) == BUSY {
             self.client.has_asked.store(true, Ordering::Relaxed);
         }
+        self.first_claimed.fetch_min(now, Ordering::Relaxed);
         *socket.last() = Some(place.grant().clone());
         *self.place() = Some(place);
     }
@@ -171,10 +178,27 @@ impl State {
         }
     }
 
+    /// It waits for its worker from `now` on, or not any more. Counted against it, an overloaded worker would end no handshake at all.
+    pub(super) fn set_held_up(&self, waits: bool, now: u64) {
+        let since = self.held_up.load(Ordering::Relaxed);
+        if waits {
+            self.held_up.store(since.min(now), Ordering::Relaxed);
+        } else if since != BUSY {
+            self.heard.fetch_add(now.saturating_sub(since), Ordering::Relaxed);
+            self.idle.fetch_max(now, Ordering::Relaxed);
+            self.held_up.store(BUSY, Ordering::Relaxed);
+        }
+    }
+
+    /// For how long it has been open until then, and not [held up](State::set_held_up).
+    pub(super) fn own_time(&self, until: u64) -> u64 {
+        until.min(self.held_up.load(Ordering::Relaxed)).saturating_sub(self.heard.load(Ordering::Relaxed))
+    }
+
     /// Whether it is a socket whose request may still be on its way. If room is needed `urgently`, only its first one counts.
     pub(super) fn is_new(&self, now: u64, urgently: bool) -> bool {
         let has_had_its_turn = urgently && self.first_claimed.load(Ordering::Relaxed) != BUSY;
-        self.kind.is_socket() && now < self.opened + NEW && !has_had_its_turn
+        self.kind.is_socket() && self.own_time(now) < NEW && !has_had_its_turn
     }
 
     pub(super) fn is_in_grace(&self, now: u64) -> bool {
@@ -236,7 +260,8 @@ impl State {
 
     /// Since when it has been idle, if that is long.
     pub(super) fn stale_since(&self, now: u64) -> u64 {
-        Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= now).unwrap_or(BUSY)
+        let until = now.min(self.held_up.load(Ordering::Relaxed));
+        Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= until).unwrap_or(BUSY)
     }
 
     pub(super) fn has_guest(&self) -> bool {

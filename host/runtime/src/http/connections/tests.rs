@@ -184,7 +184,7 @@ async fn a_large_client_that_fills_the_lobby_neither_holds_the_door_nor_goes_fir
     let ((first, _), admitted) = tokio::join!(lobby.next(), small);
     let mut rest = [lobby.next().await.0, lobby.next().await.0];
     rest.sort_unstable();
-    assert_eq!((first, rest), (100, [admitted, admitted + 1]));
+    assert_eq!((first, rest), (100, [admitted, 99]));
     assert!(lobby.enter(101, HERE).await.is_some(), "all others were closed");
 }
 
@@ -707,4 +707,16 @@ async fn an_answer_has_ended_with_the_last_byte_of_its_length() {
         answer.frame().await.unwrap().unwrap();
         assert_eq!(answer.is_end_stream(), ends);
     }
+}
+
+#[tokio::test]
+async fn the_wait_for_a_busy_worker_does_not_count_against_a_new_socket() {
+    let socket = Connections::new(1).admit(HERE).await;
+    let (state, late) = (&socket.state, socket.state.opened + 10 * SILENCE);
+    let is_kept = |now| state.is_new(now, true) && state.stale_since(now) == BUSY;
+    assert!(!is_kept(late));
+    state.set_held_up(true, state.opened + 50);
+    assert!(is_kept(late));
+    state.set_held_up(false, late);
+    assert_eq!([late + NEW - 51, late + NEW - 50].map(is_kept), [true, false]);
 }
