@@ -109,6 +109,7 @@ async fn open<'a>(
     if worker.certificate.is_none() {
         stream.peek(&mut first).await?;
     } else {
+        stream.readable().await?;
         // One that was reset while it waited still has its hello to read, and would get a signature.
         stream.peer_addr()?;
     }

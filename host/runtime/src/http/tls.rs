@@ -46,7 +46,12 @@ impl TlsFiles {
             ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
                 .with_safe_default_protocol_versions()
                 .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret))
-                .map_err(|e| format!("{key} does not go with {cert}: {e}"))?;
+                .map_err(|e| match e {
+                    rustls::Error::General(_) => format!(
+                        "{key} cannot be used ({e}); take RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519"
+                    ),
+                    _ => format!("{key} does not go with {cert}: {e}"),
+                })?;
         config.alpn_protocols = vec![b"h2".into(), b"http/1.1".into(), b"http/1.0".into()];
         Ok(Arc::new(config))
     }
