@@ -58,8 +58,8 @@ pub(crate) struct Link {
     pub(crate) dropped: bool,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
-    /// The same since it has asked us to slow down.
-    pub(crate) overrun_until: Millis,
+    /// From when until when it has last asked us to slow down, without a pause.
+    pub(crate) overrun: std::ops::Range<Millis>,
     /// Until when it is not told again to slow down.
     pub(crate) slowed_until: Millis,
     /// Bytes of the peer's batches that are on their way into the log.
@@ -151,7 +151,7 @@ impl Link {
             overflow: Overflow::new(),
             dropped: false,
             lags_until: Millis(0),
-            overrun_until: Millis(0),
+            overrun: Millis(0)..Millis(0),
             slowed_until: Millis(0),
             ingesting: 0,
             serving: Serving::default(),

@@ -19,6 +19,10 @@ const FEW: usize = 32;
 const BEHIND_MS: u64 = 250;
 const BEHIND_BYTES: usize = 32 * 1024;
 
+/// For how long a writer then is slow, and how many times slower than for any lag it can become.
+const SLOW_MS: u64 = 1_000;
+const SLOWEST: usize = 16;
+
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
@@ -182,8 +186,19 @@ impl Cluster {
     /// A peer does not keep up with what this node writes. It says so again while that lasts.
     pub(super) fn slow_down(&mut self, link: LinkId) {
         if let Some(state) = self.links.get_mut(&link) {
-            state.overrun_until = self.now.plus(4 * BEHIND_MS);
+            let since = if state.overrun.contains(&self.now) { state.overrun.start } else { self.now };
+            state.overrun = since..self.now.plus(SLOW_MS);
         }
+    }
+
+    /// By how much the rate is to be divided that writers have while a [peer lags](Cluster::lagging_peer). It grows for as long as one
+    /// asks to slow down: many nodes may write to it.
+    #[must_use]
+    pub fn slowdown(&self) -> usize {
+        let overrun =
+            self.links.values().filter(|link| self.config.flow_control && link.overrun.contains(&self.now));
+        let longest = overrun.map(|link| self.now.since(link.overrun.start)).max().unwrap_or(0);
+        usize::try_from(1 + longest / SLOW_MS).map_or(SLOWEST, |times| times.min(SLOWEST))
     }
 
     pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {

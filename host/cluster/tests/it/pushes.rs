@@ -193,9 +193,13 @@ fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
     });
     assert_eq!(told, [false, false, true, false]);
     writer.ready(1, 1, &[]);
-    writer.frame(1, Message::SlowDown);
+    for slowdown in [1, 1, 2, 2, 3] {
+        writer.pass(500);
+        writer.frame(1, Message::SlowDown);
+        assert_eq!(writer.core.slowdown(), slowdown);
+    }
     assert!(writer.core.lagging_peer().is_some());
     writer.pass(1_000);
     writer.step(Event::Timer);
-    assert_eq!(writer.core.lagging_peer(), None);
+    assert_eq!((writer.core.lagging_peer(), writer.core.slowdown()), (None, 1));
 }

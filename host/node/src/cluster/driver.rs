@@ -189,6 +189,7 @@ impl Driver {
     fn tell_lag(&mut self) {
         let peer = self.cluster.lagging_peer();
         self.bus.set_lagging(peer.is_some());
+        self.bus.set_slowdown(peer.map_or(1, |_| self.cluster.slowdown()));
         if let Some(peer) = peer.filter(|_| self.said.lag.due(Instant::now()).is_some()) {
             tracing::info!(peer = %peer.short(), "a peer is behind; modules that write much are slowed until it has caught up (network.flow_control)");
         }

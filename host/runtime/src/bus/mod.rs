@@ -14,7 +14,7 @@ use crate::backend::PeerView;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -57,6 +57,7 @@ struct Shared {
     candidates: Mutex<election::Candidates>,
     facts: watch::Sender<Bytes>,
     is_lagging: AtomicBool,
+    slowdown: AtomicUsize,
 }
 
 impl Bus {
@@ -93,6 +94,15 @@ impl Bus {
     /// in one order, so those of their neighbours would arrive ever later.
     pub fn set_lagging(&self, is_lagging: bool) {
         self.0.is_lagging.store(is_lagging, Ordering::Relaxed);
+    }
+
+    /// Divides the rate that they have then.
+    pub fn set_slowdown(&self, times: usize) {
+        self.0.slowdown.store(times, Ordering::Relaxed);
+    }
+
+    pub(crate) fn slowdown(&self) -> usize {
+        self.0.slowdown.load(Ordering::Relaxed).max(1)
     }
 
     pub(crate) fn is_lagging(&self) -> bool {
