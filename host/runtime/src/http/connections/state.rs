@@ -202,7 +202,8 @@ impl State {
     }
 
     pub(super) fn is_in_grace(&self, now: u64) -> bool {
-        self.has_grace.load(Ordering::Relaxed) && self.is_new(now, false)
+        // By the clock too, or a client that keeps its worker busy would gather any number of these.
+        self.has_grace.load(Ordering::Relaxed) && now < self.opened + 4 * NEW && self.is_new(now, false)
     }
 
     /// Since when its answer has been endless.
