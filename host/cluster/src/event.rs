@@ -71,6 +71,8 @@ pub enum Event {
     },
     /// How many bytes wait to be sent by each link. Reported regularly while any do, so that large answers continue.
     Backlog(Vec<(LinkId, u64)>),
+    /// How many of those are of the class in which fleeting messages travel. These pass the batches that wait.
+    BulkBacklog(Vec<(LinkId, u64)>),
     /// Batches were applied here for the first time, in this order, and may be sent. For those of an [`Ask::Ingest`] this
     /// comes before its answer.
     Applied(Vec<(Dot, Bytes)>),

@@ -58,7 +58,7 @@ pub(crate) struct Link {
     pub(crate) dropped: bool,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
-    /// From when until when it has last asked us to slow down, without a pause.
+    /// Until when it has asked us to slow down, and for how long it has done that, less the pauses.
     pub(crate) overrun: std::ops::Range<Millis>,
     /// Until when it is not told again to slow down.
     pub(crate) slowed_until: Millis,

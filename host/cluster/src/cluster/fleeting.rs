@@ -79,27 +79,27 @@ impl Cluster {
     fn pass_on(&mut self, message: &Fleeting, from: Option<LinkId>, fx: &mut Vec<Effect>) {
         for (&link, state) in &mut self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
-            let part = if state.serving.sending.is_some() { 16 } else { 2 };
-            if state.ready() && !has_it && takes(state, message, self.config.backlog_bytes / part) {
+            if state.ready() && !has_it && takes(state, message, self.config.backlog_bytes) {
                 fx.push(Effect::Send { link, message: Message::Fleeting(message.clone()) });
             }
         }
     }
 }
 
-/// Counts a message for a link, if that has room. Beyond the `limit` each kind of topic has a little more: nothing slows a flood that is
+/// Counts a message for a link, if that has room. Beyond its limit each kind of topic has a little more: nothing slows a flood that is
 /// only relayed here, and it must not push out the messages of other modules.
-fn takes(link: &mut Link, message: &Fleeting, limit: u64) -> bool {
+fn takes(link: &mut Link, message: &Fleeting, backlog_bytes: u64) -> bool {
+    let limit = backlog_bytes / if link.serving.sending.is_some() { 16 } else { 2 };
     let bytes = (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
     let waiting = link.fleeting.min(link.backlog);
     if waiting <= limit {
         link.overflow.clear();
-    } else if waiting > limit + limit / 2 || link.overflow.len() >= MAX_KINDS {
+    } else if waiting > backlog_bytes / 4 * 3 || link.overflow.len() >= MAX_KINDS {
         return false;
     } else {
         let kind = message.topic.split('.').next().unwrap_or_default();
         let sent = link.overflow.entry((message.publisher.node, kind.to_owned())).or_default();
-        if *sent + bytes > limit / 32 {
+        if *sent >= backlog_bytes / 64 {
             return false;
         }
         *sent += bytes;

@@ -146,6 +146,11 @@ impl Cluster {
                     }
                 }
             }
+            Event::BulkBacklog(links) => {
+                for (link, bytes) in links {
+                    self.links.entry(link).and_modify(|state| state.fleeting = state.fleeting.min(bytes));
+                }
+            }
             Event::Applied(batches) => {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 runs.filter_map(<[_]>::last).for_each(|(dot, _)| self.advanced(*dot));

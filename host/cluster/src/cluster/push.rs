@@ -186,7 +186,11 @@ impl Cluster {
     /// A peer does not keep up with what this node writes. It says so again while that lasts.
     pub(super) fn slow_down(&mut self, link: LinkId) {
         if let Some(state) = self.links.get_mut(&link) {
-            let since = if state.overrun.contains(&self.now) { state.overrun.start } else { self.now };
+            // A pause takes back only as much as it has lasted, or a flood would fill the peer's queue anew after each.
+            let lasted =
+                self.now.min(state.overrun.end).since(state.overrun.start).min(SLOWEST as u64 * SLOW_MS);
+            let since =
+                Millis(self.now.0.saturating_sub(lasted.saturating_sub(self.now.since(state.overrun.end))));
             state.overrun = since..self.now.plus(SLOW_MS);
         }
     }

@@ -61,4 +61,7 @@ fn a_flood_leaves_room_for_the_messages_of_others() {
     };
     assert!((0..100).any(|n| copies(&format!("flood.{n}")) == 2));
     assert_eq!(["flood.on", "chat.room"].map(copies), [2, 3]);
+    // They have left, and only batches wait.
+    node.step(Event::BulkBacklog(vec![(LinkId(2), 0)]));
+    assert_eq!(sent(&node.step(Event::Publish { topic: "flood".into(), payload: "x".into() })).len(), 3);
 }

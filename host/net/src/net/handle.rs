@@ -86,8 +86,8 @@ pub struct LinkInfo {
     pub protocol: Protocol,
     /// When the peer's certificate ends.
     pub certificate_ends: Option<SystemTime>,
-    /// How many bytes wait to be sent on it.
-    pub queued_bytes: usize,
+    /// How many bytes wait to be sent on it, for each class.
+    pub queued_bytes: Vec<usize>,
 }
 
 impl NetHandle {

@@ -82,10 +82,10 @@ impl Outbox {
         self.classes.iter().for_each(|queue| queue.room.close());
     }
 
-    /// The bytes that wait, with what their frames cost.
-    pub(super) fn queued(&self) -> usize {
+    /// The bytes that wait in each class, with what their frames cost.
+    pub(super) fn queued(&self) -> Vec<usize> {
         let limit = usize::try_from(self.limit).unwrap_or(usize::MAX);
-        self.classes.iter().map(|queue| limit.saturating_sub(queue.room.available_permits())).sum()
+        self.classes.iter().map(|queue| limit.saturating_sub(queue.room.available_permits())).collect()
     }
 
     fn place(&self, class: u8, frame: &Bytes) -> Result<(&ClassQueue, u32), SendError> {
@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(outbox.push(0, frame.clone()), Ok(()));
         assert_eq!(outbox.push(3, frame.clone()), Err(SendError::NotAFrame));
         assert_eq!(outbox.push(0, Bytes::new()), Err(SendError::NotAFrame));
-        assert_eq!(outbox.queued(), 3 * (4_000 + FRAME_COST));
+        assert_eq!(outbox.queued().iter().sum::<usize>(), 3 * (4_000 + FRAME_COST));
 
         // A frame that is larger than the whole queue waits for all of it, and is not refused for ever.
         drop(outgoing[0].recv().await);

@@ -278,7 +278,13 @@ async fn a_slow_peer_holds_up_nobody(cluster: Cluster) {
     while server.net.send(to_slow, 1, frame.clone()).is_ok() {}
     // Another class of the slow one is not full.
     server.net.send(to_slow, 0, Bytes::from_static(b"hello")).unwrap();
-    assert!(server.net.links().iter().any(|link| link.link == to_slow && link.queued_bytes > 900_000));
+    assert!(
+        server
+            .net
+            .links()
+            .iter()
+            .any(|link| link.link == to_slow && link.queued_bytes.iter().sum::<usize>() > 900_000)
+    );
 
     // When it takes again, all of it comes, and there is room again.
     let mut slow = slow;

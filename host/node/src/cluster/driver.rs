@@ -11,7 +11,7 @@ use numax_crdt::{Dot, Told};
 use numax_net::{NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
 use numax_runtime::{Bus, Message as Published};
-use numax_wire::{Message, WireError};
+use numax_wire::{Class, Message, WireError};
 use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -175,12 +175,14 @@ impl Driver {
             return;
         }
         (self.backlog_told, self.sent) = (Instant::now(), 0);
-        let waiting = self
-            .net
-            .links()
-            .into_iter()
-            .map(|link| (LinkId(link.link), u64::try_from(link.queued_bytes).unwrap_or(u64::MAX)));
-        let waiting: Vec<(LinkId, u64)> = waiting.collect();
+        let (mut waiting, mut bulk) = (Vec::new(), Vec::new());
+        for link in self.net.links() {
+            waiting.push((LinkId(link.link), link.queued_bytes.iter().sum::<usize>() as u64));
+            bulk.extend(
+                link.queued_bytes.get(Class::Bulk as usize).map(|bytes| (LinkId(link.link), *bytes as u64)),
+            );
+        }
+        self.step(Event::BulkBacklog(bulk));
         self.waits = waiting.iter().any(|(_, bytes)| *bytes > 0);
         self.step(Event::Backlog(waiting));
     }
