@@ -43,7 +43,7 @@ pub(crate) enum Command {
     ///
     /// Ends when all commands ended and --settle-for has passed, or stays for modules that serve HTTP or react to
     /// events. SIGINT and SIGTERM shut down in order; a second one ends at once. Commands whose datastore a running node
-    /// has open run there; output and exit status are the same.
+    /// has open run there; output and exit status are the same, and denials stand in that node's log.
     #[command(after_help = "Examples:\n  \
         numax run                                    modules of numax.toml\n  \
         numax run app.wasm                           one node, http://127.0.0.1:8080\n  \

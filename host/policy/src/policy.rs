@@ -191,6 +191,12 @@ impl Policy {
         &self.subscribe
     }
 
+    /// Whether it may publish or subscribe to any topic.
+    #[must_use]
+    pub fn has_topics(&self) -> bool {
+        !self.publish.is_empty() || !self.subscribe.is_empty()
+    }
+
     /// Where the module may call out to over HTTP.
     #[must_use]
     pub fn outbound(&self) -> &[Outbound] {

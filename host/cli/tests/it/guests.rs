@@ -235,3 +235,20 @@ fn a_node_leaves_the_profiles_of_its_guests_when_it_ends() {
     node.end().expect(0, &[]);
     assert!(fs::read_to_string(folder.path().join("profiles/web.profile.json")).unwrap().contains("threads"));
 }
+
+#[test]
+fn a_watching_node_says_that_an_edit_of_the_projects_policy_does_not_count_yet() {
+    let folder = tempfile::tempdir().unwrap();
+    let (built, source) = (folder.path().join("target"), folder.path().join("policy.toml"));
+    fs::create_dir(&built).unwrap();
+    guests(&built);
+    let copy = built.join("web.policy.toml");
+    let text = fs::read_to_string(&copy).unwrap();
+    fs::write(&copy, format!("{}\n{text}", numax_policy::BUILT)).unwrap();
+    fs::write(&source, &text).unwrap();
+    let args = ["run", "target/web.wasm", "--watch", "--http", "127.0.0.1:0"];
+    let mut node = Running::start(folder.path(), "node", &args);
+    node.line("listening on http://");
+    fs::write(&source, format!("{text}time = true\n")).unwrap();
+    node.line("differs from the copy");
+}

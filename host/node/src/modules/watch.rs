@@ -14,15 +14,27 @@ use crate::config::ModuleConfig;
 /// How often the files are looked at. One that has changed since the last look is still being written.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// Looks after which a project's own policy is compared with the copy that is watched.
+const SOURCE_EVERY: u32 = 20;
+
 impl Modules {
     /// Reloads a module whenever its component or its policy changes, until there is none of this name. What is wrong with
     /// new files stands in the log, and the old version goes on.
     pub async fn watch(&self, name: &str) {
         let files = || Some(stamps(&self.status(name)?.config?));
         let Some(mut loaded) = files() else { return };
-        let mut last = loaded;
-        loop {
+        let warning = || self.status(name)?.config?.policy_warning();
+        let (mut last, mut is_warned) = (loaded, false);
+        for look in (0..SOURCE_EVERY).cycle() {
             tokio::time::sleep(PAUSE).await;
+            if look == 0 {
+                let warning = warning();
+                if !std::mem::replace(&mut is_warned, warning.is_some())
+                    && let Some(warning) = warning
+                {
+                    tracing::warn!("{name}: {warning}");
+                }
+            }
             let Some(now) = files() else { return };
             let settled = std::mem::replace(&mut last, now) == now;
             // Without a component there is nothing to load yet.

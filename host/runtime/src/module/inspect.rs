@@ -90,6 +90,7 @@ fn missing_grant(interface: &Interface, policy: &Policy) -> Option<String> {
         Capability::Read(values) | Capability::Write(values) => (!policy.access(values).is_empty(), "*"),
         Capability::Outbound => (!policy.outbound().is_empty(), "https://example.com"),
         Capability::KeyValue => (!policy.stores().is_empty(), "default"),
+        Capability::Publish | Capability::Subscribe => (policy.has_topics(), ">"),
         Capability::Random | Capability::Cluster => (policy.allows(capability, ""), ""),
         // Standard libraries import clocks and sockets that nobody uses.
         _ => return None,
@@ -121,6 +122,7 @@ mod tests {
         assert_eq!(status("numax:runtime/countres@0.2.0", &policy), ImportStatus::Unknown { meant });
         let offered = "wasi:io/poll@0.2.12".to_owned();
         assert_eq!(status("wasi:io/poll@0.3.0", &policy), ImportStatus::Version { offered });
+        assert!(matches!(status("numax:runtime/messaging@0.2.0", &policy), ImportStatus::Denied { .. }));
         let line = "local = { read = [\"*\"] }".to_owned();
         assert_eq!(status("numax:runtime/local@0.2.0", &policy), ImportStatus::Denied { line });
         let missing = vec!["gett".to_owned()];
