@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 /// What the end of a connection depends on.
@@ -67,11 +67,12 @@ impl Abortive<'_> {
                 break;
             }
             self.silence.owes((before > 1 && claim.is_some()).then_some(waited));
+            let began = Instant::now();
             sleep(pause).await;
             // A ping or a line's end that stays unread would turn the close into a reset.
             let _ = self.stream.try_read(&mut [0; 1024]);
             let left = self.leftovers();
-            waited = (waited + pause).saturating_sub(earned(before.saturating_sub(left)));
+            waited = (waited + began.elapsed()).saturating_sub(earned(before.saturating_sub(left)));
             before = left;
         }
     }

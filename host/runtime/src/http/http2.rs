@@ -182,7 +182,7 @@ fn copy_of(uri: &Uri) -> Option<Uri> {
     Uri::from_parts(parts).ok()
 }
 
-/// Serves a stream until it ends, or another one needs its room. A connection's first does not wait for its client's time: the
+/// Serves a stream until it ends, or another one needs its room. A connection's first takes its client's time without waiting for it: the
 /// connection could be closed as silent meanwhile.
 async fn admit(
     worker: Arc<Worker>,
@@ -203,12 +203,17 @@ async fn admit(
     let serving = async {
         // A few requests of its client, and then the others.
         let place = rounds.next_for_stream().await;
-        let exchange = pin!(async {
+        let mut exchange = pin!(async {
             drop(place);
             exchange(&worker, &room, &heads, request, &mut respond).await
         });
         // Only its beginning, which is all of most: later its guest may hold what other clients wait for.
-        worker.scheduler.share(room.asker().client(), || !is_first && !room.has_request(), exchange).await
+        let (client, begins) = (room.asker().client(), || !room.has_request());
+        let exchange = pin!(poll_fn(|cx| match is_first && begins() {
+            true => worker.scheduler.measure(client, || exchange.as_mut().poll(cx)),
+            false => exchange.as_mut().poll(cx),
+        }));
+        worker.scheduler.share(client, || !is_first && begins(), exchange).await
     };
     let ended = tokio::select! {
         ended = serving => ended,

@@ -13,7 +13,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::io::{Join, copy, join, sink};
+use tokio::io::{Interest, Join, copy, join, sink};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
@@ -73,9 +73,11 @@ pub(super) async fn serve(
     };
     let has_ended = {
         let serving = std::pin::pin!(serving);
+        // Who has sent much has had his chance to ask.
+        let held_up = |waits| connection.set_held_up(waits && !pace.is_bulky());
         tokio::select! {
             biased;
-            ended = worker.scheduler.watch(|waits| connection.set_held_up(waits), serving) => {
+            ended = worker.scheduler.watch(held_up, serving) => {
                 if let Err(error) = ended {
                     // What a module had to do with it was said where it happened.
                     tracing::debug!(?error, "a connection ended");
@@ -87,6 +89,7 @@ pub(super) async fn serve(
             () = connection.closed() => false,
         }
     };
+    connection.set_held_up(false);
     // One that has ended by itself waits until that is acknowledged. One that gives way stays only for the rest of an answer.
     if !socket.is_cut_short()
         && (has_ended || socket.leftovers() > 0 && connection.stays())
@@ -108,10 +111,9 @@ async fn open<'a>(
     let mut first = [0; 4];
     if worker.certificate.is_none() {
         stream.peek(&mut first).await?;
-    } else {
-        stream.readable().await?;
-        // One that was reset while it waited still has its hello to read, and would get a signature.
-        stream.peer_addr()?;
+    } else if stream.ready(Interest::READABLE).await?.is_read_closed() {
+        // One that has left while it waited still has its hello to read, and would get a signature.
+        return Err(io::ErrorKind::UnexpectedEof.into());
     }
     let (input, output) = stream.split();
     let (input, output) = (Paced { input, pace }, PacedOutput { output, pace });

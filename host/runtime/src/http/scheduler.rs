@@ -84,9 +84,7 @@ impl Ticket<'_> {
             self.scheduler.wanted.notify_one();
             return Poll::Pending;
         }
-        let (watch, polled) = (Stopwatch::start(), poll(cx));
-        self.scheduler.state().charge(self.client, watch.stop());
-        polled
+        self.scheduler.measure(self.client, || poll(cx))
     }
 }
 
@@ -105,6 +103,13 @@ impl Scheduler {
 
     pub(super) fn ticket(&self, client: ClientId) -> Ticket<'_> {
         Ticket { scheduler: self, client, number: None }
+    }
+
+    /// Does something at once, in a client's time.
+    pub(super) fn measure<T>(&self, client: ClientId, work: impl FnOnce() -> T) -> T {
+        let (watch, done) = (Stopwatch::start(), work());
+        self.state().charge(client, watch.stop());
+        done
     }
 
     /// Polls a connection when its client's time allows, or at will while that no longer `applies`.

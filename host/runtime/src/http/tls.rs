@@ -29,6 +29,10 @@ type Content = Result<[Vec<u8>; 2], String>;
 impl TlsFiles {
     async fn read(&self) -> Content {
         async fn read(path: &Path) -> Result<Vec<u8>, String> {
+            // A pipe would never end, and no later certificate be seen.
+            if tokio::fs::metadata(path).await.is_ok_and(|it| !it.is_file()) {
+                return Err(format!("{} is no regular file", path.display()));
+            }
             tokio::fs::read(path).await.map_err(|e| format!("cannot read {}: {e}", path.display()))
         }
         Ok([read(&self.cert).await?, read(&self.key).await?])

@@ -229,6 +229,7 @@ mod tests {
                 state.first_claimed.store(state.opened, Relaxed);
             }
             assert_eq!([false, true].map(|urgently| state.is_new(state.opened, urgently)), [true, !asks]);
+            first.set_held_up(true);
             sleep(std::time::Duration::from_millis(NEW)).await;
             drop(first);
             assert_eq!(lobby.next().await.0, next);

@@ -466,7 +466,11 @@ impl Drop for Connection {
                 true if self.all.quiet.free() >= PLENTY => Blame::Little,
                 _ => Blame::Full,
             };
-            let time = state.own_time(state.first_claimed.load(Ordering::Relaxed).min(now));
+            let time = match state.first_claimed.load(Ordering::Relaxed) {
+                // Whatever it has waited for, it has had its room for nothing.
+                BUSY => now.saturating_sub(state.opened),
+                asked => state.own_time(asked),
+            };
             self.all.debts().charge(state.client.id, time, blame, now);
         }
     }

@@ -18,6 +18,9 @@ pub(super) const SILENCE: u64 = 2000;
 /// The same for a stream that takes nothing of its answer while its module has no room: it costs its client a dozen bytes.
 pub(super) const STALL: u64 = 200;
 
+/// How much of a new socket's wait for its worker is not counted against it. A client can make that wait as long as it likes.
+pub(super) const EXCUSED: u64 = 4000;
+
 /// What an entry among the connections is, and so what its end would free.
 pub(super) enum Kind {
     Socket,
@@ -192,7 +195,10 @@ impl State {
 
     /// For how long it has been open until then, and not [held up](State::set_held_up).
     pub(super) fn own_time(&self, until: u64) -> u64 {
-        until.min(self.held_up.load(Ordering::Relaxed)).saturating_sub(self.heard.load(Ordering::Relaxed))
+        let own = until
+            .min(self.held_up.load(Ordering::Relaxed))
+            .saturating_sub(self.heard.load(Ordering::Relaxed));
+        own.max(until.saturating_sub(self.opened + EXCUSED))
     }
 
     /// Whether it is a socket whose request may still be on its way. If room is needed `urgently`, only its first one counts.
@@ -261,7 +267,7 @@ impl State {
 
     /// Since when it has been idle, if that is long.
     pub(super) fn stale_since(&self, now: u64) -> u64 {
-        let until = now.min(self.held_up.load(Ordering::Relaxed));
+        let until = self.held_up.load(Ordering::Relaxed).clamp(now.saturating_sub(EXCUSED), now);
         Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= until).unwrap_or(BUSY)
     }
 

@@ -712,11 +712,12 @@ async fn an_answer_has_ended_with_the_last_byte_of_its_length() {
 #[tokio::test]
 async fn the_wait_for_a_busy_worker_does_not_count_against_a_new_socket() {
     let socket = Connections::new(1).admit(HERE).await;
-    let (state, late) = (&socket.state, socket.state.opened + 10 * SILENCE);
+    let (state, late) = (&socket.state, socket.state.opened + state::EXCUSED);
     let is_kept = |now| state.is_new(now, true) && state.stale_since(now) == BUSY;
     assert!(!is_kept(late));
     state.set_held_up(true, state.opened + 50);
     assert!(is_kept(late));
+    assert!(!state.is_new(late + NEW, true) && state.stale_since(late + SILENCE) != BUSY, "not for ever");
     state.set_held_up(false, late);
     assert_eq!([late + NEW - 51, late + NEW - 50].map(is_kept), [true, false]);
 }
