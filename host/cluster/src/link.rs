@@ -60,8 +60,6 @@ pub(crate) struct Link {
     pub(crate) lags_until: Millis,
     /// Until when it has asked us to slow down, and for how long it has done that, less the pauses.
     pub(crate) overrun: std::ops::Range<Millis>,
-    /// Until when it is not told again to slow down.
-    pub(crate) slowed_until: Millis,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -152,7 +150,6 @@ impl Link {
             dropped: false,
             lags_until: Millis(0),
             overrun: Millis(0)..Millis(0),
-            slowed_until: Millis(0),
             ingesting: 0,
             serving: Serving::default(),
         }

@@ -72,6 +72,8 @@ pub struct Cluster {
     transfer: Option<Transfer>,
     /// Batches that are on their way into the log, by request.
     ingests: BTreeMap<u64, Ingest>,
+    /// When the log last took some.
+    ingested_at: Millis,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     reads: BTreeMap<u64, (LinkId, u64, Answer)>,
     comparison: Comparison,
@@ -107,6 +109,7 @@ impl Cluster {
             aliases: Aliases::default(),
             transfer: None,
             ingests: BTreeMap::new(),
+            ingested_at: Millis(0),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),
             joining: None,

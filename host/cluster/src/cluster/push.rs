@@ -15,9 +15,12 @@ const PUSH_BYTES: usize = 1024 * 1024;
 /// A page with more batches than this is catching up, and no repair of a few lost pushes.
 const FEW: usize = 32;
 
-/// Writers are told to slow down when batches have waited so many milliseconds for the log, and so many bytes of a link wait.
+/// Writers are told to slow down when batches have waited so many milliseconds for the log, and so many bytes of theirs wait.
 const BEHIND_MS: u64 = 250;
 const BEHIND_BYTES: usize = 32 * 1024;
+
+/// A log that has taken nothing for so long is stuck. It slows nobody, or that would be for good.
+const STUCK_MS: u64 = 30_000;
 
 /// For how long a writer then is slow, and how many times slower than for any lag it can become.
 const SLOW_MS: u64 = 1_000;
@@ -38,6 +41,8 @@ pub(super) enum Source {
 pub(super) struct Ingest {
     link: LinkId,
     bytes: usize,
+    /// Whose those bytes are.
+    writers: Vec<(NodeId, usize)>,
     came: Millis,
     /// The last of them of each origin.
     last: VersionVector,
@@ -132,9 +137,13 @@ impl Cluster {
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }
         let (mut last, mut needs) = (VersionVector::default(), VersionVector::default());
-        let mut pruned = Vec::new();
-        for header in headers {
+        let (mut pruned, mut writers) = (Vec::new(), Vec::new());
+        for (header, batch) in headers.into_iter().zip(&batches) {
             let dot @ Dot { origin, seq } = header.dot();
+            match writers.last_mut() {
+                Some((writer, bytes)) if *writer == origin.node => *bytes += batch.len(),
+                _ => writers.push((origin.node, batch.len())),
+            }
             let (own, before) = (self.own.get(&origin), seq.saturating_sub(1));
             let have = own.max(self.received.get(&origin));
             if have == before {
@@ -163,21 +172,24 @@ impl Cluster {
         state.known.merge(&last);
         state.known.merge(&needs);
         state.ingesting += bytes;
-        self.tell_if_behind(link, &last, fx);
-        self.ingests.insert(request, Ingest { link, bytes, came: self.now, last, needs, page });
+        self.tick_soon();
+        self.ingests.insert(request, Ingest { link, bytes, writers, came: self.now, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
-    /// Tells the writers of some batches if this node does not keep up. Their links do not show it: those are read whatever waits.
-    fn tell_if_behind(&mut self, link: LinkId, written: &VersionVector, fx: &mut Vec<Effect>) {
-        let is_long =
-            self.ingests.values().next().is_some_and(|oldest| self.now.since(oldest.came) >= BEHIND_MS);
-        if !is_long || self.links.get(&link).is_none_or(|link| link.ingesting < BEHIND_BYTES) {
+    /// Tells the writers of what waits if this node does not keep up. Their links do not show it: those are read whatever waits.
+    pub(super) fn tell_if_behind(&mut self, fx: &mut Vec<Effect>) {
+        let Some(oldest) = self.ingests.values().next().map(|oldest| oldest.came) else { return };
+        self.tick_soon();
+        if self.now.since(oldest) < BEHIND_MS || self.now.since(oldest.max(self.ingested_at)) > STUCK_MS {
             return;
         }
-        for (&link, state) in self.links.iter_mut().filter(|(_, link)| link.ready()) {
-            if state.slowed_until <= self.now && written.iter().any(|(origin, _)| origin.node == state.peer) {
-                state.slowed_until = self.now.plus(BEHIND_MS / 2);
+        let mut waiting = BTreeMap::<NodeId, usize>::new();
+        for (writer, bytes) in self.ingests.values().flat_map(|ingest| &ingest.writers) {
+            *waiting.entry(*writer).or_default() += bytes;
+        }
+        for (&link, state) in &self.links {
+            if state.ready() && waiting.get(&state.peer) >= Some(&BEHIND_BYTES) {
                 fx.push(Effect::Send { link, message: Message::SlowDown });
             }
         }
@@ -209,7 +221,7 @@ impl Cluster {
         let Some(Ingest { link, bytes, last, needs, page, .. }) = self.ingests.remove(&request) else {
             return;
         };
-        self.tell_if_behind(link, &last, fx);
+        self.ingested_at = self.now;
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
             last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));
         }

@@ -186,12 +186,16 @@ fn the_cost_of_a_push_does_not_grow_with_the_processes_that_have_written() {
 fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
     let (mut slow, mut writer) = (Node::new(1, Config::default()), Node::new(2, Config::default()));
     slow.ready(2, 2, &[]);
-    let told = [(1, 0), (2, 100), (3, 200), (4, 1)].map(|(seq, later)| {
-        slow.pass(later);
-        let effects = slow.frame(2, Message::Push(vec![batch(2, seq, 50_000).1]));
-        effects.contains(&Effect::Send { link: LinkId(2), message: Message::SlowDown })
-    });
-    assert_eq!(told, [false, false, true, false]);
+    slow.ready(3, 3, &[]);
+    slow.frame(3, Message::Push(vec![batch(2, 1, 50_000).1, batch(3, 1, 10).1]));
+    // Though nothing more comes, and until its log seems stuck.
+    for (later, is_told) in
+        [(200, false), (200, true), (900, true), (900, true), (28_000, true), (900, false)]
+    {
+        let effects = slow.pass(later);
+        let told = |link| effects.contains(&Effect::Send { link: LinkId(link), message: Message::SlowDown });
+        assert_eq!([2, 3].map(told), [is_told, false], "{later}");
+    }
     writer.ready(1, 1, &[]);
     for slowdown in [1, 1, 2, 2, 3] {
         writer.pass(500);
