@@ -23,12 +23,12 @@ impl Modules {
     pub async fn watch(&self, name: &str) {
         let files = || Some(stamps(&self.status(name)?.config?));
         let Some(mut loaded) = files() else { return };
-        let warning = || self.status(name)?.config?.policy_warning();
-        let (mut last, mut is_warned) = (loaded, false);
+        // Of what is so from the start its loading has warned.
+        let (mut last, mut is_warned) = (loaded, self.policy_warning(name).await.is_some());
         for look in (0..SOURCE_EVERY).cycle() {
             tokio::time::sleep(PAUSE).await;
             if look == 0 {
-                let warning = warning();
+                let warning = self.policy_warning(name).await;
                 if !std::mem::replace(&mut is_warned, warning.is_some())
                     && let Some(warning) = warning
                 {
@@ -61,6 +61,11 @@ impl Modules {
                 () = outdated => {}
             }
         }
+    }
+
+    async fn policy_warning(&self, name: &str) -> Option<String> {
+        let config = self.status(name)?.config?;
+        tokio::task::spawn_blocking(move || config.policy_warning()).await.ok()?
     }
 }
 

@@ -4,7 +4,7 @@ use super::Message;
 use super::topics::Topics;
 use numax_policy::TopicPattern;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
 /// Bytes that may wait: some sixty of the largest messages, or 25,000 small ones.
@@ -41,20 +41,30 @@ impl Inbox {
         self.inner().bytes
     }
 
+    fn topics(&self) -> RwLockReadGuard<'_, Topics> {
+        self.topics.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn wants(&self, message: &Message) -> bool {
-        self.topics.read().unwrap_or_else(PoisonError::into_inner).matches(&message.topic)
+        self.topics().matches(&message.topic)
     }
 
     /// An instance is about to subscribe to some of these. An answer to what its `init` publishes may come before that has returned.
     pub(crate) fn open(&self, granted: &[TopicPattern]) {
-        let mut all = self.topics.read().unwrap_or_else(PoisonError::into_inner).patterns().to_vec();
-        all.retain(|topics| !granted.contains(topics));
-        self.subscribe(&[&all, granted].concat());
+        let all = [self.topics().patterns(), granted].concat();
+        self.subscribe(&all);
     }
 
     /// Only these topics are wanted, also of what waits.
     pub(crate) fn subscribe(&self, topics: &[TopicPattern]) {
-        let mut topics = Topics::new(topics.to_vec());
+        let mut topics = topics.to_vec();
+        topics.sort_unstable();
+        topics.dedup();
+        // A thousand long ones take milliseconds to index, and a module that keeps failing comes here at each start.
+        if self.topics().patterns() == topics {
+            return;
+        }
+        let mut topics = Topics::new(topics);
         // The old ones are freed without the lock.
         std::mem::swap(&mut *self.topics.write().unwrap_or_else(PoisonError::into_inner), &mut topics);
     }

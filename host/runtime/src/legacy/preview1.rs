@@ -1,6 +1,6 @@
 //! WASI preview 1: wasmtime's, with the grants and commit points that the same calls have for a component.
 //!
-//! A core module has no folders and no sockets, so only five functions need wrapping.
+//! A core module has no folders and no sockets, so only a few functions need wrapping.
 
 use super::call::Call;
 use crate::instance::Data;
@@ -34,6 +34,9 @@ pub(super) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     l.func_wrap_async(PREVIEW1, "proc_exit", |caller, (code,)| Box::new(proc_exit(caller, code)))?;
     l.func_wrap_async(PREVIEW1, "fd_read", |caller, args| Box::new(fd_read(caller, args)))?;
     l.func_wrap_async(PREVIEW1, "fd_write", |caller, args| Box::new(fd_write(caller, args)))?;
+    for name in ["fd_pread", "fd_pwrite"] {
+        l.func_wrap(PREVIEW1, name, at_offset)?;
+    }
     l.allow_shadowing(false);
     Ok(())
 }
@@ -89,6 +92,11 @@ async fn fd_write(
     }
     let (wasi, mut memory) = context(&mut caller)?;
     original::fd_write(wasi, &mut memory, fd, buffers, count, out).await
+}
+
+/// No stream has offsets. wasmtime would find that out only after it has passed over all buffers.
+fn at_offset(fd: i32, _buffers: i32, _count: i32, _offset: i64, _out: i32) -> i32 {
+    (if matches!(fd, 0..=2) { p1::types::Errno::Spipe } else { p1::types::Errno::Badf }) as i32
 }
 
 async fn proc_exit(mut caller: Caller<'_, Data>, code: i32) -> Result<()> {

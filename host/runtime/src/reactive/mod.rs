@@ -163,7 +163,7 @@ impl Reactive {
             let node = backend.node_id().await.map_err(RunError::Unavailable)?;
             candidacy = Some(Candidacy::new(backend.bus(), node, module.name()));
         }
-        let schedule = Schedule::new(timers, (Instant::now(), backend.now()));
+        let schedule = Schedule::new(timers, (Instant::now(), backend.now())).await;
         Ok(Prepared { instance, schedule, wanted, peers, candidacy })
     }
 

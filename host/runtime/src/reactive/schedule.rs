@@ -1,6 +1,7 @@
 //! When which timer is due.
 
 use crate::session::{Timer, When};
+use std::collections::HashMap;
 use std::time::{Duration, Instant, SystemTime};
 
 /// How often the wall clock is read while a cron timer waits: it may be set, and goes on while the machine sleeps.
@@ -47,11 +48,16 @@ fn due(timer: &Timer, (instant, wall): Now) -> Due {
 }
 
 impl Schedule {
-    pub(super) fn new(timers: &[Timer], now: Now) -> Schedule {
-        Schedule {
-            timers: timers.iter().map(|timer| (timer.clone(), due(timer, now))).collect(),
-            wall: now.1,
+    pub(super) async fn new(timers: &[Timer], now: Now) -> Schedule {
+        let mut schedule = Schedule { timers: Vec::with_capacity(timers.len()), wall: now.1 };
+        for timer in timers {
+            schedule.timers.push((timer.clone(), due(timer, now)));
+            // The search for a rare time takes a millisecond, on a thread of all modules.
+            if matches!(timer.when, When::Cron(_)) {
+                tokio::task::yield_now().await;
+            }
         }
+        schedule
     }
 
     /// The instance has failed. Periods stand still until the next one [follows](Schedule::follow): timers that trap would else be due
@@ -68,9 +74,10 @@ impl Schedule {
 
     /// Takes over from the instance before: times of cron timers that it was not called for, or after its failure what was left of periods.
     pub(super) fn follow(&mut self, before: &Schedule, now: Instant) {
+        let before: HashMap<_, _> =
+            before.timers.iter().rev().map(|(timer, due)| (&timer.name, *due)).collect();
         for (timer, due) in &mut self.timers {
-            let old = before.timers.iter().find(|(old, _)| old.name == timer.name);
-            *due = match (*due, old.map(|(_, due)| *due)) {
+            *due = match (*due, before.get(&timer.name).copied()) {
                 (Due::Wall(_), Some(Due::Wall(missed))) if missed <= self.wall => Due::Wall(missed),
                 (Due::Monotonic(at), Some(Due::Left(left))) => Due::Monotonic(at.min(now + left)),
                 (due, _) => due,
@@ -122,23 +129,24 @@ mod tests {
         Timer { name: String::new(), when, one_node: false }
     }
 
-    #[test]
-    fn the_earliest_comes_first_and_counts_from_its_end() {
+    #[tokio::test]
+    async fn the_earliest_comes_first_and_counts_from_its_end() {
         let start = Instant::now();
         let at = |ms| (start + Duration::from_millis(ms), SystemTime::UNIX_EPOCH);
         let mut schedule =
-            Schedule::new(&[50, 20].map(|ms| timer(When::Every(Duration::from_millis(ms)))), at(0));
+            Schedule::new(&[50, 20].map(|ms| timer(When::Every(Duration::from_millis(ms)))), at(0)).await;
         assert_eq!([schedule.next(at(0)), schedule.next(at(20))], [Next::Wait(at(20).0), Next::Timer(1)]);
         schedule.done(1, at(45));
         assert_eq!(schedule.next(at(70)), Next::Timer(0));
-        assert_eq!(Schedule::new(&[], at(0)).next(at(0)), Next::Nothing);
+        assert_eq!(Schedule::new(&[], at(0)).await.next(at(0)), Next::Nothing);
     }
 
-    #[test]
-    fn a_clock_that_jumps_neither_repeats_a_cron_timer_nor_silences_it() {
+    #[tokio::test]
+    async fn a_clock_that_jumps_neither_repeats_a_cron_timer_nor_silences_it() {
         let start = Instant::now();
         let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
-        let mut schedule = Schedule::new(&[timer(When::Cron(Cron::parse("0 * * * *").unwrap()))], at(0));
+        let mut schedule =
+            Schedule::new(&[timer(When::Cron(Cron::parse("0 * * * *").unwrap()))], at(0)).await;
         let goes_off = |minutes: &u64| {
             let due = schedule.next(at(*minutes)) == Next::Timer(0);
             if due {
@@ -150,37 +158,38 @@ mod tests {
         assert_eq!(times, [60, 9_000, 120]);
     }
 
-    #[test]
-    fn a_time_that_comes_during_a_reload_is_not_lost() {
+    #[tokio::test]
+    async fn a_time_that_comes_during_a_reload_is_not_lost() {
         let start = Instant::now();
         let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
         let hourly = [timer(When::Cron(Cron::parse("0 * * * *").unwrap()))];
         for (reloaded, due) in [(59, false), (61, true)] {
-            let mut new = Schedule::new(&hourly, at(reloaded));
-            new.follow(&Schedule::new(&hourly, at(0)), start);
+            let mut new = Schedule::new(&hourly, at(reloaded)).await;
+            new.follow(&Schedule::new(&hourly, at(0)).await, start);
             assert_eq!(new.next(at(reloaded)) == Next::Timer(0), due);
         }
     }
 
-    #[test]
-    fn periods_go_on_after_a_failure_but_for_the_timer_that_failed() {
+    #[tokio::test]
+    async fn periods_go_on_after_a_failure_but_for_the_timer_that_failed() {
         let start = Instant::now();
         let at = |seconds| (start + Duration::from_secs(seconds), SystemTime::UNIX_EPOCH);
         let timers =
             [50, 60].map(|s| Timer { name: s.to_string(), ..timer(When::Every(Duration::from_secs(s))) });
-        let (mut failed, mut next) = (Schedule::new(&timers, at(0)), Schedule::new(&timers, at(80)));
+        let (mut failed, mut next) =
+            (Schedule::new(&timers, at(0)).await, Schedule::new(&timers, at(80)).await);
         failed.begin(0);
         next.follow(&failed.stop(at(50).0), at(80).0);
         assert_eq!([next.next(at(80)), next.next(at(90))], [Next::Wait(at(90).0), Next::Timer(1)]);
     }
 
-    #[test]
-    fn a_time_that_comes_after_a_failure_is_not_made_up_for() {
+    #[tokio::test]
+    async fn a_time_that_comes_after_a_failure_is_not_made_up_for() {
         let start = Instant::now();
         let at = |minutes: u64| (start, SystemTime::UNIX_EPOCH + Duration::from_secs(60 * minutes));
         let hourly = [timer(When::Cron(Cron::parse("0 * * * *").unwrap()))];
-        let mut next = Schedule::new(&hourly, at(61));
-        next.follow(&Schedule::new(&hourly, at(0)).stop(start), start);
+        let mut next = Schedule::new(&hourly, at(61)).await;
+        next.follow(&Schedule::new(&hourly, at(0)).await.stop(start), start);
         assert_ne!(next.next(at(61)), Next::Timer(0));
     }
 }

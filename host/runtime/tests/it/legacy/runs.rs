@@ -16,6 +16,7 @@ fn counting(then: &str) -> String {
             (import "wasi_snapshot_preview1" "random_get" (func $random (param i32 i32) (result i32)))
             (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
             (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+            (import "wasi_snapshot_preview1" "fd_pwrite" (func $pwrite (param i32 i32 i32 i64 i32) (result i32)))
             (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
             (memory (export "memory") 17)
             (data (i32.const 0) "a\ff\0a\1b")
@@ -54,6 +55,12 @@ async fn the_end_decides_over_the_last_turn() {
             "(call $exit (call $write (i32.const 1) (i32.const 64) (i32.const 1025) (i32.const 8)))",
             ALL,
             "exit 28",
+            0,
+        ),
+        (
+            "(call $exit (call $pwrite (i32.const 1) (i32.const 64) (i32.const -1) (i64.const 0) (i32.const 8)))",
+            ALL,
+            "exit 70",
             0,
         ),
         ("unreachable", ALL, "trapped", 0),
