@@ -64,6 +64,17 @@ pub fn refuse_huge_pages() {
     }
 }
 
+/// Asks Linux to move these pages to swap, as it does when memory is short. Without swap, and elsewhere, they stay.
+#[cfg_attr(target_os = "linux", expect(unsafe_code, reason = "no library has it as a safe call"))]
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "only Linux has the call"))]
+pub fn swap_out(pages: &[u8]) {
+    #[cfg(target_os = "linux")]
+    // SAFETY: this advice changes where bytes are kept, and none of them.
+    unsafe {
+        libc::madvise(pages.as_ptr().cast_mut().cast(), pages.len(), libc::MADV_PAGEOUT);
+    }
+}
+
 /// Bytes of memory that this process has now. Only Linux tells; elsewhere it is zero.
 #[must_use]
 pub fn resident() -> u64 {

@@ -187,23 +187,43 @@ fn the_doctor_names_what_is_missing_and_how_to_get_it() {
     assert!(json.as_array().unwrap().iter().any(|found| found["what"] == "go" && found["ok"] == false));
 }
 
+/// `numax build` where no registry answers, and npm and pip have kept nothing.
+fn offline_build(folder: &Path, project: &str) -> Command {
+    let mut build = super::program::numax(folder);
+    build.args(["build", project]).envs(home()).env("npm_config_cache", folder.join("npm"));
+    build.envs([
+        ("PIP_CONFIG_FILE", "/dev/null"),
+        ("PIP_INDEX_URL", "http://127.0.0.1:1"),
+        ("PIP_RETRIES", "0"),
+    ]);
+    build.envs([("npm_config_offline", "true"), ("GOPROXY", "off")]);
+    build
+}
+
 #[test]
 fn without_a_network_a_project_is_made_and_its_first_build_says_what_it_lacks() {
     let folder = tempfile::tempdir().unwrap();
-    let nowhere = "http://127.0.0.1:1";
-    let cache = folder.path().join("cache").display().to_string();
     for (lang, tool) in [("python", "python3"), ("js", "npm")] {
         if there(tool) {
             numax(folder.path(), &format!("new {lang} --lang {lang}")).expect(0, &[]);
-            let mut build = super::program::numax(folder.path());
-            build
-                .args(["build", lang])
-                .envs(home())
-                .env("XDG_CACHE_HOME", &cache)
-                .env("npm_config_cache", &cache);
-            build.envs([("PIP_CONFIG_FILE", "/dev/null"), ("PIP_INDEX_URL", nowhere), ("PIP_RETRIES", "0")]);
-            build.env("npm_config_offline", "true");
+            let mut build = offline_build(folder.path(), lang);
+            build.env("XDG_CACHE_HOME", folder.path().join("cache"));
             Ended::from(build.output().unwrap()).expect(1, &["Check the network"]);
+        }
+    }
+}
+
+#[test]
+fn what_a_build_has_fetched_serves_the_users_next_project() {
+    for (lang, tool) in [("python", "python3"), ("js", "npm"), ("go", "go")] {
+        if there(tool) {
+            let [first, next] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+            for folder in [&first, &next] {
+                numax(folder.path(), &format!("new shop --lang {lang}")).expect(0, &[]);
+            }
+            numax(first.path(), "build shop").expect(0, &[]);
+            drop(first);
+            Ended::from(offline_build(next.path(), "shop").output().unwrap()).expect(0, &[]);
         }
     }
 }

@@ -147,4 +147,30 @@ mod tests {
     fn few_slots_fit_everywhere() {
         address_space(1).unwrap();
     }
+
+    /// wasmtime 48.0.8 did not reset pages that were in swap. That shows only on a machine that has some.
+    #[test]
+    fn an_instance_finds_nothing_of_the_one_before_in_its_slot() {
+        let engine = wasmtime::Engine::new(&pooled(1, 1 << 30).0).unwrap();
+        let [one, other] = ["one", "other"].map(|text| {
+            let wat = format!(r#"(module (memory (export "m") 2) (data (i32.const 0) "{text}"))"#);
+            (wasmtime::Module::new(&engine, wat::parse_str(wat).unwrap()).unwrap(), text.as_bytes())
+        });
+        for is_swapped in [false, true] {
+            for (module, text) in [&one, &one, &other, &other] {
+                let mut store = wasmtime::Store::new(&engine, ());
+                store.set_epoch_deadline(1);
+                let instance = wasmtime::Instance::new(&mut store, module, &[]).unwrap();
+                let memory = instance.get_memory(&mut store, "m").unwrap();
+                memory.grow(&mut store, RESIDENT >> 16).unwrap();
+                let bytes = memory.data_mut(&mut store);
+                let rest = bytes.strip_prefix(*text);
+                assert!(rest.is_some_and(|rest| rest.iter().all(|byte| *byte == 0)), "swapped: {is_swapped}");
+                bytes.fill(0xff);
+                if is_swapped {
+                    numax_os::memory::swap_out(bytes);
+                }
+            }
+        }
+    }
 }
