@@ -74,7 +74,7 @@ pub(super) async fn serve(
     let has_ended = {
         let serving = std::pin::pin!(serving);
         // Who has sent much has had his chance to ask.
-        let held_up = |waits| connection.set_held_up(waits && !pace.is_bulky());
+        let held_up = |waits| connection.set_held_up(waits && (!pace.is_bulky() || connection.has_request()));
         tokio::select! {
             biased;
             ended = worker.scheduler.watch(held_up, serving) => {

@@ -202,7 +202,7 @@ impl<S> Lobby<S> {
 #[cfg(test)]
 mod tests {
     use super::super::debts::Blame;
-    use super::super::state::BUSY;
+    use super::super::state::{BUSY, EXCUSED};
     use super::*;
 
     fn from(number: u8) -> IpAddr {
@@ -234,6 +234,18 @@ mod tests {
             drop(first);
             assert_eq!(lobby.next().await.0, next);
         }
+    }
+
+    #[tokio::test]
+    async fn who_asks_only_at_the_end_of_a_long_wait_for_his_worker_goes_behind_a_visitor() {
+        let lobby = seated(3, [1, 1, 2]).await;
+        let (_, first) = lobby.next().await;
+        first.set_held_up(true);
+        sleep(std::time::Duration::from_millis(EXCUSED)).await;
+        first.state.first_claimed.store(lobby.all.now(), Relaxed);
+        first.state.client.has_asked.store(true, Relaxed);
+        drop(first);
+        assert_eq!(lobby.next().await.0, 2);
     }
 
     #[tokio::test]

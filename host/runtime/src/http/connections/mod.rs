@@ -21,7 +21,7 @@ pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};
 pub(super) use silence::{Side, Silence};
-use state::{BUSY, Kind, SILENCE, State};
+use state::{BUSY, EXCUSED, Kind, SILENCE, State};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -317,7 +317,10 @@ impl Connection {
             state.client.size() == 0
                 || self.all.open().values().any(|other| other.client.outweighs(&state.client))
         };
-        let stays = !state.evicted.load(Ordering::Relaxed) && !state.has_request() && is_small();
+        let stays = self.was_claimed()
+            && !state.evicted.load(Ordering::Relaxed)
+            && !state.has_request()
+            && is_small();
         if stays {
             state.idle.store(now, Ordering::Relaxed);
             state.closing.store(false, Ordering::Relaxed);
@@ -461,15 +464,14 @@ impl Drop for Connection {
         // Its state may live on with a guest.
         state.release(now);
         if let Some(waited_long) = self.waited_long {
+            let asked = state.first_claimed.load(Ordering::Relaxed);
+            let (own, all) = (state.own_time(asked.min(now)), asked.min(now).saturating_sub(state.opened));
+            // Its wait for the worker counts a little, or a crowd could draw that out for free. All of it counts if nothing came of it.
+            let time = if asked == BUSY { all } else { own.max(all.saturating_mul(NEW) / EXCUSED) };
             let blame = match state.client.has_asked.load(Ordering::Relaxed) {
                 _ if !waited_long => Blame::None,
-                true if self.all.quiet.free() >= PLENTY => Blame::Little,
+                true if self.all.quiet.free() >= PLENTY && all < own + NEW => Blame::Little,
                 _ => Blame::Full,
-            };
-            let time = match state.first_claimed.load(Ordering::Relaxed) {
-                // Whatever it has waited for, it has had its room for nothing.
-                BUSY => now.saturating_sub(state.opened),
-                asked => state.own_time(asked),
             };
             self.all.debts().charge(state.client.id, time, blame, now);
         }

@@ -450,6 +450,8 @@ async fn only_a_small_clients_idle_connection_stays() {
     let closes = || connection.state.closing.load(Ordering::Relaxed);
     connection.state.idle.store(0, Ordering::Relaxed);
     all.close_idle();
+    assert!(!connection.stays(), "no module has answered it");
+    connection.state.first_claimed.store(0, Ordering::Relaxed);
     assert!(closes() && connection.stays() && !closes());
     assert!(connection.state.idle.load(Ordering::Relaxed) > 0, "it is no longer the one idle longest");
     connection.state.idle.store(0, Ordering::Relaxed);
@@ -712,7 +714,7 @@ async fn an_answer_has_ended_with_the_last_byte_of_its_length() {
 #[tokio::test]
 async fn the_wait_for_a_busy_worker_does_not_count_against_a_new_socket() {
     let socket = Connections::new(1).admit(HERE).await;
-    let (state, late) = (&socket.state, socket.state.opened + state::EXCUSED);
+    let (state, late) = (&socket.state, socket.state.opened + EXCUSED);
     let is_kept = |now| state.is_new(now, true) && state.stale_since(now) == BUSY;
     assert!(!is_kept(late));
     state.set_held_up(true, state.opened + 50);
