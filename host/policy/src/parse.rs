@@ -16,6 +16,9 @@ pub(crate) const MAX_SHORT: usize = 100;
 /// Bytes of a topic pattern. The runtime takes no longer topic or pattern from a guest, so a longer grant would match nothing.
 pub(crate) const MAX_TOPIC: usize = 255;
 
+/// Bytes of a route, and of the path at which a guest sees a folder, of which each instance has a copy.
+pub(crate) const MAX_PATH: usize = 255;
+
 /// Keys, values, signs, comments and line ends. Reading TOML takes up to a microsecond for each, and 1 MiB has room for a million.
 /// This is enough for every list at its longest, with a line and a comment for each entry.
 const MAX_TOKENS: usize = 100_000;
@@ -90,7 +93,9 @@ pub(crate) fn routes(text: &str) -> Vec<KeyPattern> {
     let values =
         sections.filter_map(|(_, section)| section.get_ref().as_table()).flat_map(|table| table.values());
     let words = values.filter_map(|value| value.get_ref().as_array()).flatten();
-    let paths = words.filter_map(|word| word.get_ref().as_str()).filter(|word| word.starts_with('/'));
+    let paths = words
+        .filter_map(|word| word.get_ref().as_str())
+        .filter(|word| word.starts_with('/') && word.len() <= MAX_PATH);
     let routes: Vec<_> = paths.filter_map(|path| KeyPattern::parse(path).ok()).take(MAX_SHORT).collect();
     if routes.is_empty() { Http::default().routes } else { routes }
 }
@@ -245,8 +250,15 @@ fn folder(value: &Value<'_>) -> Option<FsGrant> {
     if !guest.starts_with('/') {
         guest_value.report(format!("`{}` must be an absolute path", guest_value.name()), None);
     }
+    check_length(&guest_value, &guest);
     let host = PathBuf::from(host);
     Some(FsGrant { base: PathBuf::new(), host, guest, write: section.flag("write") })
+}
+
+fn check_length(value: &Value<'_>, path: &str) {
+    if path.len() > MAX_PATH {
+        value.report(format!("`{}` has more than {MAX_PATH} bytes", value.name()), None);
+    }
 }
 
 /// A list of at most so many entries, else an empty one. The whole node pays for them.
@@ -270,6 +282,7 @@ fn http(section: &Section<'_>) -> Http {
             if route.to_string().contains(char::is_control) {
                 value.report(format!("`{}` has a control character", value.name()), None);
             }
+            check_length(&value, &route.to_string());
             http.routes.push(route);
         }
     }
@@ -306,5 +319,20 @@ fn quotas(value: &Value<'_>) -> Quotas {
         ops_per_sec: number("ops_per_sec", u64::MAX),
         bytes_written_per_sec: number("bytes_written_per_sec", u64::MAX),
         storage_max_mb: number("storage_max_mb", u64::MAX),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_that_the_node_copies_are_short() {
+        for text in ["http.routes = ['PATH']", "capabilities.fs = [{ host = 'x', guest = 'PATH' }]"] {
+            let read =
+                |bytes| policy(&text.replace("PATH", &"/".repeat(bytes)), "").map_err(|e| e.to_string());
+            read(MAX_PATH).unwrap();
+            assert!(read(MAX_PATH + 1).unwrap_err().contains("more than 255 bytes"), "{text}");
+        }
     }
 }

@@ -4,7 +4,7 @@ use numax_crdt::Kind;
 use serde_json::{Map, Value, json};
 
 use crate::capability::Values;
-use crate::parse::{MAX_LIST, MAX_SHORT, MAX_TOPIC};
+use crate::parse::{MAX_LIST, MAX_PATH, MAX_SHORT, MAX_TOPIC};
 
 fn table<'a>(about: &str, keys: impl IntoIterator<Item = (&'a str, Value)>) -> Value {
     let properties: Map<_, _> = keys.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
@@ -23,8 +23,8 @@ fn short(list: Value) -> Value {
     with(list, "maxItems", json!(MAX_SHORT))
 }
 
-fn topics(about: &str) -> Value {
-    with(list(about), "items", json!({ "type": "string", "maxLength": MAX_TOPIC }))
+fn names(about: &str, bytes: usize) -> Value {
+    with(list(about), "items", json!({ "type": "string", "maxLength": bytes }))
 }
 
 fn number(about: &str) -> Value {
@@ -41,7 +41,10 @@ fn with(mut schema: Value, keyword: &str, value: Value) -> Value {
 fn capabilities() -> Value {
     let access = |name| (name, json!({ "$ref": "#/definitions/access" }));
     let old_families = Kind::ALL.iter().flat_map(|kind| kind.old_names()).copied();
-    let messaging = [("publish", topics("Topics to send to")), ("subscribe", topics("Topics to receive"))];
+    let messaging = [
+        ("publish", names("Topics to send to", MAX_TOPIC)),
+        ("subscribe", names("Topics to receive", MAX_TOPIC)),
+    ];
     let network = [
         ("serve", typed("boolean", "Answer HTTP")),
         ("outbound", list("Origins to call, such as https://*.example.org:8443")),
@@ -51,7 +54,14 @@ fn capabilities() -> Value {
     ];
     let folder = [
         ("host", typed("string", "The folder on this machine, relative to the policy")),
-        ("guest", typed("string", "The absolute path at which the module sees it")),
+        (
+            "guest",
+            with(
+                typed("string", "The absolute path at which the module sees it"),
+                "maxLength",
+                json!(MAX_PATH),
+            ),
+        ),
         ("write", typed("boolean", "Whether the module may change it")),
     ];
     let folder = with(table("A folder", folder), "required", json!(["host", "guest"]));
@@ -79,7 +89,7 @@ pub fn schema() -> Value {
         ("idle", typed("string", "How long it waits for the next one, such as 1s")),
     ];
     let http = [
-        ("routes", short(list("Paths that reach the module; a trailing * makes a prefix"))),
+        ("routes", short(names("Paths that reach the module; a trailing * makes a prefix", MAX_PATH))),
         ("reuse", table("Whether an instance serves several requests", reuse)),
         ("files", typed("string", "A folder of the project that the node serves itself")),
     ];

@@ -181,7 +181,9 @@ impl Cluster {
     pub(super) fn tell_if_behind(&mut self, fx: &mut Vec<Effect>) {
         let Some(oldest) = self.ingests.values().next().map(|oldest| oldest.came) else { return };
         self.tick_soon();
-        if self.now.since(oldest) < BEHIND_MS || self.now.since(oldest.max(self.ingested_at)) > STUCK_MS {
+        // One large batch or page alone holds up nothing.
+        let is_behind = self.ingests.len() > 1 && self.now.since(oldest) >= BEHIND_MS;
+        if !is_behind || self.now.since(oldest.max(self.ingested_at)) > STUCK_MS {
             return;
         }
         let mut waiting = BTreeMap::<NodeId, usize>::new();

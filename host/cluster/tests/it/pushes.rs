@@ -188,6 +188,7 @@ fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
     slow.ready(2, 2, &[]);
     slow.ready(3, 3, &[]);
     slow.frame(3, Message::Push(vec![batch(2, 1, 50_000).1, batch(3, 1, 10).1]));
+    slow.frame(3, Message::Push(vec![batch(3, 2, 10).1]));
     // Though nothing more comes, and until its log seems stuck.
     for (later, is_told) in
         [(200, false), (200, true), (900, true), (900, true), (28_000, true), (900, false)]

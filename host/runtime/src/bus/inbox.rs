@@ -84,19 +84,14 @@ impl Inbox {
     /// The next message, and how many were dropped before it. Cancel-safe.
     pub(crate) async fn take(&self) -> (Message, u64) {
         loop {
-            if let Some(next) = self.take_now() {
-                return next;
-            }
-            self.arrived.notified().await;
-        }
-    }
-
-    fn take_now(&self) -> Option<(Message, u64)> {
-        let mut inner = self.inner();
-        loop {
-            let message = inner.pop()?;
-            if self.wants(&message) {
-                return Some((message, std::mem::take(&mut inner.dropped)));
+            let next = self.inner().pop();
+            match next {
+                Some(message) if self.wants(&message) => {
+                    return (message, std::mem::take(&mut self.inner().dropped));
+                }
+                // Thousands can have come before the subscription.
+                Some(_) => tokio::task::coop::consume_budget().await,
+                None => self.arrived.notified().await,
             }
         }
     }
@@ -110,21 +105,24 @@ mod tests {
         Message { node: Default::default(), topic: topic.to_owned(), payload: vec![0; bytes].into() }
     }
 
-    #[test]
-    fn a_slow_handler_loses_the_oldest_and_is_told_how_many() {
+    #[tokio::test]
+    async fn a_slow_handler_loses_the_oldest_and_is_told_how_many() {
         let inbox = Inbox::default();
         inbox.subscribe(&[TopicPattern::parse("*").unwrap()]);
         (0..100).for_each(|n| inbox.offer(&message(&n.to_string(), 64 << 10)));
-        let next = || inbox.take_now().map(|(message, dropped)| (message.topic, dropped));
-        assert_eq!([next(), next()], [Some(("37".into(), 37)), Some(("38".into(), 0))]);
+        for (topic, dropped) in [("37", 37), ("38", 0)] {
+            assert!(inbox.take().await == (message(topic, 64 << 10), dropped), "{topic}");
+        }
     }
 
-    #[test]
-    fn of_what_came_before_the_subscription_only_its_topics_are_given() {
+    #[tokio::test]
+    async fn of_what_came_before_the_subscription_only_its_topics_are_given() {
         let inbox = Inbox::default();
         inbox.open(&[TopicPattern::parse(">").unwrap()]);
-        ["secret", "mine"].into_iter().for_each(|topic| inbox.offer(&message(topic, 0)));
+        ["secret"; 1000].into_iter().chain(["mine"]).for_each(|topic| inbox.offer(&message(topic, 0)));
         inbox.subscribe(&[TopicPattern::parse("mine").unwrap()]);
-        assert_eq!([inbox.take_now(), inbox.take_now()], [Some((message("mine", 0), 0)), None]);
+        let neighbour = tokio::spawn(async {});
+        assert_eq!((inbox.take().await, inbox.bytes()), ((message("mine", 0), 0), 0));
+        assert!(neighbour.is_finished(), "it has waited for all of them");
     }
 }
