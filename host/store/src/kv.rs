@@ -104,8 +104,8 @@ fn size((_, key, value): &(Table, Bytes, Option<Bytes>)) -> usize {
     key.len() + value.as_ref().map_or(0, Bytes::len)
 }
 
-/// What a row counts as on a disk, of which an engine may take twice as much. A long key stands in the inner pages of a tree too,
-/// and few of them fit one.
+/// What a row counts as on a disk, of which an engine may take twice as much. A long key is many rows there,
+/// which take their time and stand in the inner pages of a tree too.
 #[must_use]
 pub fn footprint(key: usize, value: usize) -> usize {
     const LONG_KEY: usize = 512;
@@ -114,13 +114,14 @@ pub fn footprint(key: usize, value: usize) -> usize {
     ROW + value + if key > LONG_KEY { 4 * key } else { key }
 }
 
-/// Bytes of values after which a scan may stop: a thousand rows can be a gibibyte.
+/// Bytes of rows after which a scan may stop: a thousand rows can be a gibibyte.
 pub(crate) const SCAN_BYTES: usize = 4 << 20;
 
 /// Whether more rows may follow those that a [scan](KvRead::scan) with this limit gave.
 #[must_use]
 pub fn scan_goes_on(rows: &[(Bytes, Bytes)], limit: usize) -> bool {
-    rows.len() >= limit || rows.iter().map(|(_, value)| value.len()).sum::<usize>() >= SCAN_BYTES
+    rows.len() >= limit
+        || rows.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() >= SCAN_BYTES
 }
 
 /// Ordered tables to be read. All calls block; none may run on an async worker.

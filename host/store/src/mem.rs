@@ -206,9 +206,9 @@ impl KvRead for MemBackend {
         };
         // As the real engines do.
         let mut bytes = 0;
-        let has_room = |(_, value): &(&Name, &Bytes)| {
-            bytes += value.len();
-            bytes - value.len() < SCAN_BYTES
+        let has_room = |((_, key), value): &(&Name, &Bytes)| {
+            bytes += key.len() + value.len();
+            bytes - (key.len() + value.len()) < SCAN_BYTES
         };
         let found = found.take_while(within).take(limit).take_while(has_room);
         found.map(|(name, value)| state.readable(name).map(|()| (name.1.clone(), value.clone()))).collect()

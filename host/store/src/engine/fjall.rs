@@ -6,18 +6,16 @@
 //! those of the journal do not cover the numbers of its batches, so a damaged one may bring an older value back.
 
 use std::{
-    ops::{Bound, RangeBounds},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use bytes::Bytes;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Snapshot};
-
-use super::{
-    long_keys,
-    map::{Map, Read, Visit, Writes, dir_bytes, io_failed},
+use fjall::{
+    Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Snapshot, config::PartitioningPolicy,
 };
+
+use super::map::{Map, Read, Visit, Writes, dir_bytes, io_failed};
 use crate::{
     kv::{Between, KvError},
     layers::directed,
@@ -34,8 +32,6 @@ pub(super) struct Fjall {
     db: Database,
     rows: Keyspace,
     dir: Arc<Path>,
-    /// The next number for a long key.
-    next_long: Mutex<u64>,
 }
 
 /// The keyspace at one moment.
@@ -59,59 +55,20 @@ fn failed(dir: &Path, error: fjall::Error) -> KvError {
     }
 }
 
-impl View {
-    fn row(&self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
+impl Read for View {
+    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
         let value = self.at.get(&self.rows, key).map_err(|error| failed(&self.dir, error))?;
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }
-}
-
-impl Read for View {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
-        match long_keys::split(key) {
-            None => self.row(key),
-            Some((index, rest)) => long_keys::get(&index, rest, &|key| self.row(key)),
-        }
-    }
 
     fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        let within = |key: &[u8]| RangeBounds::<[u8]>::contains(&keys, key);
-        // A long key's index row sorts where its first part does.
-        let stored = |bound: Bound<&[u8]>| match bound.map(|key| (long_keys::split(key), key)) {
-            Bound::Included((Some((index, _)), _)) | Bound::Excluded((Some((index, _)), _)) => {
-                Bound::Included(index)
-            }
-            short => short.map(|(_, key)| key.to_vec()),
-        };
-        let rows = self.at.range(&self.rows, (stored(keys.0), stored(keys.1)));
-        for row in directed(rows, back) {
+        for row in directed(self.at.range::<&[u8], _>(&self.rows, keys), back) {
             let (key, value) = row.into_inner().map_err(|error| failed(&self.dir, error))?;
-            let Some(head) = long_keys::is_index(&key) else {
-                if !visit(&key, Bytes::copy_from_slice(&value))? {
-                    return Ok(());
-                }
-                continue;
-            };
-            let numbers = long_keys::numbers(&value);
-            for number in directed(numbers, back) {
-                let (rest, value) = long_keys::rest(number, &|key| self.row(key))?;
-                let key = [head, &rest].concat();
-                if within(&key) && !visit(&key, value)? {
-                    return Ok(());
-                }
+            if !visit(&key, Bytes::copy_from_slice(&value))? {
+                break;
             }
         }
         Ok(())
-    }
-}
-
-impl Read for Fjall {
-    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
-        self.view()?.get(key)
-    }
-
-    fn scan(&self, keys: Between<'_>, back: bool, visit: &mut Visit<'_>) -> Result<(), KvError> {
-        self.view()?.scan(keys, back, visit)
     }
 }
 
@@ -126,15 +83,13 @@ impl Map for Fjall {
             .open()
             .map_err(|error| failed(dir, error))?;
         let options = || {
-            KeyspaceCreateOptions::default().max_memtable_size(numax_os::memory::for_storage(MEMTABLE_BYTES))
+            KeyspaceCreateOptions::default()
+                .max_memtable_size(numax_os::memory::for_storage(MEMTABLE_BYTES))
+                // Or the young tables keep their whole index in memory, beside the cache.
+                .index_block_partitioning_policy(PartitioningPolicy::all(true))
         };
         let rows = db.keyspace("rows", options).map_err(|error| failed(dir, error))?;
-        let mut next = 0;
-        if let Some(last) = rows.prefix([long_keys::REST]).next_back() {
-            let key = last.key().map_err(|error| failed(dir, error))?;
-            next = long_keys::number_of(&key).map_or(0, |number| number + 1);
-        }
-        Ok(Self { db, rows, dir: PathBuf::from(dir).into(), next_long: Mutex::new(next) })
+        Ok(Self { db, rows, dir: PathBuf::from(dir).into() })
     }
 
     fn view(&self) -> Result<View, KvError> {
@@ -142,9 +97,6 @@ impl Map for Fjall {
     }
 
     fn apply(&self, writes: Writes) -> Result<(), KvError> {
-        let mut next = self.next_long.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = self.view()?;
-        let writes = long_keys::translate(writes, &mut next, &|key| now.row(key))?;
         // Otherwise a part of the journal would wait in this process.
         let mut batch = self.db.batch().durability(Some(PersistMode::Buffer));
         for (key, value) in writes {

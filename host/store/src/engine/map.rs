@@ -1,6 +1,10 @@
 //! What an engine has to do: keep one ordered map of bytes.
 
-use std::{fs, io, path::Path};
+use std::{
+    fs, io,
+    ops::Bound::{Excluded, Included},
+    path::Path,
+};
 
 use bytes::Bytes;
 
@@ -23,7 +27,7 @@ pub(super) trait Read: Send + Sync {
 }
 
 /// An open engine. Whoever calls it catches panics, which damaged files may cause, and writes one at a time.
-pub(super) trait Map: Read + Sized + 'static {
+pub(super) trait Map: Send + Sync + Sized + 'static {
     /// What it was at one moment. The engine is not closed before its views are.
     type View: Read + 'static;
 
@@ -44,6 +48,15 @@ pub(super) trait Map: Read + Sized + 'static {
 
     /// Bytes on disk.
     fn disk_bytes(&self) -> u64;
+}
+
+/// Whether bounds cross, which an engine must not be asked for.
+pub(super) fn cross(keys: Between<'_>) -> bool {
+    match keys {
+        (Included(from), Included(to)) => from > to,
+        (Included(from) | Excluded(from), Included(to) | Excluded(to)) => from >= to,
+        _ => false,
+    }
 }
 
 /// Turns the system's error into ours. Engines report damage that they notice themselves in this way, too; and where a file

@@ -3,7 +3,6 @@
 
 #[cfg(feature = "fjall")]
 mod fjall;
-#[cfg(feature = "fjall")]
 mod long_keys;
 mod map;
 mod redb;
@@ -23,6 +22,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use self::long_keys::LongKeys;
 use crate::{
     kv::{KvBackend, KvError},
     room::Room,
@@ -123,9 +123,9 @@ pub(crate) fn open_in(
     loop {
         let room = room.clone();
         let opened: Result<Arc<dyn KvBackend>, KvError> = match engine {
-            Engine::Redb => tables::open::<redb::Redb>(home, room),
+            Engine::Redb => tables::open::<LongKeys<redb::Redb>>(home, room),
             #[cfg(feature = "fjall")]
-            Engine::Fjall => tables::open::<fjall::Fjall>(home, room),
+            Engine::Fjall => tables::open::<LongKeys<fjall::Fjall>>(home, room),
             #[cfg(feature = "sled")]
             Engine::Sled => tables::open::<sled::Sled>(home, room),
             #[allow(unreachable_patterns, reason = "reached in builds without some engine")]

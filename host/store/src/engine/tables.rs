@@ -8,7 +8,7 @@ use std::{
     any::Any,
     collections::BTreeMap,
     fs,
-    ops::{Bound, RangeBounds},
+    ops::Bound,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::{
@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 use super::{
     Home,
-    map::{Map, Read, io_failed},
+    map::{Map, Read, cross, io_failed},
 };
 use crate::{
     kv::{Between, KvBackend, KvError, KvRead, SCAN_BYTES, Table, WriteBatch},
@@ -53,7 +53,10 @@ struct View<M: Map> {
 }
 
 /// Opens or creates an engine in its directory.
-pub(super) fn open<M: Map>(home: &Arc<Home>, room: Option<Arc<Room>>) -> Result<Arc<dyn KvBackend>, KvError> {
+pub(super) fn open<M: Map + Read>(
+    home: &Arc<Home>,
+    room: Option<Arc<Room>>,
+) -> Result<Arc<dyn KvBackend>, KvError> {
     fs::create_dir_all(&home.dir).map_err(|error| io_failed(&home.dir, error))?;
     let map = guard(&home.dir, || M::open(&home.dir))?;
     Ok(Arc::new(Tables {
@@ -104,15 +107,13 @@ fn scan_table(
     let from = full(from, Bound::Included(vec![table as u8]));
     let to = full(to, Bound::Excluded(vec![table as u8 + 1]));
     let keys: Between<'_> = (from.as_ref().map(Vec::as_slice), to.as_ref().map(Vec::as_slice));
-    if let (Bound::Included(from) | Bound::Excluded(from), Bound::Included(to) | Bound::Excluded(to)) = keys
-        && from >= to
-        && !RangeBounds::<[u8]>::contains(&keys, from)
-    {
+    if cross(keys) {
         return Ok(out);
     }
     rows.scan(keys, back, &mut |key, value| {
-        bytes += value.len();
-        out.push((Bytes::copy_from_slice(key.get(1..).unwrap_or_default()), value));
+        let key = Bytes::copy_from_slice(key.get(1..).unwrap_or_default());
+        bytes += key.len() + value.len();
+        out.push((key, value));
         Ok(out.len() < limit && bytes < SCAN_BYTES)
     })?;
     Ok(out)
@@ -136,7 +137,7 @@ impl<M: Map> Tables<M> {
     }
 }
 
-impl<M: Map> KvRead for Tables<M> {
+impl<M: Map + Read> KvRead for Tables<M> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, KvError> {
         guard(&self.open.home.dir, || self.open.map.get(&full_key(table, key)))
     }
@@ -168,7 +169,7 @@ impl<M: Map> KvRead for View<M> {
     }
 }
 
-impl<M: Map> KvBackend for Tables<M> {
+impl<M: Map + Read> KvBackend for Tables<M> {
     fn commit(&self, batch: WriteBatch) -> Result<(), KvError> {
         batch.check()?;
         let bytes = batch.footprint() as u64;

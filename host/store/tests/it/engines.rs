@@ -211,7 +211,7 @@ fn rows_of_every_size_up_to_the_limit(bench: &mut dyn Bench) {
 /// Engines that take short keys only must not show it.
 fn long_keys_keep_their_order(bench: &mut dyn Bench) {
     let long = |len: usize, end: &[u8]| [&vec![b'x'; len][..], end].concat();
-    let mut keys: Vec<Vec<u8>> = [59_998, 59_999, 60_000, 60_001, 200_000]
+    let mut keys: Vec<Vec<u8>> = [510, 511, 512, 60_000, 200_000]
         .into_iter()
         .flat_map(|len| [&b""[..], b"\0", b"a", b"\xff", b"y"].map(|end| long(len, end)))
         .collect();
@@ -407,4 +407,28 @@ fn views_show_whole_batches_while_others_write(bench: &mut dyn Bench) {
             assert_eq!(all(&*view, Table::Meta), all(&*view, Table::Origins));
         }
     });
+}
+
+/// Each round leaves 200 tiny rows that have been large, or have stood beside large ones.
+#[test]
+fn redb_keeps_no_room_for_rows_that_were_large() {
+    for (long, large) in [(0, 1300), (0, 4000), (0, 40_000), (490, 1300), (8000, 0)] {
+        for rest in [None, Some(vec![1])].into_iter().filter(|rest| long == 0 || rest.is_none()) {
+            let bench = FileBench::new(Engine::Redb);
+            let (engine, mut sizes) = (bench.engine(), Vec::new());
+            for round in 0..24 {
+                let row = |n, long, value| (Table::Rows, [vec![round, n], vec![1; long]].concat(), value);
+                let small = || (0..200).map(|n| row(n, 0, Some(vec![1])));
+                let other = |value: Option<_>| (0..200).map(move |n| row(n, long + 1, value.clone()));
+                let last = small().chain(other(rest.clone())).collect();
+                for writes in [other(Some(vec![1; large])).collect(), small().collect(), last] {
+                    engine.commit(batch(&writes)).unwrap();
+                    engine.sync().unwrap();
+                }
+                sizes.push(engine.disk_bytes() >> 10);
+            }
+            let most = |sizes: &[u64]| *sizes.iter().max().unwrap();
+            assert!(most(&sizes) <= 2 * most(&sizes[..4]) + 100, "{long}, {large}, {rest:?}: {sizes:?} KiB");
+        }
+    }
 }
