@@ -11,14 +11,16 @@ use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
 use numax_os::files::{Stamp, open_canonical, version};
+use numax_replica::Seldom;
 use percent_encoding::percent_decode_str;
 use std::fs::Metadata;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio_util::task::AbortOnDropHandle;
 use wasmtime_wasi_http::{Error, WasiBody};
 
@@ -27,6 +29,14 @@ const PIECE: u64 = 64 << 10;
 
 /// How often a file is looked for: a build may replace it between finding and reading.
 const LOOKS: usize = 3;
+
+/// Seldom, because any stranger can ask for the file again.
+fn warn(error: &io::Error, file: &Path, what: &str) {
+    static SAID: LazyLock<Seldom> = LazyLock::new(Seldom::default);
+    if let Some(times) = SAID.due(Instant::now()) {
+        tracing::warn!(%error, file = %file.display(), times, "{what}");
+    }
+}
 
 /// Parts of a file's name. Resolving it takes the square of their number.
 const MAX_DEPTH: usize = 32;
@@ -57,7 +67,7 @@ pub(super) async fn answer<B>(
                 Ok(response) => return Some(response),
                 Err(_) if looks < LOOKS => looks += 1,
                 Err(error) => {
-                    tracing::warn!(%error, file = %folder.join(name).display(), "a file cannot be served");
+                    warn(&error, &folder.join(name), "a file cannot be served");
                     return Some(plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read"));
                 }
             }
@@ -292,7 +302,7 @@ impl Body for Pieces {
                 Poll::Ready(Some(Ok(Frame::data(piece))))
             }
             Err(error) => {
-                tracing::warn!(%error, file = %me.file.path.display(), "a file was cut off");
+                warn(&error, &me.file.path, "a file was cut off");
                 me.rest = 0..0;
                 Poll::Ready(Some(Err(Error::HttpProtocolError)))
             }

@@ -7,17 +7,23 @@
 use super::connections::Asker;
 use super::site::Site;
 use crate::error::RunError;
+use numax_replica::Seldom;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
+use std::time::Instant;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
 /// One for each processor, from when they are first needed.
 #[derive(Default)]
-pub(super) struct HeavyThreads(OnceLock<Option<Runtime>>);
+pub(super) struct HeavyThreads {
+    runtime: OnceLock<Runtime>,
+    /// A start that has failed for lack of files is tried again.
+    starts: Seldom,
+}
 
 impl HeavyThreads {
     fn runtime(&self) -> Option<&Runtime> {
@@ -32,13 +38,16 @@ impl HeavyThreads {
                 .build();
             started.inspect_err(|error| tracing::warn!(%error, "long calls get no threads of their own")).ok()
         };
-        self.0.get_or_init(start).as_ref()
+        if self.runtime.get().is_none() && self.starts.due(Instant::now()).is_some() {
+            self.runtime.set(start()?).unwrap_or_else(Runtime::shutdown_background);
+        }
+        self.runtime.get()
     }
 }
 
 impl Drop for HeavyThreads {
     fn drop(&mut self) {
-        if let Some(runtime) = self.0.take().flatten() {
+        if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }

@@ -3,6 +3,7 @@
 
 use super::connections::{Connection, Queued, Side};
 use super::paced::Rounds;
+use super::polls::Polls;
 use super::portioned::{Portioned, Portions};
 use super::received::Received;
 use super::request::{Worker, content_length, has_body};
@@ -18,7 +19,7 @@ use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
@@ -48,6 +49,18 @@ const COOKIES: usize = 200;
 /// How long a client without streams has to take note that its connection ends.
 const FAREWELL: Duration = Duration::from_secs(1);
 
+/// What the streams of a connection share when they send.
+struct Outlet {
+    heads: SentHeads,
+    polls: Polls,
+}
+
+impl Outlet {
+    fn of(connection: &Connection) -> Outlet {
+        Outlet { heads: SentHeads::new(connection.spare()), polls: Polls::default() }
+    }
+}
+
 pub(super) async fn serve(
     worker: &Arc<Worker>,
     stream: impl AsyncRead + AsyncWrite + Unpin,
@@ -57,10 +70,13 @@ pub(super) async fn serve(
 ) -> Result<(), Error> {
     let ((input, output), portions) = (tokio::io::split(stream), Portions::default());
     let stream = tokio::io::join(Portioned::new(input, &portions, connection.spare()), output);
-    let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &portions, stop));
+    let outlet = Arc::new(Outlet::of(connection));
+    let mut serving = pin!(serve_streams(worker, stream, connection, rounds, &portions, &outlet, stop));
     let portion = poll_fn(|cx| {
         portions.begin();
-        serving.as_mut().poll(cx)
+        let polled = serving.as_mut().poll(cx);
+        outlet.polls.count(cx);
+        polled
     });
     worker.scheduler.share(connection.asker().client(), || true, pin!(portion)).await
 }
@@ -72,6 +88,7 @@ async fn serve_streams(
     connection: &Arc<Connection>,
     rounds: &Arc<Rounds>,
     portions: &Portions,
+    outlet: &Arc<Outlet>,
     stop: &CancellationToken,
 ) -> Result<(), Error> {
     let handshake = Builder::new()
@@ -90,7 +107,6 @@ async fn serve_streams(
     let patience = worker.config.slow_timeout;
     let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
     let (mut streams, mut ending, mut is_first) = (JoinSet::new(), false, true);
-    let heads = Arc::new(SentHeads::new(connection.spare()));
     loop {
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
@@ -106,7 +122,7 @@ async fn serve_streams(
             next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
                 let Some(arrivals) = next.transpose()? else { return Ok(()) };
                 for arrival in arrivals {
-                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), heads.clone(), arrival, is_first));
+                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), outlet.clone(), arrival, is_first));
                     is_first = false;
                 }
                 if ending || !portions.is_full() && h2.num_wired_streams() <= KEPT / 2 {
@@ -188,7 +204,7 @@ async fn admit(
     worker: Arc<Worker>,
     connection: Arc<Connection>,
     rounds: Arc<Rounds>,
-    heads: Arc<SentHeads>,
+    outlet: Arc<Outlet>,
     arrival: Arrival,
     is_first: bool,
 ) {
@@ -205,7 +221,7 @@ async fn admit(
         let place = rounds.next_for_stream().await;
         let mut exchange = pin!(async {
             drop(place);
-            exchange(&worker, &room, &heads, request, &mut respond).await
+            exchange(&worker, &room, &outlet, request, &mut respond).await
         });
         // Only its beginning, which is all of most: later its guest may hold what other clients wait for.
         let (client, begins) = (room.asker().client(), || !room.has_request());
@@ -227,7 +243,7 @@ async fn admit(
 async fn exchange(
     worker: &Worker,
     room: &Arc<Connection>,
-    heads: &SentHeads,
+    outlet: &Outlet,
     mut request: Request<Received>,
     respond: &mut SendResponse<Bytes>,
 ) -> Result<(), Error> {
@@ -241,7 +257,7 @@ async fn exchange(
         answer = worker.answer(request, &busy) => answer,
     };
     let (mut head, body) = answer.into_parts();
-    if !heads.make_room(&head.headers) {
+    if !outlet.heads.make_room(&head.headers) {
         return Err(Reason::ENHANCE_YOUR_CALM.into());
     }
     // The head holds its stream's room until h2 has let go of its date.
@@ -253,8 +269,8 @@ async fn exchange(
     let bodiless = is_head || !has_body(head.status) || length == Some(0);
     let stream = respond.send_response(Response::from_parts(head, ()), bodiless)?;
     let mut clock = Clock::new(worker.config.slow_timeout, room.silence(Side::Answer));
-    taken(gone, 0, &mut clock, room).await?;
-    if bodiless { Ok(()) } else { send(body, length, stream, clock, room, heads).await }
+    taken(gone, 0, &mut clock, room, outlet).await?;
+    if bodiless { Ok(()) } else { send(body, length, stream, clock, room, outlet).await }
 }
 
 /// Sends a body of which so many bytes are left, if that is known. Each piece waits until the one before is gone, so h2 never
@@ -265,7 +281,7 @@ async fn send(
     mut stream: SendStream<Bytes>,
     mut clock: Clock,
     room: &Connection,
-    heads: &SentHeads,
+    outlet: &Outlet,
 ) -> Result<(), Error> {
     while left != Some(0) {
         let frame = tokio::select! {
@@ -277,7 +293,7 @@ async fn send(
             Some(Ok(bytes)) => bytes,
             Some(Err(trailers)) => {
                 let mut trailers = trailers.into_trailers().unwrap_or_default();
-                if !heads.make_room(&trailers) {
+                if !outlet.heads.make_room(&trailers) {
                     return Err(Reason::ENHANCE_YOUR_CALM.into());
                 }
                 let Some(first) = trailers.values_mut().next() else {
@@ -287,7 +303,7 @@ async fn send(
                 let gone;
                 (*first, gone) = Piece::in_header(first.as_bytes().into())?;
                 stream.send_trailers(trailers)?;
-                return Ok(taken(gone, 0, &mut clock, room).await?);
+                return Ok(taken(gone, 0, &mut clock, room, outlet).await?);
             }
             None => return stream.send_data(Bytes::new(), true),
         };
@@ -296,27 +312,30 @@ async fn send(
             let (piece, gone) = Piece::of(bytes.split_to(length));
             left = left.map(|left| left.saturating_sub(length as u64));
             stream.send_data(piece, left == Some(0))?;
-            taken(gone, length, &mut clock, room).await?;
+            taken(gone, length, &mut clock, room, outlet).await?;
         }
     }
     Ok(())
 }
 
-/// Waits until a piece is gone. What the other streams of its connection send meanwhile earns it time too: a hundred of
+/// Waits until a piece is gone, in its client's time from when it was offered to him.
+/// What the other streams of its connection send meanwhile earns it time too: a hundred of
 /// them on a slow line take turns.
 async fn taken(
     mut gone: oneshot::Receiver<()>,
     length: usize,
     clock: &mut Clock,
     room: &Connection,
+    outlet: &Outlet,
 ) -> Result<(), Reason> {
-    let mut before = room.carried_bytes(0);
+    let (mut before, mut offered) = (room.carried_bytes(0), outlet.polls.next());
     poll_fn(|cx| {
         if Pin::new(&mut gone).poll(cx).is_ready() {
             let all = room.carried_bytes(length).wrapping_sub(before);
             clock.expired(cx, Some(all));
             return Poll::Ready(Ok(()));
         }
+        ready!(offered(cx));
         while clock.expired(cx, None) {
             let now = room.carried_bytes(0);
             if now == before {
@@ -405,8 +424,8 @@ mod tests {
             let end = std::future::ready(Some(Ok(trailers.clone())));
             let body = WasiBody::default().with_trailers(end).boxed_unsync();
             let clock = Clock::new(Duration::from_secs(60), room.silence(Side::Answer));
-            let heads = SentHeads::new(room.spare());
-            let mut sending = pin!(send(body, None, stream, clock, &room, &heads));
+            let outlet = Outlet::of(&room);
+            let mut sending = pin!(send(body, None, stream, clock, &room, &outlet));
             assert!(poll_fn(|cx| Poll::Ready(sending.as_mut().poll(cx).is_pending())).await);
             tokio::spawn(async move { h2.accept().await.is_none() });
             sending.await.unwrap();
@@ -421,5 +440,16 @@ mod tests {
             let copy = copy_of(&Uri::from_maybe_shared(buffer.clone()).unwrap()).unwrap();
             assert!(copy == text && buffer.is_unique(), "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_clients_time_runs_only_once_its_connection_was_polled() {
+        let room = Connections::new(5).admit([127, 0, 0, 1].into()).await;
+        let (outlet, (_piece, gone)) = (Outlet::of(&room), Piece::of(Bytes::from("x")));
+        let mut clock = Clock::new(Duration::from_millis(1), room.silence(Side::Answer));
+        let mut waiting = pin!(taken(gone, 1, &mut clock, &room, &outlet));
+        assert!(timeout(Duration::from_millis(50), waiting.as_mut()).await.is_err());
+        outlet.polls.count(&Context::from_waker(std::task::Waker::noop()));
+        assert_eq!(timeout(Duration::from_secs(60), waiting).await, Ok(Err(Reason::CANCEL)));
     }
 }

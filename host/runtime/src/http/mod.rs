@@ -29,6 +29,7 @@ mod paced;
 mod patience;
 mod peaks;
 mod pinned;
+mod polls;
 mod portioned;
 mod protocol;
 mod received;
