@@ -26,7 +26,7 @@ const CODE: usize = 32 << 20;
 const GROWTH: usize = 16;
 
 /// Counts the changes of what is done to a module before wasmtime compiles it.
-const REVISION: u8 = 1;
+const REVISION: u8 = 2;
 
 /// What a file with a checksum is called behind its entry's name.
 const SUM: &str = "sum";

@@ -2,9 +2,13 @@
 //!
 //! wasmtime looks at the epoch where a function or a loop begins, never after a return. So what a function computes behind a
 //! call, it can compute once for each of thousands of frames without a look. An empty loop is put into every long stretch of that.
+//!
+//! A trap copies a function's name for each frame, outside of all quotas. So long names are cut.
 
-use wasm_encoder::Encode;
-use wasmparser::{BinaryReader, FunctionBody, ImportSectionReader, Operator, TypeRef};
+use wasm_encoder::{Encode, NameMap, NameSection};
+use wasmparser::{
+    BinaryReader, FunctionBody, ImportSectionReader, Name, NameSectionReader, Operator, TypeRef,
+};
 use wasmtime::{Result, ensure};
 
 /// Instructions that may follow a call without a look.
@@ -12,6 +16,9 @@ const STRETCH: u32 = 250;
 
 /// `loop end`, which is valid anywhere.
 const LOOK: [u8; 3] = [0x03, 0x40, 0x0b];
+
+/// Bytes of a name that are kept: more than a stack shows of it.
+const MAX_NAME: usize = 2048;
 
 /// Components within each other. Those that are loaded have been held to less.
 const MAX_DEPTH: usize = 100;
@@ -22,6 +29,7 @@ pub(super) fn interruptible(wasm: &[u8]) -> Result<Vec<u8>> {
 }
 
 fn sections(mut reader: BinaryReader<'_>, depth: usize) -> Result<Vec<u8>> {
+    const CUSTOM: u8 = 0;
     const MODULE: u8 = 1;
     const COMPONENT: u8 = 4;
     const IMPORTS: u8 = 2;
@@ -34,6 +42,7 @@ fn sections(mut reader: BinaryReader<'_>, depth: usize) -> Result<Vec<u8>> {
         out.push(id);
         match (is_core, id) {
             (false, MODULE | COMPONENT) => sections(body, depth + 1)?.encode(&mut out),
+            (true, CUSTOM) if body.clone().read_string()? == "name" => names(body)?.encode(&mut out),
             (true, CODE) => functions(body, imported)?.encode(&mut out),
             _ => {
                 if is_core && id == IMPORTS {
@@ -45,6 +54,26 @@ fn sections(mut reader: BinaryReader<'_>, depth: usize) -> Result<Vec<u8>> {
             }
         }
     }
+    Ok(out)
+}
+
+/// Those of the module and its functions, as far as they can be read: a fault in them does not make a module invalid.
+fn names(mut section: BinaryReader<'_>) -> Result<NameSection> {
+    fn cut(name: &str) -> &str {
+        name.split_at(name.floor_char_boundary(MAX_NAME)).0
+    }
+    section.skip_string()?;
+    let (mut out, mut functions) = (NameSection::new(), NameMap::new());
+    for part in NameSectionReader::new(section).map_while(Result::ok) {
+        match part {
+            Name::Module { name, .. } => out.module(cut(name)),
+            Name::Function(all) => {
+                all.into_iter().map_while(Result::ok).for_each(|it| functions.append(it.index, cut(it.name)));
+            }
+            _ => {}
+        }
+    }
+    out.functions(&functions);
     Ok(out)
 }
 
@@ -154,5 +183,15 @@ mod tests {
         ] {
             assert_eq!(looks(long), 1, "{long}");
         }
+    }
+
+    #[test]
+    fn long_names_are_cut() {
+        let module = |letters| {
+            let name = "€".repeat(letters);
+            wat::parse_str(format!(r#"(module (@name "{name}") (func $short) (func (@name "{name}")))"#))
+                .unwrap()
+        };
+        assert!(interruptible(&module(10_000)).unwrap() == module(MAX_NAME / 3));
     }
 }
