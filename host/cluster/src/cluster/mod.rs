@@ -72,6 +72,8 @@ pub struct Cluster {
     transfer: Option<Transfer>,
     /// Batches that are on their way into the log, by request.
     ingests: BTreeMap<u64, Ingest>,
+    /// Their bytes, by writer.
+    ingesting_of: BTreeMap<NodeId, usize>,
     /// When the log last took some.
     ingested_at: Millis,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
@@ -109,6 +111,7 @@ impl Cluster {
             aliases: Aliases::default(),
             transfer: None,
             ingests: BTreeMap::new(),
+            ingesting_of: BTreeMap::new(),
             ingested_at: Millis(0),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),

@@ -22,9 +22,12 @@ const BEHIND_BYTES: usize = 32 * 1024;
 /// A log that has taken nothing for so long is stuck. It slows nobody, or that would be for good.
 const STUCK_MS: u64 = 30_000;
 
-/// For how long a writer then is slow, and how many times slower than for any lag it can become.
+/// For how long a writer then is slow, and how often its rate is halved, once in that time.
 const SLOW_MS: u64 = 1_000;
-const SLOWEST: usize = 16;
+const HALVINGS: u64 = 4;
+
+/// After a pause of so long a writer begins anew, however long it was slow.
+const FORGOTTEN_MS: u64 = 16_000;
 
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,8 +43,7 @@ pub(super) enum Source {
 #[derive(Debug)]
 pub(super) struct Ingest {
     link: LinkId,
-    bytes: usize,
-    /// Whose those bytes are.
+    /// Their bytes, by writer.
     writers: Vec<(NodeId, usize)>,
     came: Millis,
     /// The last of them of each origin.
@@ -172,8 +174,11 @@ impl Cluster {
         state.known.merge(&last);
         state.known.merge(&needs);
         state.ingesting += bytes;
+        for (writer, bytes) in &writers {
+            *self.ingesting_of.entry(*writer).or_default() += bytes;
+        }
         self.tick_soon();
-        self.ingests.insert(request, Ingest { link, bytes, writers, came: self.now, last, needs, page });
+        self.ingests.insert(request, Ingest { link, writers, came: self.now, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
@@ -186,12 +191,8 @@ impl Cluster {
         if !is_behind || self.now.since(oldest.max(self.ingested_at)) > STUCK_MS {
             return;
         }
-        let mut waiting = BTreeMap::<NodeId, usize>::new();
-        for (writer, bytes) in self.ingests.values().flat_map(|ingest| &ingest.writers) {
-            *waiting.entry(*writer).or_default() += bytes;
-        }
         for (&link, state) in &self.links {
-            if state.ready() && waiting.get(&state.peer) >= Some(&BEHIND_BYTES) {
+            if state.ready() && self.ingesting_of.get(&state.peer) >= Some(&BEHIND_BYTES) {
                 fx.push(Effect::Send { link, message: Message::SlowDown });
             }
         }
@@ -201,8 +202,7 @@ impl Cluster {
     pub(super) fn slow_down(&mut self, link: LinkId) {
         if let Some(state) = self.links.get_mut(&link) {
             // A pause takes back only as much as it has lasted, or a flood would fill the peer's queue anew after each.
-            let lasted =
-                self.now.min(state.overrun.end).since(state.overrun.start).min(SLOWEST as u64 * SLOW_MS);
+            let lasted = self.now.min(state.overrun.end).since(state.overrun.start).min(FORGOTTEN_MS);
             let since =
                 Millis(self.now.0.saturating_sub(lasted.saturating_sub(self.now.since(state.overrun.end))));
             state.overrun = since..self.now.plus(SLOW_MS);
@@ -216,19 +216,25 @@ impl Cluster {
         let overrun =
             self.links.values().filter(|link| self.config.flow_control && link.overrun.contains(&self.now));
         let longest = overrun.map(|link| self.now.since(link.overrun.start)).max().unwrap_or(0);
-        usize::try_from(1 + longest / SLOW_MS).map_or(SLOWEST, |times| times.min(SLOWEST))
+        1 << (longest / SLOW_MS).min(HALVINGS)
     }
 
     pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
-        let Some(Ingest { link, bytes, last, needs, page, .. }) = self.ingests.remove(&request) else {
+        let Some(Ingest { link, writers, last, needs, page, .. }) = self.ingests.remove(&request) else {
             return;
         };
         self.ingested_at = self.now;
+        for (writer, bytes) in &writers {
+            match self.ingesting_of.get_mut(writer) {
+                Some(all) if *all > *bytes => *all -= bytes,
+                _ => _ = self.ingesting_of.remove(writer),
+            }
+        }
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
             last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));
         }
         let Some(state) = self.links.get_mut(&link) else { return };
-        state.ingesting = state.ingesting.saturating_sub(bytes);
+        state.ingesting = state.ingesting.saturating_sub(writers.iter().map(|(_, bytes)| bytes).sum());
         let (gained, waits) = match outcome {
             Ok(Ingested { malformed: 1.., .. }) => {
                 let detail = "one of your batches cannot be read".to_string();

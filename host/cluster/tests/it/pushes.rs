@@ -198,7 +198,7 @@ fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
         assert_eq!([2, 3].map(told), [is_told, false], "{later}");
     }
     writer.ready(1, 1, &[]);
-    for slowdown in [1, 1, 2, 2, 3] {
+    for slowdown in [1, 1, 2, 2, 4] {
         writer.pass(500);
         writer.frame(1, Message::SlowDown);
         assert_eq!(writer.core.slowdown(), slowdown);
@@ -207,7 +207,7 @@ fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
     writer.pass(1_000);
     writer.step(Event::Timer);
     assert_eq!((writer.core.lagging_peer(), writer.core.slowdown()), (None, 1));
-    for (pause, slowdown) in [(1_000, 3), (9_000, 1)] {
+    for (pause, slowdown) in [(1_000, 4), (9_000, 1)] {
         writer.pass(pause);
         writer.frame(1, Message::SlowDown);
         assert_eq!(writer.core.slowdown(), slowdown);

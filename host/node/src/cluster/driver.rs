@@ -239,7 +239,9 @@ impl Driver {
                 let replica = self.replica.clone();
                 let asked =
                     async move { (request, replica.ask(ask).await.map_err(|error| error.to_string())) };
-                self.requests.push(Box::pin(asked));
+                // Once this task has used up tokio's budget, a request would not take its place in the queue, and each wake would poll
+                // thousands in vain.
+                self.requests.push(Box::pin(tokio::task::unconstrained(asked)));
             }
             Effect::Read { request, read } => {
                 let replica = self.replica.clone();

@@ -261,33 +261,34 @@ impl ModuleGrant {
         &self.module.processors
     }
 
-    /// Waits until a batch of so many bytes, and of that [weight](numax_replica::Draft::weight), may go to the committer.
+    /// Waits until a batch of so many bytes, and of that [weight](numax_replica::Draft::weight), may go to the committer. Its
+    /// bytes have a [`price`](Rate::wait) while writers crowd it or a peer.
     pub(crate) async fn room_to_commit(
         &self,
         client: ClientId,
         bytes: usize,
         weight: usize,
-        is_crowded: impl Fn() -> bool,
+        price: impl Fn() -> usize,
     ) -> Option<OwnedSemaphorePermit> {
         let weight = u32::try_from(weight).unwrap_or(u32::MAX).clamp(LEAST_WEIGHT, COMMITTING);
         let mut owed = bytes;
         loop {
             // Asked with the room in hand, or all that have waited would go through in the first moment without a crowd.
             let room = self.module.committing.acquire_many(client, weight).await;
-            if owed == 0 || !is_crowded() {
+            if owed == 0 || price() == 0 {
                 return room;
             }
             // Without the room, or all would wait for one client's megabytes.
             drop(room);
-            owed = self.module.crowded.wait(client, owed, &is_crowded).await;
+            owed = self.module.crowded.wait(client, owed, &price).await;
         }
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
     pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize, is_lagging: impl Fn() -> bool) {
-        self.module.messages.wait(client, bytes, || true).await;
+        self.module.messages.wait(client, bytes, || 1).await;
         if is_lagging() {
-            self.module.lagging_messages.wait(client, bytes, is_lagging).await;
+            self.module.lagging_messages.wait(client, bytes, || is_lagging().into()).await;
         }
     }
 
@@ -514,29 +515,29 @@ mod tests {
             wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
         };
         let commits = |grant: &ModuleGrant| {
-            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(ClientId(0), 1, 1, || false).await) }))
+            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(ClientId(0), 1, 1, || 0).await) }))
         };
         let [flooding, neighbour] =
             [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
-        let large = flooding.room_to_commit(ClientId(0), 1, 4 << 20, || false).await;
+        let large = flooding.room_to_commit(ClientId(0), 1, 4 << 20, || 0).await;
         assert!(!commits(&flooding));
         assert!(commits(&neighbour));
         drop(large);
         assert!(commits(&flooding));
         // While the log is crowded, a gibibyte waits and holds up nobody else.
         let is_crowded = std::sync::atomic::AtomicBool::new(true);
-        let waits =
-            flooding.room_to_commit(ClientId(0), 1 << 30, 1 << 30, || is_crowded.load(Ordering::Relaxed));
+        let waits = flooding
+            .room_to_commit(ClientId(0), 1 << 30, 1 << 30, || is_crowded.load(Ordering::Relaxed).into());
         let mut waits = std::pin::pin!(waits);
         for grant in [&flooding, &neighbour] {
             tokio::select! {
                 biased;
                 _ = &mut waits => panic!("it has not waited"),
-                _ = grant.room_to_commit(ClientId(1), 1, 1, || true) => {}
+                _ = grant.room_to_commit(ClientId(1), 1, 1, || 1) => {}
             }
         }
         // The crowd is back before the gibibyte has its room.
-        let before = flooding.room_to_commit(ClientId(1), 1, 1, || false).await;
+        let before = flooding.room_to_commit(ClientId(1), 1, 1, || 0).await;
         is_crowded.store(false, Ordering::Relaxed);
         let moment = Duration::from_millis(100);
         assert!(tokio::time::timeout(moment, &mut waits).await.is_err());

@@ -21,20 +21,19 @@ impl Rate {
         Rate { bucket: Bucket::new(per_second, now).into(), lines: PerKey::new(1) }
     }
 
-    /// Waits until so many bytes may pass, or the rate no longer `applies`. Returns how many have not been waited for.
-    pub(super) async fn wait(&self, client: ClientId, bytes: usize, applies: impl Fn() -> bool) -> usize {
+    /// Waits until so many bytes may pass, each counting `price` times, or until that is 0. Returns how many have not been
+    /// waited for.
+    pub(super) async fn wait(&self, client: ClientId, bytes: usize, price: impl Fn() -> usize) -> usize {
         let _first = self.lines.acquire(client, 1).await;
         let mut owed = bytes;
         while owed > 0 {
-            let (bucket, part) = (self.bucket.lock().await, owed.min(PART));
-            loop {
-                if !applies() {
-                    return owed;
-                }
-                let Err(wait) = bucket.take(part as u64, Instant::now()) else { break };
+            let bucket = self.bucket.lock().await;
+            owed -= loop {
+                let price @ 1.. = price() else { return owed };
+                let part = owed.min(PART.div_ceil(price));
+                let Err(wait) = bucket.take((part * price) as u64, Instant::now()) else { break part };
                 tokio::time::sleep(wait).await;
-            }
-            owed -= part;
+            };
         }
         0
     }
