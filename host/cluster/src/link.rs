@@ -58,8 +58,8 @@ pub(crate) struct Link {
     pub(crate) dropped: bool,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
-    /// Until when it has asked us to slow down, and for how long it has done that, less the pauses.
-    pub(crate) overrun: std::ops::Range<Millis>,
+    /// Until when we write slowly because it has asked for that.
+    pub(crate) slow_until: Millis,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -149,7 +149,7 @@ impl Link {
             overflow: Overflow::new(),
             dropped: false,
             lags_until: Millis(0),
-            overrun: Millis(0)..Millis(0),
+            slow_until: Millis(0),
             ingesting: 0,
             serving: Serving::default(),
         }

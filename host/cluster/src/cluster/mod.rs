@@ -74,6 +74,10 @@ pub struct Cluster {
     ingests: BTreeMap<u64, Ingest>,
     /// Their bytes, by writer.
     ingesting_of: BTreeMap<NodeId, usize>,
+    /// Since when [frames wait](Event::FramesWait).
+    frames_wait: Option<Millis>,
+    /// Batches that have come meanwhile, since the last tick.
+    late_of: BTreeMap<NodeId, usize>,
     /// When the log last took some.
     ingested_at: Millis,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
@@ -112,6 +116,8 @@ impl Cluster {
             transfer: None,
             ingests: BTreeMap::new(),
             ingesting_of: BTreeMap::new(),
+            frames_wait: None,
+            late_of: BTreeMap::new(),
             ingested_at: Millis(0),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),
@@ -152,6 +158,7 @@ impl Cluster {
                     }
                 }
             }
+            Event::FramesWait(many) => self.frames_wait = many.then_some(self.now),
             Event::BulkBacklog(links) => {
                 for (link, bytes) in links {
                     self.links.entry(link).and_modify(|state| state.fleeting = state.fleeting.min(bytes));

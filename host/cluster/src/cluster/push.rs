@@ -22,12 +22,11 @@ const BEHIND_BYTES: usize = 32 * 1024;
 /// A log that has taken nothing for so long is stuck. It slows nobody, or that would be for good.
 const STUCK_MS: u64 = 30_000;
 
-/// For how long a writer then is slow, and how often its rate is halved, once in that time.
-const SLOW_MS: u64 = 1_000;
+/// Each time that it is told so, a writer stays slow for that much longer. Its rate is halved for each [`HALVING_MS`] that it has
+/// yet to be. So that comes back by steps: at once, a flood would fill the peer's queue anew before it could say so.
+const SLOW_MS: u64 = 800;
+const HALVING_MS: u64 = 2_000;
 const HALVINGS: u64 = 4;
-
-/// After a pause of so long a writer begins anew, however long it was slow.
-const FORGOTTEN_MS: u64 = 16_000;
 
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,6 +145,9 @@ impl Cluster {
                 Some((writer, bytes)) if *writer == origin.node => *bytes += batch.len(),
                 _ => writers.push((origin.node, batch.len())),
             }
+            if self.frames_wait.is_some_and(|since| self.now.since(since) >= BEHIND_MS) {
+                *self.late_of.entry(origin.node).or_default() += 1;
+            }
             let (own, before) = (self.own.get(&origin), seq.saturating_sub(1));
             let have = own.max(self.received.get(&origin));
             if have == before {
@@ -182,17 +184,22 @@ impl Cluster {
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
-    /// Tells the writers of what waits if this node does not keep up. Their links do not show it: those are read whatever waits.
+    /// Tells the writers of what waits if this node does not keep up. Their links do not show it: those are read whatever waits for the
+    /// log, and their windows hide tens of thousands of small frames.
     pub(super) fn tell_if_behind(&mut self, fx: &mut Vec<Effect>) {
-        let Some(oldest) = self.ingests.values().next().map(|oldest| oldest.came) else { return };
-        self.tick_soon();
-        // One large batch or page alone holds up nothing.
-        let is_behind = self.ingests.len() > 1 && self.now.since(oldest) >= BEHIND_MS;
-        if !is_behind || self.now.since(oldest.max(self.ingested_at)) > STUCK_MS {
-            return;
+        let oldest = self.ingests.values().next().map_or(self.now, |oldest| oldest.came);
+        if !self.ingests.is_empty() {
+            self.tick_soon();
         }
-        for (&link, state) in &self.links {
-            if state.ready() && self.ingesting_of.get(&state.peer) >= Some(&BEHIND_BYTES) {
+        // One large batch or page alone holds up nothing.
+        let log_is_behind = self.ingests.len() > 1
+            && self.now.since(oldest) >= BEHIND_MS
+            && self.now.since(oldest.max(self.ingested_at)) <= STUCK_MS;
+        let late_of = std::mem::take(&mut self.late_of);
+        for (&link, state) in self.links.iter().filter(|(_, state)| state.ready()) {
+            if log_is_behind && self.ingesting_of.get(&state.peer) >= Some(&BEHIND_BYTES)
+                || late_of.get(&state.peer) > Some(&FEW)
+            {
                 fx.push(Effect::Send { link, message: Message::SlowDown });
             }
         }
@@ -201,11 +208,8 @@ impl Cluster {
     /// A peer does not keep up with what this node writes. It says so again while that lasts.
     pub(super) fn slow_down(&mut self, link: LinkId) {
         if let Some(state) = self.links.get_mut(&link) {
-            // A pause takes back only as much as it has lasted, or a flood would fill the peer's queue anew after each.
-            let lasted = self.now.min(state.overrun.end).since(state.overrun.start).min(FORGOTTEN_MS);
-            let since =
-                Millis(self.now.0.saturating_sub(lasted.saturating_sub(self.now.since(state.overrun.end))));
-            state.overrun = since..self.now.plus(SLOW_MS);
+            let longest = self.now.plus((HALVINGS + 1) * HALVING_MS - 1);
+            state.slow_until = state.slow_until.max(self.now).plus(SLOW_MS).min(longest);
         }
     }
 
@@ -213,10 +217,8 @@ impl Cluster {
     /// asks to slow down: many nodes may write to it.
     #[must_use]
     pub fn slowdown(&self) -> usize {
-        let overrun =
-            self.links.values().filter(|link| self.config.flow_control && link.overrun.contains(&self.now));
-        let longest = overrun.map(|link| self.now.since(link.overrun.start)).max().unwrap_or(0);
-        1 << (longest / SLOW_MS).min(HALVINGS)
+        let links = self.links.values().filter(|_| self.config.flow_control);
+        1 << links.map(|link| link.slow_until.since(self.now) / HALVING_MS).max().unwrap_or(0).min(HALVINGS)
     }
 
     pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {

@@ -17,7 +17,7 @@ impl Cluster {
             let is_full = link.backlog > self.config.backlog_bytes / 4;
             // A page waits for room, and pushes would keep the link as full as it is.
             let page_waits = link.serving.sending.is_some();
-            is_full || page_waits || link.lags_until.max(link.overrun.end) > self.now
+            is_full || page_waits || link.lags_until.max(link.slow_until) > self.now
         };
         let is_alive = |peer: &NodeId| self.swim.member(*peer).is_none_or(|it| it.state() == State::Alive);
         let links = self.links.values().filter(|_| self.config.flow_control);

@@ -198,18 +198,32 @@ fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
         assert_eq!([2, 3].map(told), [is_told, false], "{later}");
     }
     writer.ready(1, 1, &[]);
-    for slowdown in [1, 1, 2, 2, 4] {
-        writer.pass(500);
-        writer.frame(1, Message::SlowDown);
+    for (times, slowdown) in [(1, 1), (2, 2), (3, 4), (100, 16)] {
+        (0..times).for_each(|_| drop(writer.frame(1, Message::SlowDown)));
+        assert!(writer.core.slowdown() == slowdown && writer.core.lagging_peer().is_some());
+    }
+    for slowdown in [8, 4, 2, 1, 1] {
+        writer.pass(2_000);
+        writer.step(Event::Timer);
         assert_eq!(writer.core.slowdown(), slowdown);
     }
-    assert!(writer.core.lagging_peer().is_some());
-    writer.pass(1_000);
-    writer.step(Event::Timer);
-    assert_eq!((writer.core.lagging_peer(), writer.core.slowdown()), (None, 1));
-    for (pause, slowdown) in [(1_000, 4), (9_000, 1)] {
-        writer.pass(pause);
-        writer.frame(1, Message::SlowDown);
-        assert_eq!(writer.core.slowdown(), slowdown);
+    assert_eq!(writer.core.lagging_peer(), None);
+}
+
+#[test]
+fn frames_that_keep_waiting_slow_those_who_write_many() {
+    let mut slow = Node::new(1, Config::default());
+    slow.ready(2, 2, &[]);
+    slow.ready(3, 3, &[]);
+    for (round, (many, lasted, is_told)) in
+        (0..).zip([(true, 0, false), (true, 300, true), (false, 300, false)])
+    {
+        slow.step(Event::FramesWait(many));
+        slow.pass(lasted);
+        let batches = (1..=40).map(|seq| batch(2, 40 * round + seq, 1).1);
+        slow.frame(3, Message::Push(batches.chain([batch(3, round + 1, 1).1]).collect()));
+        let effects = slow.pass(200);
+        let told = |link| effects.contains(&Effect::Send { link: LinkId(link), message: Message::SlowDown });
+        assert_eq!([2, 3].map(told), [is_told, false], "{round}");
     }
 }

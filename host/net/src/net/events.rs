@@ -102,7 +102,7 @@ impl NetEvents {
         }
         let control = match (self.control.front(), self.others.front()) {
             (Some((arrival, (NetEvent::Frame { link, .. }, _))), Some((other, _))) => {
-                arrival < other || (self.others.len() > SHORT_QUEUE && !self.unannounced.contains(link))
+                arrival < other || (self.is_long() && !self.unannounced.contains(link))
             }
             (control, _) => control.is_some(),
         };
@@ -111,6 +111,12 @@ impl NetEvents {
             self.unannounced.remove(link);
         }
         Some(event)
+    }
+
+    /// Whether many frames waited behind the last event. Far more may wait in the links then.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        self.others.len() > SHORT_QUEUE
     }
 
     fn sort(&mut self, item: Waiting) {

@@ -103,7 +103,11 @@ impl Driver {
         let mut facts = self.bus.facts();
         facts.mark_changed();
         let mut timer = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
+        let mut frames_wait = false;
         let why = loop {
+            if std::mem::replace(&mut frames_wait, network.is_long()) != frames_wait {
+                self.step(Event::FramesWait(frames_wait));
+            }
             self.tell_backlog();
             if self.cluster.wake() <= self.now() {
                 self.step(Event::Timer);

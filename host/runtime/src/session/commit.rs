@@ -135,8 +135,10 @@ impl Session {
         // What it owes for a short disk can be minutes, which must end with that.
         let is_relieved = || scarcity > 1 && reader.scarcity() <= 1;
         let is_crowded = || (reader.is_crowded() || bus.is_lagging()) && !is_relieved();
-        let paced = bytes.saturating_mul(scarcity).max(bytes).max(writes * PACED_WRITE);
-        let price = || if is_crowded() { bus.slowdown() } else { 0 };
+        let load = bytes.max(writes * PACED_WRITE);
+        let paced = bytes.saturating_mul(scarcity).max(load);
+        // Of a short disk and a slow peer the dearer counts.
+        let price = || if is_crowded() { (load * bus.slowdown()).div_ceil(paced.max(1)) } else { 0 };
         let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, price).await;
         if let Some(stored) = added_at {
             self.may_add_to(stored).await?;
