@@ -104,14 +104,19 @@ fn size((_, key, value): &(Table, Bytes, Option<Bytes>)) -> usize {
     key.len() + value.as_ref().map_or(0, Bytes::len)
 }
 
+/// Bytes beyond which engines may cut a key into segments. Seven fit a page of 4 KiB.
+pub(crate) const LONG_KEY: usize = 512;
+
+/// Bytes beyond which they may cut a value into pieces. Two rows fit a page, so no small row is left alone in one.
+pub(crate) const LARGE_VALUE: usize = 1400;
+
 /// What a row counts as on a disk, of which an engine may take twice as much. A long key is many rows there,
-/// which take their time and stand in the inner pages of a tree too.
+/// which take their time and stand in the inner pages of a tree too; so does any key with the pieces of a large value.
 #[must_use]
 pub fn footprint(key: usize, value: usize) -> usize {
-    const LONG_KEY: usize = 512;
     /// Lengths, and its place in a page.
     const ROW: usize = 16;
-    ROW + value + if key > LONG_KEY { 4 * key } else { key }
+    ROW + value + if key > LONG_KEY || value > LARGE_VALUE { 4 * key } else { key }
 }
 
 /// Bytes of rows after which a scan may stop: a thousand rows can be a gibibyte.

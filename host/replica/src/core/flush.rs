@@ -171,7 +171,7 @@ impl Part {
         let engine = self.shared.engine();
         let Plan { rows, origins, notes } = &*self.plan;
         let failed = |error: KvError| error.to_string();
-        let written = engine.commit(notes.batch(rows, origins));
+        let written = engine.commit(notes.batch(rows, origins)).inspect_err(|error| self.shared.note(error));
         let sync = match &written {
             Ok(()) => {
                 self.shared.thaw();

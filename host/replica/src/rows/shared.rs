@@ -199,7 +199,7 @@ impl Shared {
     }
 
     /// Reports damage to the operator once. Guests get an error each time.
-    fn note(&self, error: &KvError) {
+    pub(crate) fn note(&self, error: &KvError) {
         if matches!(error, KvError::Corrupt { .. }) && self.is_first_damage() {
             tracing::error!(
                 "{error}; all rows are asked of peers. A restart rebuilds them from the log, and `numax repair` says what \

@@ -75,7 +75,7 @@ pub(super) async fn serve(
     let portion = poll_fn(|cx| {
         portions.begin();
         let polled = serving.as_mut().poll(cx);
-        outlet.polls.count(cx);
+        outlet.polls.notify(cx);
         polled
     });
     worker.scheduler.share(connection.asker().client(), || true, pin!(portion)).await
@@ -449,7 +449,7 @@ mod tests {
         let mut clock = Clock::new(Duration::from_millis(1), room.silence(Side::Answer));
         let mut waiting = pin!(taken(gone, 1, &mut clock, &room, &outlet));
         assert!(timeout(Duration::from_millis(50), waiting.as_mut()).await.is_err());
-        outlet.polls.count(&Context::from_waker(std::task::Waker::noop()));
+        outlet.polls.notify(&Context::from_waker(std::task::Waker::noop()));
         assert_eq!(timeout(Duration::from_secs(60), waiting).await, Ok(Err(Reason::CANCEL)));
     }
 }

@@ -21,8 +21,8 @@ impl Polls {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The connection has been polled.
-    pub(super) fn count(&self, cx: &Context<'_>) {
+    /// Tells the streams that the connection has been polled.
+    pub(super) fn notify(&self, cx: &Context<'_>) {
         let mut state = self.state();
         state.count += 1;
         state.connection = Some(cx.waker().clone());

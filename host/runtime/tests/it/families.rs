@@ -213,6 +213,10 @@ async fn everything_that_one_call_removes_is_a_write() {
     let policy = format!("{FAMILIES}\n[quotas]\nops_per_sec = 100\n");
     let server = serve(&node, load(Guest::Families, "families-owing", &policy)).await;
     told!(&server, ["local.clear", {}] => false);
+    let adds = (0..1000).map(|n| json!(["sets.add", "many", n.to_string()]));
+    tell(&families(&node, "families-adding").await, adds.collect()).await;
+    let server = serve(&node, load(Guest::Families, "families-owing-sets", &policy)).await;
+    told!(&server, ["sets.clear", "many", {}] => false);
 }
 
 #[tokio::test]

@@ -14,10 +14,7 @@ use std::{
 use bytes::Bytes;
 
 use super::map::{Map, Read, Visit, Writes, cross};
-use crate::kv::{Between, KvError};
-
-/// The longest key that is stored as it is. Seven fit a page of 4 KiB.
-const SEGMENT: usize = 512;
+use crate::kv::{Between, KvError, LONG_KEY as SEGMENT};
 
 /// First byte of the keys of all nodes but the root; no table has this number. Alone it is the key of the last number that a node got.
 const NODES: u8 = 0xfe;
@@ -29,7 +26,7 @@ pub(super) struct LongKeys<M>(M);
 #[derive(Clone, Copy)]
 struct Link {
     node: u64,
-    /// Rows and links in that node. It goes with the last.
+    /// Rows and links in that node. The link is removed with the last of them.
     entries: u64,
 }
 
@@ -180,11 +177,11 @@ impl<R: Read> Changes<R> {
         };
         self.rows.insert(key, value);
         // An entry that comes or goes is counted in the link to its node, which may come or go with it.
-        let mut counts = was_there != stays;
-        while counts && let Some((key, link)) = links.pop() {
+        let mut came_or_went = was_there != stays;
+        while came_or_went && let Some((key, link)) = links.pop() {
             let entries = if stays { link.entries + 1 } else { link.entries.saturating_sub(1) };
             self.rows.insert(key, Link { entries, ..link }.encode());
-            counts = link.entries == 0 || entries == 0;
+            came_or_went = link.entries == 0 || entries == 0;
         }
         Ok(())
     }

@@ -23,16 +23,14 @@ use redb::{
 
 use super::map::{Map, Read, Visit, Writes, io_failed};
 use crate::{
-    kv::{Between, KvError},
+    kv::{Between, KvError, LARGE_VALUE},
     layers::directed,
 };
 
 const FILE: &str = "rows.redb";
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
-/// By the key of their row, which is empty, and their number.
+/// By the key of their row and their number. That row has no bytes, not even a checksum.
 const PIECES: TableDefinition<'_, (&[u8], u32), &[u8]> = TableDefinition::new("pieces");
-/// The most that a row holds itself. Two fit a page with their keys, so no small row is left alone in one.
-const INLINE: usize = 1400;
 /// Bytes of a piece and its row's key: a page, less what redb notes in it.
 const PIECE: usize = 4096 - 32;
 /// Memory for redb's page cache. The replica caches rows itself; this is for pages on the way to and from the disk.
@@ -69,7 +67,8 @@ impl Redb {
                     stored.extend_from_slice(value);
                     stored.extend_from_slice(&checksum(key, value).to_le_bytes());
                 }
-                let (row, outside) = stored.split_at(if stored.len() <= INLINE { stored.len() } else { 0 });
+                let (row, outside) =
+                    stored.split_at(if stored.len() <= LARGE_VALUE + SUM { stored.len() } else { 0 });
                 let before = if value.is_some() { rows.insert(key, row)? } else { rows.remove(key)? };
                 let before = before.map(|row| row.value().len());
                 // Only a removal merges a page that has become nearly empty with the next.
@@ -82,7 +81,8 @@ impl Redb {
                     pieces.insert((key, number), piece)?;
                     number += 1;
                 }
-                while before == Some(0) && pieces.remove((key, number))?.is_some() {
+                let had_pieces = before == Some(0);
+                while had_pieces && pieces.remove((key, number))?.is_some() {
                     number += 1;
                 }
             }
