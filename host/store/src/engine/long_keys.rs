@@ -236,7 +236,10 @@ impl<M: Map> Map for LongKeys<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ALL_KEYS, engine::redb::Redb};
+    use crate::{
+        ALL_KEYS,
+        engine::{large_values::LargeValues, redb::Redb},
+    };
     use proptest::{collection::vec, prelude::*};
     use std::ops::RangeBounds;
 
@@ -270,7 +273,7 @@ mod tests {
             scans in vec((bound(), bound(), any::<bool>(), 1..30usize), 30),
         ) {
             let dir = tempfile::tempdir().unwrap();
-            let (map, mut model) = (LongKeys::<Redb>::open(dir.path()).unwrap(), BTreeMap::new());
+            let (map, mut model) = (LongKeys::<LargeValues<Redb>>::open(dir.path()).unwrap(), BTreeMap::new());
             for batch in batches {
                 let value = |byte| Bytes::from(vec![byte; 40 * usize::from(byte)]);
                 let writes: Writes = batch.into_iter().map(|(key, byte)| (key, byte.map(value))).collect();
@@ -285,7 +288,7 @@ mod tests {
                 assert!(crate::directed(wanted, back).take(limit).eq(rows(&map, keys, back, limit)));
             }
             map.apply(model.into_keys().map(|key| (key, None)).collect()).unwrap();
-            assert!(rows(&map.0.view().unwrap(), ALL_KEYS, false, 9).iter().all(|(key, _)| *key == [NODES]));
+            assert!(rows(&map.0.0.view().unwrap(), ALL_KEYS, false, 9).iter().all(|(key, _)| *key == [NODES]));
         }
     }
 }

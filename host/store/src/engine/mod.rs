@@ -3,6 +3,7 @@
 
 #[cfg(feature = "fjall")]
 mod fjall;
+mod large_values;
 mod long_keys;
 mod map;
 mod redb;
@@ -22,7 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use self::long_keys::LongKeys;
+use self::{large_values::LargeValues, long_keys::LongKeys};
 use crate::{
     kv::{KvBackend, KvError},
     room::Room,
@@ -123,9 +124,9 @@ pub(crate) fn open_in(
     loop {
         let room = room.clone();
         let opened: Result<Arc<dyn KvBackend>, KvError> = match engine {
-            Engine::Redb => tables::open::<LongKeys<redb::Redb>>(home, room),
+            Engine::Redb => tables::open::<LongKeys<LargeValues<redb::Redb>>>(home, room),
             #[cfg(feature = "fjall")]
-            Engine::Fjall => tables::open::<LongKeys<fjall::Fjall>>(home, room),
+            Engine::Fjall => tables::open::<LongKeys<LargeValues<fjall::Fjall>>>(home, room),
             #[cfg(feature = "sled")]
             Engine::Sled => tables::open::<sled::Sled>(home, room),
             #[allow(unreachable_patterns, reason = "reached in builds without some engine")]

@@ -1,7 +1,5 @@
-//! The redb engine: one file, with a table of rows and one for the pieces of large values.
+//! The redb engine: one file, one table.
 //!
-//! - No entry is larger than a page. redb would give it a larger one, which is read whole on the way to its neighbours, and can
-//!   keep its size when the entry is gone. Keys are [short](super::long_keys) already.
 //! - A commit is not durable by itself ([`Durability::None`]); the empty commit of [`Map::sync`] makes it and all before
 //!   it so. A killed process loses commits that were not synced, from the end.
 //! - As long as a view lives, redb does not use again the pages that the view may read: the file grows by what is written
@@ -16,23 +14,16 @@ use std::{
 };
 
 use bytes::Bytes;
-use redb::{
-    Builder, Database, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase, ReadableTable,
-    TableDefinition,
-};
+use redb::{Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
 
 use super::map::{Map, Read, Visit, Writes, io_failed};
 use crate::{
-    kv::{Between, KvError, LARGE_VALUE},
+    kv::{Between, KvError},
     layers::directed,
 };
 
 const FILE: &str = "rows.redb";
 const TABLE: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
-/// By the key of their row and their number. That row has no bytes, not even a checksum.
-const PIECES: TableDefinition<'_, (&[u8], u32), &[u8]> = TableDefinition::new("pieces");
-/// Bytes of a piece and its row's key: a page, less what redb notes in it.
-const PIECE: usize = 4096 - 32;
 /// Memory for redb's page cache. The replica caches rows itself; this is for pages on the way to and from the disk.
 const CACHE_BYTES: u64 = 64 << 20;
 /// Larger files are not read whole at every open.
@@ -46,9 +37,8 @@ pub(super) struct Redb {
     path: Arc<Path>,
 }
 
-/// The tables at one moment.
+/// The table at one moment.
 pub(super) struct View {
-    read: ReadTransaction,
     rows: ReadOnlyTable<&'static [u8], &'static [u8]>,
     path: Arc<Path>,
 }
@@ -58,32 +48,22 @@ impl Redb {
         let mut write = self.db.begin_write()?;
         write.set_durability(durability)?;
         {
-            let (mut rows, mut pieces) = (write.open_table(TABLE)?, write.open_table(PIECES)?);
+            let mut table = write.open_table(TABLE)?;
             let mut stored = Vec::new();
             for (key, value) in writes {
-                let (key, mut number) = (&key[..], 0);
+                let Some(value) = value else {
+                    table.remove(&key[..])?;
+                    continue;
+                };
                 stored.clear();
-                if let Some(value) = &value {
-                    stored.extend_from_slice(value);
-                    stored.extend_from_slice(&checksum(key, value).to_le_bytes());
-                }
-                let (row, outside) =
-                    stored.split_at(if stored.len() <= LARGE_VALUE + SUM { stored.len() } else { 0 });
-                let before = if value.is_some() { rows.insert(key, row)? } else { rows.remove(key)? };
-                let before = before.map(|row| row.value().len());
+                stored.extend_from_slice(&value);
+                stored.extend_from_slice(&checksum(&key, &value).to_le_bytes());
+                let before = table.insert(&key[..], &stored[..])?.map_or(0, |row| row.value().len());
                 // Only a removal merges a page that has become nearly empty with the next.
-                let size = |row: usize| (key.len() + row).max(32).ilog2();
-                if value.is_some() && before.is_some_and(|before| size(before) > size(row.len())) {
-                    rows.remove(key)?;
-                    rows.insert(key, row)?;
-                }
-                for piece in outside.chunks(PIECE - key.len()) {
-                    pieces.insert((key, number), piece)?;
-                    number += 1;
-                }
-                let had_pieces = before == Some(0);
-                while had_pieces && pieces.remove((key, number))?.is_some() {
-                    number += 1;
+                let size = |value: usize| (key.len() + value).max(32).ilog2();
+                if size(before) > size(stored.len()) {
+                    table.remove(&key[..])?;
+                    table.insert(&key[..], &stored[..])?;
                 }
             }
         }
@@ -92,24 +72,12 @@ impl Redb {
 }
 
 impl View {
-    fn pieces(&self, key: &[u8]) -> Result<Vec<u8>, redb::Error> {
-        let pieces = self.read.open_table(PIECES)?;
-        let pieces = pieces.range((key, 0)..=(key, u32::MAX))?.collect::<Result<Vec<_>, _>>()?;
-        Ok(pieces.iter().map(|(_, piece)| piece.value()).collect::<Vec<_>>().concat())
-    }
-
-    /// The value of a row, without the checksum after it.
-    fn value(&self, key: &[u8], row: &[u8]) -> Result<Bytes, KvError> {
-        if !row.is_empty() {
-            return self.verified(key, row).map(Bytes::copy_from_slice);
-        }
-        let stored = Bytes::from(self.pieces(key).map_err(|error| failed(&self.path, error))?);
-        Ok(stored.slice_ref(self.verified(key, &stored)?))
-    }
-
-    fn verified<'a>(&self, key: &[u8], stored: &'a [u8]) -> Result<&'a [u8], KvError> {
+    /// Verifies the checksum after a value, and removes it.
+    fn value(&self, key: &[u8], stored: &[u8]) -> Result<Bytes, KvError> {
         match stored.split_last_chunk::<SUM>() {
-            Some((value, sum)) if *sum == checksum(key, value).to_le_bytes() => Ok(value),
+            Some((value, sum)) if *sum == checksum(key, value).to_le_bytes() => {
+                Ok(Bytes::copy_from_slice(value))
+            }
             _ => Err(KvError::Corrupt {
                 detail: format!("{}: a row's checksum does not match", self.path.display()),
             }),
@@ -165,7 +133,7 @@ impl Map for Redb {
             .create(&path)
             .map_err(|error| failed(&path, error))?;
         let this = Self { db, path: path.into() };
-        // So that there are tables to be read.
+        // So that there is a table to be read.
         this.apply(Writes::new())?;
         Ok(this)
     }
@@ -173,7 +141,7 @@ impl Map for Redb {
     fn view(&self) -> Result<View, KvError> {
         let read = self.db.begin_read().map_err(|error| failed(&self.path, error))?;
         let rows = read.open_table(TABLE).map_err(|error| failed(&self.path, error))?;
-        Ok(View { read, rows, path: self.path.clone() })
+        Ok(View { rows, path: self.path.clone() })
     }
 
     fn apply(&self, writes: Writes) -> Result<(), KvError> {
