@@ -171,6 +171,8 @@ def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> R
         traceback.print_exc()
         if isinstance(error, (ModuleNotFoundError, FileNotFoundError)):
             print("Handlers see only the folders under `fs` in the policy. Import and read others at the top level.", file=sys.stderr)
+        if type(error).__name__ == "URLError":
+            print("`network.outbound` and HTTPS work through `numax.fetch`, not through urllib.", file=sys.stderr)
         return Response("internal error\n", 500)
     finally:
         sys.stderr.flush()

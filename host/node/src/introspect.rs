@@ -206,6 +206,7 @@ impl RuntimeControl for Modules {
             Problem { status: 422, detail } => Problem { status: 409, detail },
             other => other,
         })?;
+        tracing::info!(module, "reloaded, with its policy");
         let status = self.status(&module);
         let status = status.ok_or_else(|| problem(ModuleError::Stopped { name: module.clone() }))?;
         let config = status.config.clone();
