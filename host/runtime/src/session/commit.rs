@@ -11,6 +11,9 @@ use numax_replica::{Draft, LocalBatch, Reader};
 /// Bytes that a write counts at least while modules are slowed: a peer takes far longer for many small ones than for a large one.
 const PACED_WRITE: usize = 128;
 
+/// The same for a batch, once a peer keeps asking to slow down: it costs that as much as several writes.
+const PACED_BATCH: usize = 512;
+
 impl Session {
     /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
     /// for more, see [`Gate`].
@@ -138,7 +141,11 @@ impl Session {
         let load = bytes.max(writes * PACED_WRITE);
         let paced = bytes.saturating_mul(scarcity).max(load);
         // Of a short disk and a slow peer the dearer counts.
-        let price = || if is_crowded() { (load * bus.slowdown()).div_ceil(paced.max(1)) } else { 0 };
+        let price = || match bus.slowdown() {
+            _ if !is_crowded() => 0,
+            1 => 1,
+            times => (load.max(PACED_BATCH) * times).div_ceil(paced.max(1)),
+        };
         let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, price).await;
         if let Some(stored) = added_at {
             self.may_add_to(stored).await?;

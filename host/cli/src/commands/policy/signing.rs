@@ -13,6 +13,7 @@ use numax_node::signing::{Subject, Verifier};
 use numax_policy::signature::{MAX_SERIAL, path_for};
 
 use crate::commands::print;
+use crate::commands::run::modules::absent;
 use crate::exit::{DENIED, Failure};
 use crate::settings;
 
@@ -62,6 +63,9 @@ impl SubjectArgs {
             name: self.name.clone(),
             ..ModuleConfig::file(&self.module)
         };
+        if !self.module.exists() {
+            return Err(absent(&self.module));
+        }
         let module = fs::read(&self.module)
             .map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.module.display())))?;
         let policy = config.read_policy().map_err(Failure::policy)?;
