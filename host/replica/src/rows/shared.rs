@@ -395,4 +395,19 @@ mod tests {
         let (epoch, stale) = (shared.state().epoch, engine_get(&*shared.engine(), &row).unwrap());
         assert_eq!(shared.admit(&row, stale, epoch), Some("newer".into()));
     }
+
+    #[test]
+    fn each_row_is_counted_once_wherever_it_lies() {
+        use crate::rows::stored::{Keys, stored};
+        let config = CoreConfig::new(NodeId([1; 32]));
+        let shared = Shared::new(Arc::new(MemBackend::new()), &config, Origins::default());
+        let put = |n: u16, cell| shared.state_mut().active.put(&name::local(&n.to_be_bytes()), cell);
+        (0..3000).for_each(|n| put(n, Some("old".into())));
+        flush(&shared);
+        (2000..4000).for_each(|n| put(n, Some("new".into())));
+        shared.freeze();
+        (0..4000).step_by(4).for_each(|n| put(n, None));
+        let all = Keys { kind: None, start: String::new(), below: true }.ranges();
+        assert_eq!(stored(&shared, all, u64::MAX).unwrap(), 3000 * numax_store::footprint(3, 3) as u64);
+    }
 }

@@ -1,18 +1,16 @@
 //! How much is stored under some keys.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use numax_crdt::{
     Kind, Range,
     limits::RESERVED_PREFIX,
     rows::{next, past},
 };
-use numax_store::{KvError, footprint};
+use numax_store::{KvError, footprint, overlaid};
 
-use super::{
-    name,
-    scan::{engine_step, merge},
-    shared::Shared,
-};
+use super::{name, overlay::Overlay, scan::engine_step, shared::Shared};
 
 /// Rows that are read at once.
 const PAGE: usize = 256;
@@ -54,19 +52,29 @@ impl Keys {
 
 /// See [`Reader::stored`](crate::Reader::stored).
 pub(crate) fn stored(shared: &Shared, mut ranges: Vec<Range>, enough: u64) -> Result<u64, KvError> {
+    let size = |name: &Bytes, row: &Bytes| footprint(name.len(), row.len()) as u64;
     let mut bytes = 0;
-    while let Some(range) = ranges.pop().filter(|_| bytes < enough) {
-        let epoch = shared.state().epoch;
-        let page = engine_step(&*shared.engine(), &range, PAGE)?;
-        let state = shared.state();
-        if state.epoch != epoch {
-            // Rows have gone from memory to the engine meanwhile, and would be missed.
-            ranges.push(range);
-            continue;
+    while let Some(mut range) = ranges.pop().filter(|_| bytes < enough) {
+        // Those in memory first: then a flush hides none, and nothing has to be read again however much others write.
+        let mut newer: BTreeMap<_, _> = {
+            let (state, empty) = (shared.state(), Overlay::default());
+            let frozen = state.frozen.as_deref().unwrap_or(&empty);
+            let rows = overlaid(state.active.range(&range), frozen.range(&range), false).take(PAGE + 1);
+            rows.map(|(name, row)| (name.clone(), row.as_ref().map_or(0, |row| size(name, row)))).collect()
+        };
+        if newer.len() > PAGE
+            && let Some((from, _)) = newer.pop_last()
+        {
+            ranges.push(Range { to: range.to.replace(from.clone()), from, back: false });
         }
-        let (rows, rest) = merge(&state, &range, &page, PAGE, |_| true);
-        bytes += rows.iter().map(|(name, row)| footprint(name.len(), row.len()) as u64).sum::<u64>();
-        ranges.extend(rest);
+        bytes += newer.values().sum::<u64>();
+        let mut rest = Some(range);
+        while let Some(range) = rest.filter(|_| bytes < enough) {
+            let page = engine_step(&*shared.engine(), &range, PAGE)?;
+            let older = page.rows.iter().filter(|(name, _)| !newer.contains_key(name));
+            bytes += older.map(|(name, row)| size(name, row)).sum::<u64>();
+            rest = page.rest;
+        }
     }
     Ok(bytes)
 }

@@ -85,8 +85,10 @@ impl Map for Fjall {
         let options = || {
             KeyspaceCreateOptions::default()
                 .max_memtable_size(numax_os::memory::for_storage(MEMTABLE_BYTES))
-                // Or the young tables keep their whole index in memory, beside the cache.
+                // Whole, a table's index would stay in memory beside the cache; and its filter can be too large for that, and
+                // would be read anew for each look.
                 .index_block_partitioning_policy(PartitioningPolicy::all(true))
+                .filter_block_partitioning_policy(PartitioningPolicy::all(true))
         };
         let rows = db.keyspace("rows", options).map_err(|error| failed(dir, error))?;
         Ok(Self { db, rows, dir: PathBuf::from(dir).into() })
