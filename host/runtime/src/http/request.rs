@@ -9,6 +9,7 @@ use super::files;
 use super::heavy::{HeavyThreads, schedule};
 use super::paced::{Readers, Rounds};
 use super::reply::{EVENTS, failed, for_event_source, forbidden, plain, refused};
+use super::router::climbs;
 use super::routes::Routes;
 use super::scheduler::Scheduler;
 use super::site::{Head, Site, last_words, withdrawn};
@@ -104,6 +105,9 @@ impl Worker {
                 files::answer(folder, &request, Readers { rounds, client, grant: grant.clone() }).await
         {
             return if self.claim(grant, connection).await { file } else { self.full(grant) };
+        }
+        if climbs(request.uri().path()) {
+            return plain(StatusCode::BAD_REQUEST, "the path must have no segment `..`");
         }
         let (target, bodiless) = (request.uri().clone(), *request.method() == Method::HEAD);
         // Before anything is waited for, so that many cookies are split in their client's time.

@@ -81,6 +81,13 @@ impl Router {
     }
 }
 
+/// Whether a path has a segment `..`, as URLs are read in JavaScript. A guest that resolves it would serve paths beyond its routes.
+pub(super) fn climbs(path: &str) -> bool {
+    let is_parent =
+        |segment: &str| ["..", ".%2e", "%2e.", "%2e%2e"].iter().any(|it| it.eq_ignore_ascii_case(segment));
+    path.split(['/', '\\']).any(is_parent)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,5 +129,11 @@ mod tests {
     fn a_module_that_may_not_serve_takes_no_path_from_one_that_may() {
         let r = routes(&[("denied", &["/*", "/shop/*", "/shop/login"]), ("shop", &["/shop/*"])]).unwrap();
         assert_eq!(["/shop/login", "/shop/x", "/x"].map(|path| r.find(path)), [1, 1, 0].map(Some));
+    }
+
+    #[test]
+    fn only_a_whole_segment_climbs() {
+        assert!(["/a/../b", "/a/..", "/a/%2E./b", "/a/x\\..\\b"].into_iter().all(climbs));
+        assert!(!["/a..b", "/...", "/./a", "/..%2f"].into_iter().any(climbs));
     }
 }

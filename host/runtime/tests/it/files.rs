@@ -86,9 +86,6 @@ async fn nothing_else_of_the_machine_is_served() {
     let server = web(&node, "files-outside", folder.path()).await;
     for path in [
         &deep,
-        "/../secret",
-        "/%2e%2e/secret",
-        "/docs/../../secret",
         "/docs/%2e%2e%2f%2e%2e%2fsecret",
         "/..%5csecret",
         "//secret",
@@ -101,6 +98,9 @@ async fn nothing_else_of_the_machine_is_served() {
     ] {
         let answer = soon("an answer", get(server.addr(), path)).await;
         assert_eq!(answer.text(), "the guest has no such path", "{path}");
+    }
+    for path in ["/../secret", "/%2e%2e/secret", "/docs/../../secret"] {
+        assert!(get(server.addr(), path).await.text().contains("no segment `..`"), "{path}");
     }
     assert_eq!(get(server.addr(), "/inside").await.text(), "0123456789");
 }
