@@ -143,7 +143,14 @@ impl Site {
             // The guest has run and cannot be run again, but its client is told to come back.
             asker.close_guest(self.module.grant(), true);
         }
-        ended?;
+        let gate = idle.slot.store.data().session.gate();
+        ended.map_err(|error| match error {
+            // A client that came back would have it done twice.
+            RunError::Busy(_) if gate.take_written().is_some() => {
+                RunError::Trap(format!("{error}; it had committed before"))
+            }
+            error => error,
+        })?;
         idle.uses += 1;
         if idle.uses < reuse && idle.kept.pay(body, &idle.slot.store.data().memory) {
             idle.since = Instant::now();

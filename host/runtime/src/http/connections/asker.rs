@@ -3,6 +3,7 @@
 use super::client::{Client, is_far_more};
 use super::place::Place;
 use super::searches::{Need, Search};
+use super::state::{SILENCE, STALL};
 use super::{BUSY, Connection, Connections, Kind, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
@@ -74,10 +75,11 @@ impl Asker {
         HasGuest { state: self.state.clone(), memory: 0 }
     }
 
-    /// Whether it has waited for long while its client has no instance.
+    /// Whether it has waited for long while its client has no other instance.
     fn is_starving(&self) -> bool {
         let claimed = self.state.claimed.load(Ordering::Relaxed);
-        self.client.guests() == 0 && claimed.saturating_add(IN_VAIN) <= self.all.now()
+        self.client.guests() <= self.state.guests.load(Ordering::Relaxed)
+            && claimed.saturating_add(IN_VAIN) <= self.all.now()
     }
 
     /// Whether it had better wait for a guest than end it.
@@ -108,8 +110,32 @@ impl Asker {
             let may = |state: &State| {
                 state.has_guest() && (state.client.memory() >= wants / 2 || state.stands(now))
             };
-            self.close_request(grant, may, is_spared) || leftovers
+            self.close_request(grant, may, is_spared)
+                || leftovers
+                || self.is_starving() && self.shed(|state| may(state) && state.is_of(grant))
         })
+    }
+
+    /// Ends the youngest guest that waits for its client, if a third of those `among` which it is have long gone at their clients' pace:
+    /// a dozen steady downloads from an interpreter would keep a small machine for good. One at a time, and none of the older half, or in
+    /// a crowd no download would get to its end.
+    fn shed(&self, among: impl Fn(&State) -> bool) -> bool {
+        let (now, mut ages, mut lasting) = (self.all.now(), Vec::new(), 0);
+        let age = |state: &State| now.saturating_sub(state.guest_began.load(Ordering::Relaxed));
+        for state in self.all.open().values().filter(|state| among(state)) {
+            if state.closing.load(Ordering::Relaxed) {
+                return false;
+            }
+            ages.push(age(state));
+            lasting += usize::from(state.waits_for_client() && age(state) >= SILENCE);
+        }
+        if lasting == 0 || 3 * lasting < ages.len() {
+            return false;
+        }
+        let middle = ages.len() / 2;
+        let young = STALL..=*ages.select_nth_unstable(middle).1;
+        let may = |state: &State| state.waits_for_client() && young.contains(&age(state)) && among(state);
+        self.all.evict(may, |state| age(state).min(u16::MAX.into()) << 47).is_some()
     }
 
     /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Client::has_far_more_than) than this
@@ -230,7 +256,12 @@ impl Asker {
         let urgent = !shares.has_room(grant);
         let closes = self.search(Need::Relief { urgent }, grant, || {
             let leftovers = shares.is_short_of_memory() && self.close_slow(is_large, State::leftovers_since);
-            self.relieve(grant, part, State::has_guest, urgent) || leftovers
+            let is_far_larger = |state: &State| state.module(part) > Some(LARGE_PART.max(2 * part(grant)));
+            self.relieve(grant, part, State::has_guest, urgent)
+                || leftovers
+                || urgent
+                    && self.client.guests() == 0
+                    && self.shed(|state| state.has_guest() && is_far_larger(state))
         });
         if closes {
             tokio::time::sleep(RETRY).await;

@@ -723,3 +723,27 @@ async fn the_wait_for_a_busy_worker_does_not_count_against_a_new_socket() {
     state.set_held_up(false, late);
     assert_eq!([late + NEW - 51, late + NEW - 50].map(is_kept), [true, false]);
 }
+
+#[tokio::test]
+async fn the_youngest_steady_download_ends_for_a_client_that_has_waited_in_vain() {
+    let (all, grant, mut requests, mut held) = (Connections::new(100), grant(), Vec::new(), Vec::new());
+    for host in 1..=5 {
+        let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+        assert!(request.claim(&grant, Duration::MAX).await);
+        requests.push(request);
+    }
+    let visitor = requests.pop().unwrap();
+    for (request, began) in requests.iter().zip([0, 0, 1000, 500]) {
+        let download = request.connection();
+        held.push(download.asker().has_guest());
+        download.state.guest_began.store(began, Ordering::Relaxed);
+        // It waits and is not silent, however slowly this test runs.
+        download.state.waits[1].store(BUSY / 2, Ordering::Relaxed);
+    }
+    for (claimed, closes) in [(BUSY / 2, false), (0, true), (0, false)] {
+        visitor.connection().state.claimed.store(claimed, Ordering::Relaxed);
+        assert_eq!(visitor.connection().asker().close_guest(&grant, false), closes);
+    }
+    let closing = requests.iter().map(|it| it.connection().state.closing.load(Ordering::Relaxed));
+    assert!(closing.eq([false, false, true, false]));
+}
