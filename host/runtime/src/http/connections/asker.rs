@@ -3,7 +3,7 @@
 use super::client::{Client, is_far_more};
 use super::place::Place;
 use super::searches::{Need, Search};
-use super::state::{SILENCE, STALL};
+use super::state::STALL;
 use super::{BUSY, Connection, Connections, Kind, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
@@ -116,7 +116,7 @@ impl Asker {
         })
     }
 
-    /// Ends the youngest guest that waits for its client, if a third of those `among` which it is have long gone at their clients' pace:
+    /// Ends the youngest guest that waits for its client, if a third of those `among` which it is go at their clients' pace:
     /// a dozen steady downloads from an interpreter would keep a small machine for good. One at a time, and none of the older half, or in
     /// a crowd no download would get to its end.
     fn shed(&self, among: impl Fn(&State) -> bool) -> bool {
@@ -127,7 +127,7 @@ impl Asker {
                 return false;
             }
             ages.push(age(state));
-            lasting += usize::from(state.waits_for_client() && age(state) >= SILENCE);
+            lasting += usize::from(state.waits_for_client() && age(state) >= BRIEF);
         }
         if lasting == 0 || 3 * lasting < ages.len() {
             return false;
