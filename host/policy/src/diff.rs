@@ -48,9 +48,15 @@ impl Diff {
     #[must_use]
     pub fn revokes(old: &Policy, new: &Policy) -> bool {
         let limits = |policy: &Policy| {
-            let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
-                policy.quotas;
-            [cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb]
+            let Quotas {
+                cpu_ms_per_run,
+                memory_max_mb,
+                ops_per_sec,
+                bytes_written_per_sec,
+                storage_max_mb,
+                share_percent,
+            } = policy.quotas;
+            [cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb, share_percent]
                 .map(|limit| limit.unwrap_or(u64::MAX))
         };
         limits(new).into_iter().zip(limits(old)).any(|(new, old)| new < old) || !beyond(old, new).is_empty()
@@ -131,8 +137,14 @@ fn words<T: ToString>(entries: Vec<&T>) -> Vec<String> {
 
 /// Where folders count from is a change only if both policies `have_folders`.
 fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> {
-    let Quotas { cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb } =
-        policy.quotas;
+    let Quotas {
+        cpu_ms_per_run,
+        memory_max_mb,
+        ops_per_sec,
+        bytes_written_per_sec,
+        storage_max_mb,
+        share_percent,
+    } = policy.quotas;
     let Http { reuse, files, routes: _ } = &policy.http;
     let unset = || "unset".to_owned();
     let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
@@ -149,6 +161,7 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         ("quotas.ops_per_sec", quota(ops_per_sec)),
         ("quotas.bytes_written_per_sec", quota(bytes_written_per_sec)),
         ("quotas.storage_max_mb", quota(storage_max_mb)),
+        ("quotas.share_percent", quota(share_percent)),
     ]
 }
 

@@ -308,8 +308,14 @@ fn http(section: &Section<'_>) -> Http {
 }
 
 fn quotas(value: &Value<'_>) -> Quotas {
-    let known =
-        &["cpu_ms_per_run", "memory_max_mb", "ops_per_sec", "bytes_written_per_sec", "storage_max_mb"];
+    let known = &[
+        "cpu_ms_per_run",
+        "memory_max_mb",
+        "ops_per_sec",
+        "bytes_written_per_sec",
+        "storage_max_mb",
+        "share_percent",
+    ];
     let Some(section) = value.section(known) else { return Quotas::default() };
     let number = |key: &str, most: u64| section.get(key).and_then(|v| v.integer(1..=most));
     Quotas {
@@ -319,6 +325,7 @@ fn quotas(value: &Value<'_>) -> Quotas {
         ops_per_sec: number("ops_per_sec", u64::MAX),
         bytes_written_per_sec: number("bytes_written_per_sec", u64::MAX),
         storage_max_mb: number("storage_max_mb", u64::MAX),
+        share_percent: number("share_percent", 100),
     }
 }
 

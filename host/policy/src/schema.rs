@@ -102,6 +102,14 @@ pub fn schema() -> Value {
             "storage_max_mb",
             number("MiB under the keys that the module may write; without it up to a tenth of the disk"),
         ),
+        (
+            "share_percent",
+            with(
+                number("Its part of the node's instances, memory, files and connections"),
+                "maximum",
+                json!(100),
+            ),
+        ),
     ];
     let root = [
         ("version", json!({ "const": 1 })),

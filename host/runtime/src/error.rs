@@ -315,7 +315,9 @@ pub enum RunError {
     )]
     Lingers(Duration),
     /// The node, or the module's share of it, is used up.
-    #[error("the node has room for {0}, of which a module gets a share, and it is taken; try again")]
+    #[error(
+        "the node has room for {0}, of which a module gets a share (at most its share_percent), and it is taken; try again"
+    )]
     Busy(String),
     /// The module does not export what was to be called.
     #[error("{module} does not export {export}")]

@@ -21,6 +21,15 @@ pub(crate) fn largest_share(total: u64) -> u64 {
     total - total / (SHARE + 1)
 }
 
+/// What a module's `share_percent` allows it of so much. Two at least, which one stream of HTTP/2 takes of the connections.
+pub(crate) fn quota_of(grant: &ModuleGrant, total: u64) -> u64 {
+    grant
+        .policy()
+        .quotas()
+        .share_percent
+        .map_or(u64::MAX, |percent| (total.saturating_mul(percent) / 100).max(2))
+}
+
 /// Bytes that an open socket or file counts as, for its buffers in the host and in the system.
 pub(crate) const BUFFERS: u64 = 256 << 10;
 
@@ -46,14 +55,22 @@ impl Supply {
     }
 
     /// Takes some for a module that has `held` of it.
-    pub(crate) fn take(&self, held: &AtomicU64, more: u64) -> bool {
+    pub(crate) fn take(&self, grant: &ModuleGrant, held: &AtomicU64, more: u64) -> bool {
         let has = held.load(Ordering::Relaxed).saturating_add(more);
+        if more > 0 && !self.allows(grant, has) {
+            return false;
+        }
         let taken =
             self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| left(free, has, more));
         if taken.is_ok() {
             held.fetch_add(more, Ordering::Relaxed);
         }
         taken.is_ok()
+    }
+
+    /// Whether so much is within a module's quota.
+    fn allows(&self, grant: &ModuleGrant, has: u64) -> bool {
+        has <= quota_of(grant, self.total)
     }
 
     pub(crate) fn free(&self) -> u64 {
@@ -75,8 +92,9 @@ impl Supply {
     }
 
     /// Whether [`Supply::take`] would.
-    pub(crate) fn has_room(&self, held: u64, more: u64) -> bool {
-        left(self.free.load(Ordering::Relaxed), held.saturating_add(more), more).is_some()
+    pub(crate) fn has_room(&self, grant: &ModuleGrant, held: u64, more: u64) -> bool {
+        let has = held.saturating_add(more);
+        (more == 0 || self.allows(grant, has)) && left(self.free(), has, more).is_some()
     }
 
     pub(crate) fn give_back(&self, held: &AtomicU64, amount: u64) {
@@ -176,19 +194,23 @@ impl Shares {
 
     /// Whether a module that `has` so much memory has room for `more` in its instances. These leave some for heads and answers, without which
     /// a guest that has begun would fail.
-    fn has_instance_memory(&self, has: u64, more: u64) -> bool {
-        self.memory.has_room(has, more.saturating_add(has.saturating_add(more) / PARTS_FOR_HOST))
+    fn has_instance_memory(&self, grant: &ModuleGrant, has: u64, more: u64) -> bool {
+        self.memory.has_room(grant, has, more.saturating_add(has.saturating_add(more) / PARTS_FOR_HOST))
     }
 
     /// Whether an instance of that size would fit on an empty node.
-    pub(crate) fn could_hold(&self, bytes: u64) -> bool {
-        bytes.saturating_add(bytes / PARTS_FOR_HOST) <= largest_share(self.memory.total)
+    pub(crate) fn could_hold(&self, grant: &ModuleGrant, bytes: u64) -> bool {
+        bytes.saturating_add(bytes / PARTS_FOR_HOST)
+            <= largest_share(self.memory.total).min(quota_of(grant, self.memory.total))
     }
 
     /// Bytes of memory for an instance of a module.
     pub(crate) fn take_instance_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
-        while bytes > 0 && !self.has_instance_memory(grant.held().memory.load(Ordering::Relaxed), bytes) {
-            if !self.let_one_go(grant) {
+        while bytes > 0
+            && !self.has_instance_memory(grant, grant.held().memory.load(Ordering::Relaxed), bytes)
+        {
+            let wanted = grant.held().memory.load(Ordering::Relaxed).saturating_add(bytes);
+            if !self.let_one_go(grant, self.could_hold(grant, wanted)) {
                 grant.exceeded(Quota::NodeMemory);
                 return false;
             }
@@ -212,7 +234,8 @@ impl Shares {
                 .saturating_mul(2)
                 .min(has / 4)
                 .saturating_add((others + spare.min(places / 8)).saturating_mul(has / places.max(1)));
-            self.has_instance_memory(has, more) && (others == 0 || self.places.has_room(places, others + 1))
+            self.has_instance_memory(grant, has, more)
+                && (others == 0 || self.places.has_room(grant, places, others + 1))
         };
         while !fits() {
             if !self.let_go(|of| of.is_of(grant)) {
@@ -224,14 +247,18 @@ impl Shares {
 
     /// Whether a module has a place for one more instance, beside those that its requests wait for. Then what it lacks is memory.
     pub(crate) fn has_place(&self, grant: &ModuleGrant) -> bool {
-        self.places.has_room(grant.held().places.load(Ordering::Relaxed), grant.held().heirs.count() + 1)
+        self.places.has_room(
+            grant,
+            grant.held().places.load(Ordering::Relaxed),
+            grant.held().heirs.count() + 1,
+        )
     }
 
     /// Whether a module has a place for one more instance, and as much memory as any has wanted.
     pub(crate) fn has_room(&self, grant: &ModuleGrant) -> bool {
         let [has, largest] =
             [&grant.held().memory, &grant.held().largest].map(|it| it.load(Ordering::Relaxed));
-        self.has_place(grant) && self.has_instance_memory(has, largest)
+        self.has_place(grant) && self.has_instance_memory(grant, has, largest)
     }
 
     /// Whether less than an eighth of the memory is free.
@@ -242,7 +269,7 @@ impl Shares {
     /// Whether less than an eighth of the places or of the memory is free. Idle instances end for that.
     pub(crate) fn is_short(&self, grant: &ModuleGrant) -> bool {
         while self.places.is_short() || self.memory.is_short() {
-            if !self.let_one_go(grant) {
+            if !self.let_one_go(grant, true) {
                 return true;
             }
         }
@@ -268,7 +295,7 @@ impl Shares {
         bytes: u64,
     ) -> Option<Open> {
         let spare = grant.held().open_of.holders(&client) as u64 / OPEN_FOR_SPARE;
-        if self.make_spare(grant, spare) && self.open.take(&grant.held().open, 1) {
+        if self.make_spare(grant, spare) && self.open.take(grant, &grant.held().open, 1) {
             let bytes = bytes.saturating_add(BUFFERS);
             if self.take_memory(grant, bytes) {
                 return Some(Open {
@@ -287,17 +314,20 @@ impl Shares {
     /// Whether a module that has sockets or files may open few more. A guest that has begun cannot wait for one.
     pub(crate) fn is_short_of_files(&self, grant: &ModuleGrant) -> bool {
         let has = grant.held().open.load(Ordering::Relaxed);
-        has > 0 && !self.open.has_room(has, OPEN_FOR_PAGE.min(has / 8))
+        has > 0 && !self.open.has_room(grant, has, OPEN_FOR_PAGE.min(has / 8))
     }
 
     /// Ends idle instances until a module has room for so many sockets or files after the next. False if that is not enough.
     fn make_spare(&self, grant: &ModuleGrant, spare: u64) -> bool {
         let has = |held: &AtomicU64| held.load(Ordering::Relaxed);
-        if !self.open.has_room(has(&grant.held().open), spare + 1) {
+        if !self.open.has_room(grant, has(&grant.held().open), spare + 1) {
             return false;
         }
-        while spare > 0 && !self.memory.has_room(has(&grant.held().memory), (spare + 1) * BUFFERS) {
-            if !self.let_one_go(grant) {
+        while spare > 0 && !self.memory.has_room(grant, has(&grant.held().memory), (spare + 1) * BUFFERS) {
+            if !self.let_one_go(
+                grant,
+                self.memory.allows(grant, has(&grant.held().memory) + (spare + 1) * BUFFERS),
+            ) {
                 return false;
             }
         }
@@ -312,8 +342,10 @@ impl Shares {
         more: u64,
         quota: Quota,
     ) -> bool {
-        while !supply.take(held, more) {
-            if !self.let_one_go(grant) {
+        while !supply.take(grant, held, more) {
+            if !self
+                .let_one_go(grant, supply.allows(grant, held.load(Ordering::Relaxed).saturating_add(more)))
+            {
                 grant.exceeded(quota);
                 return false;
             }
@@ -321,9 +353,9 @@ impl Shares {
         true
     }
 
-    /// Ends an idle instance, of this module if it has one. False if there is none.
-    fn let_one_go(&self, grant: &ModuleGrant) -> bool {
-        self.let_go(|of| of.is_of(grant)) || self.let_go(|_| true)
+    /// Ends an idle instance, of this module if it has one, else of `others` if that can help it. False if there is none.
+    fn let_one_go(&self, grant: &ModuleGrant, others: bool) -> bool {
+        self.let_go(|of| of.is_of(grant)) || others && self.let_go(|_| true)
     }
 
     fn let_go(&self, of: impl Fn(&ModuleGrant) -> bool) -> bool {
@@ -415,9 +447,15 @@ impl Drop for Open {
 mod tests {
     use super::*;
 
+    fn module(quotas: &str) -> Arc<ModuleGrant> {
+        let policy =
+            numax_policy::Policy::parse(&format!("version = 1\n[quotas]\n{quotas}"), "test").unwrap();
+        Arc::new(ModuleGrant::new("test".to_owned(), policy, None))
+    }
+
     fn fill(supply: &Supply) -> (AtomicU64, u64) {
         let held = AtomicU64::new(0);
-        let count = (0..).take_while(|_| supply.take(&held, 1)).count();
+        let count = (0..).take_while(|_| supply.take(&module(""), &held, 1)).count();
         (held, u64::try_from(count).unwrap())
     }
 
@@ -436,7 +474,9 @@ mod tests {
     #[test]
     fn a_share_is_the_same_when_it_is_taken_at_once() {
         let (supply, held) = (Supply::new(1000), AtomicU64::new(0));
-        assert!(!supply.take(&held, 801) && supply.take(&held, largest_share(1000)));
+        assert!(
+            !supply.take(&module(""), &held, 801) && supply.take(&module(""), &held, largest_share(1000))
+        );
     }
 
     #[test]
@@ -444,15 +484,14 @@ mod tests {
         for total in [1, 2] {
             let supply = Supply::new(total);
             assert_eq!(fill(&supply).1, total);
-            assert!(!supply.take(&AtomicU64::new(0), 1));
+            assert!(!supply.take(&module(""), &AtomicU64::new(0), 1));
         }
     }
 
     #[test]
     fn a_place_that_is_kept_for_another_request_is_no_headroom() {
         let shares = Arc::new(Shares::new(100, 1 << 30, 0));
-        let grant =
-            Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+        let grant = module("");
         let mut places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
         places.pop();
         assert!(!shares.has_headroom(&grant, 1));
@@ -463,8 +502,7 @@ mod tests {
     #[test]
     fn headroom_for_one_is_none_for_who_has_to_spare_more() {
         let shares = Arc::new(Shares::new(1000, 1000, 0));
-        let grant =
-            Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+        let grant = module("");
         let _places: Vec<_> = (0..75).map(|_| shares.place(&grant)).collect();
         assert!(shares.take_memory(&grant, 725));
         assert!(shares.has_headroom_beside(&grant, 0, 4) && !shares.has_headroom_beside(&grant, 0, 16));
@@ -474,12 +512,32 @@ mod tests {
     fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
         for shares in [Shares::new(1, 1 << 40, 1000), Shares::new(1, 1000 * BUFFERS, 1 << 20)] {
             let shares = Arc::new(shares);
-            let grant =
-                Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+            let grant = module("");
             let fill =
                 |client| Vec::from_iter(std::iter::from_fn(|| shares.open(&grant, ClientId(client), 0)));
             let (first, second) = (fill(1), fill(2));
             assert_eq!((first.len(), second.len()), (712, 79));
         }
+    }
+
+    #[test]
+    fn a_quota_bounds_a_share_and_costs_no_neighbour_its_idle_instances() {
+        struct Neighbour(Arc<ModuleGrant>);
+        impl IdlePool for Neighbour {
+            fn grant(&self) -> &Arc<ModuleGrant> {
+                &self.0
+            }
+            fn let_one_go(&self) -> bool {
+                panic!("the node has room")
+            }
+        }
+        let (shares, grant) = (Arc::new(Shares::new(1000, 1000 << 20, 50)), module("share_percent = 10"));
+        let neighbour: Arc<dyn IdlePool> = Arc::new(Neighbour(module("")));
+        shares.register(Arc::downgrade(&neighbour));
+        let places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
+        let files: Vec<_> = std::iter::from_fn(|| shares.open(&grant, ClientId(0), 0)).collect();
+        assert_eq!((places.len(), files.len()), (100, 5));
+        assert!(shares.take_instance_memory(&grant, 90 << 20));
+        assert!(!shares.take_instance_memory(&grant, 8 << 20) && !shares.take_memory(&grant, 10 << 20));
     }
 }

@@ -87,7 +87,7 @@ impl MemoryLimit {
         self.wanted = total;
         raise(&self.grant.held().largest, total);
         // First, or the idle instances of all modules would end in vain.
-        if !self.shares.could_hold(total) {
+        if !self.shares.could_hold(&self.grant, total) {
             self.grant.exceeded(Quota::NodeMemory);
             return Err(self.shares.used_up());
         }
@@ -115,7 +115,7 @@ impl MemoryLimit {
         let waiting = held.growing.clone();
         // Those that wait keep what they have. If all did, none would end.
         let are_few = 2 * (Arc::strong_count(&waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
-        self.shares.could_hold(self.used.saturating_add(bytes))
+        self.shares.could_hold(&self.grant, self.used.saturating_add(bytes))
             && caller.wait(&self.grant, bytes, are_few).await
     }
 

@@ -408,3 +408,21 @@ async fn an_answer_counts_as_memory_while_the_guest_makes_room_for_it() {
         () = soon("two answers", counted) => {}
     }
 }
+
+#[tokio::test]
+async fn all_instances_of_a_module_keep_to_its_share() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 800 << 20));
+    let policy = format!("{OPEN}[quotas]\nshare_percent = 10");
+    let module = load_with(&engine, Guest::Web, "quotas-share", &policy, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module.clone()], |_| {}).await;
+    let mut clients = Vec::new();
+    for _ in 0..3 {
+        let mut client = Client::connect(server.addr()).await;
+        client.begin("POST", "/keep?25").await;
+        clients.push((client.head().await.unwrap().status, client));
+        assert!(module.grant().counters().memory <= 60 << 20);
+    }
+    assert_eq!([clients[0].0, clients[1].0], [200, 200]);
+    assert_eq!(get(server.addr(), "/grow?60").await.status(), 503);
+    assert_eq!(standing(&module, Quota::NodeMemory).limit, Some(60), "a quarter is for what has ended");
+}

@@ -19,7 +19,7 @@ impl Place {
     /// Takes one of the `quiet` connections for an entry, if the module may have more.
     pub(super) fn take(quiet: &Arc<Supply>, grant: &Arc<ModuleGrant>, state: &State) -> Option<Place> {
         let weight = state.kind.weight();
-        quiet.take(&grant.held().connections, weight).then(|| {
+        quiet.take(grant, &grant.held().connections, weight).then(|| {
             state.client.requests.fetch_add(1, Ordering::Relaxed);
             Place { quiet: quiet.clone(), grant: grant.clone(), client: state.client.clone(), weight }
         })

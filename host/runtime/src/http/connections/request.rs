@@ -41,8 +41,13 @@ impl Request {
         let mut kept = 2 * held.connection_heirs.count();
         let place = loop {
             let kept = std::mem::take(&mut kept);
-            let has_room =
-                || all.quiet.has_room(held.connections.load(Ordering::Relaxed), kept + state.kind.weight());
+            let has_room = || {
+                all.quiet.has_room(
+                    grant,
+                    held.connections.load(Ordering::Relaxed),
+                    kept + state.kind.weight(),
+                )
+            };
             if (kept == 0 || has_room())
                 && let Some(place) = Place::take(&all.quiet, grant, state)
             {
