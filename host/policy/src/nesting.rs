@@ -27,6 +27,20 @@ const NESTED: u64 = 16;
 /// The most [`overhead`] of all instances of a component. Nothing interrupts the engine while it writes them.
 const MAX_OVERHEAD: u64 = 8 << 20;
 
+/// Bytes of a nested component's table of handles once it has had all that an instance may have. It does not shrink.
+const HANDLES: u64 = 640 << 10;
+
+/// The most bytes that describe core modules for as long as they are loaded, whether they are instantiated or not.
+const MAX_DESCRIBED: u64 = 48 << 20;
+
+/// The core modules so far.
+#[derive(Default)]
+struct Defined {
+    /// The greatest [`overhead`].
+    heaviest: u64,
+    described: u64,
+}
+
 /// What a component makes.
 #[derive(Clone, Copy, Default)]
 struct Size {
@@ -35,13 +49,17 @@ struct Size {
     overhead: u64,
     /// Instances of core modules that come from elsewhere.
     unknown: u64,
+    /// Whether it can have handles itself, and how many instances of nested components can.
+    has_handles: bool,
+    handle_tables: u64,
 }
 
 /// Refuses a component that is too large to be written out. Gives the most that an instance of it holds beside its memories and tables.
 pub(crate) fn check(component: &[u8]) -> Result<u64, NotWasm> {
-    let mut heaviest = 0;
-    let size = written_out(component, 0, &mut heaviest)?;
-    bounded(size.overhead.saturating_add(size.unknown.saturating_mul(heaviest)))
+    let mut defined = Defined::default();
+    let size = written_out(component, 0, &mut defined)?;
+    let overhead = bounded(size.overhead.saturating_add(size.unknown.saturating_mul(defined.heaviest)))?;
+    Ok(overhead.saturating_add(size.handle_tables.saturating_mul(HANDLES)))
 }
 
 fn bounded(overhead: u64) -> Result<u64, NotWasm> {
@@ -51,6 +69,11 @@ fn bounded(overhead: u64) -> Result<u64, NotWasm> {
 
 /// Bytes that an instance of a core module holds beside its memories and tables.
 pub(crate) fn overhead(module: &[u8]) -> Result<u64, NotWasm> {
+    define(module, &mut Defined::default())
+}
+
+/// The same for one of several.
+fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     if !module.starts_with(&crate::legacy::HEADER) {
         return Err(NotWasm::Corrupt("something else stands in the place of a core module".into()));
     }
@@ -60,6 +83,8 @@ pub(crate) fn overhead(module: &[u8]) -> Result<u64, NotWasm> {
             Payload::ImportSection(section) => {
                 imports += section.into_imports().map_while(Result::ok).count() as u64
             }
+            Payload::FunctionSection(section) => all.described += u64::from(section.count()) * SLOT,
+            Payload::TypeSection(section) => all.described += section.range().len() as u64 * NESTED,
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
             Payload::ExportSection(section) => slots += u64::from(section.count()),
             Payload::ElementSection(section) => {
@@ -75,7 +100,12 @@ pub(crate) fn overhead(module: &[u8]) -> Result<u64, NotWasm> {
             _ => {}
         }
     }
-    bounded(slots.saturating_mul(SLOT).saturating_add(imports * IMPORT))
+    let overhead = bounded(slots.saturating_mul(SLOT).saturating_add(imports * IMPORT))?;
+    (all.heaviest, all.described) = (all.heaviest.max(overhead), all.described + overhead);
+    if all.described > MAX_DESCRIBED {
+        return Err(NotWasm::TooLarge("its core modules have too many types, functions and globals".into()));
+    }
+    Ok(overhead)
 }
 
 /// Reads past a type, and refuses one that is nested deeply: the parser would follow it until the stack overflows.
@@ -101,8 +131,7 @@ fn skip_type(reader: &mut BinaryReader<'_>, depth: usize) -> Result<(), NotWasm>
     Ok(())
 }
 
-/// `heaviest` becomes the greatest [`overhead`] of a module in it.
-fn written_out(whole: &[u8], depth: usize, heaviest: &mut u64) -> Result<Size, NotWasm> {
+fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size, NotWasm> {
     // What is instantiated could not be told without following it.
     let passed =
         || NotWasm::TooLarge("it passes a nested component around, where it may only instantiate it".into());
@@ -123,18 +152,16 @@ fn written_out(whole: &[u8], depth: usize, heaviest: &mut u64) -> Result<Size, N
             Payload::ModuleSection { unchecked_range: inside, .. } => {
                 let module;
                 (module, rest) = rest.split_at_checked(inside.len()).ok_or_else(NotWasm::cut)?;
-                let overhead = overhead(module)?;
-                *heaviest = overhead.max(*heaviest);
-                modules.push(Some(overhead));
+                modules.push(Some(define(module, defined)?));
             }
             Payload::InstanceSection(section) => {
                 for instance in section {
                     if let Instance::Instantiate { module_index, .. } = instance? {
                         let known = modules.get(module_index as usize).copied().flatten();
                         size.add(Size {
-                            bytes: 0,
                             overhead: known.unwrap_or(0),
                             unknown: known.is_none().into(),
+                            ..Size::default()
                         });
                     }
                 }
@@ -142,7 +169,7 @@ fn written_out(whole: &[u8], depth: usize, heaviest: &mut u64) -> Result<Size, N
             Payload::ComponentSection { unchecked_range: inside, .. } => {
                 let inner;
                 (inner, rest) = rest.split_at_checked(inside.len()).ok_or_else(NotWasm::cut)?;
-                nested.push(written_out(inner, depth + 1, heaviest)?);
+                nested.push(written_out(inner, depth + 1, defined)?);
             }
             Payload::ComponentInstanceSection(section) => {
                 for instance in section {
@@ -150,6 +177,7 @@ fn written_out(whole: &[u8], depth: usize, heaviest: &mut u64) -> Result<Size, N
                         let made = nested.get(component_index as usize).copied().unwrap_or_default();
                         size.add(Size {
                             overhead: made.overhead.saturating_add(made.bytes as u64 * NESTED),
+                            handle_tables: made.handle_tables.saturating_add(made.has_handles.into()),
                             ..made
                         });
                     }
@@ -178,6 +206,7 @@ fn written_out(whole: &[u8], depth: usize, heaviest: &mut u64) -> Result<Size, N
                     _ => None,
                 }));
             }
+            Payload::ComponentCanonicalSection(_) => size.has_handles = true,
             Payload::End(_) => return Ok(size),
             _ => {}
         }
@@ -194,5 +223,32 @@ impl Size {
         self.bytes = self.bytes.saturating_add(more.bytes);
         self.overhead = self.overhead.saturating_add(more.overhead);
         self.unknown = self.unknown.saturating_add(more.unknown);
+        self.handle_tables = self.handle_tables.saturating_add(more.handle_tables);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn checked(parts: &str) -> Result<u64, NotWasm> {
+        check(&wat::parse_str(format!("(component {parts})")).unwrap())
+    }
+
+    #[test]
+    fn each_part_that_can_have_handles_counts_a_table() {
+        for (inside, tables) in
+            [("", 0), ("(type (resource (rep i32))) (core func (canon resource.new 0))", 9)]
+        {
+            let parts = format!("(component {inside}) {}", "(instance (instantiate 0))".repeat(9));
+            assert_eq!(checked(&parts).unwrap() / HANDLES, tables);
+        }
+    }
+
+    #[test]
+    fn modules_that_are_never_instantiated_count_too() {
+        let module = format!("(core module (func) (elem func {}))", "0 ".repeat(150_000));
+        assert!(checked(&module).is_ok());
+        assert!(matches!(checked(&module.repeat(8)), Err(NotWasm::TooLarge(_))));
     }
 }

@@ -33,6 +33,9 @@ const SMALL: usize = 16 << 10;
 /// Unless they have this many functions: each takes its time to compile, however short it is.
 const MANY: u32 = 100;
 
+/// Engines and libraries that are taken out at most. Each keeps a file open.
+const MAX_ENGINES: usize = 32;
+
 /// What wizer exports from a program that it stopped after its start. Such code is the same whatever its memory has
 /// become, while that of a compiled guest is new after each edit.
 const SNAPSHOT: &str = "wizer";
@@ -100,6 +103,7 @@ pub(super) fn split(wasm: &[u8]) -> Option<Parts> {
                         Some(without_memory(body, memory)?)
                     }
                     Some((_, holder)) if holder == module.number => None,
+                    _ if parts.engines.len() >= MAX_ENGINES => None,
                     _ if module.memory.is_none() && (module.code >= SMALL || module.functions >= MANY) => {
                         Some(body.to_vec())
                     }
