@@ -69,7 +69,7 @@ impl Supply {
     }
 
     /// Whether so much is within a module's quota.
-    fn allows(&self, grant: &ModuleGrant, has: u64) -> bool {
+    pub(crate) fn allows(&self, grant: &ModuleGrant, has: u64) -> bool {
         has <= quota_of(grant, self.total)
     }
 
@@ -259,6 +259,15 @@ impl Shares {
         let [has, largest] =
             [&grant.held().memory, &grant.held().largest].map(|it| it.load(Ordering::Relaxed));
         self.has_place(grant) && self.has_instance_memory(grant, has, largest)
+    }
+
+    /// The same by its quota alone. If not, nothing that other modules give up would help it.
+    pub(crate) fn allows_another(&self, grant: &ModuleGrant) -> bool {
+        let held = grant.held();
+        let [places, has, largest] =
+            [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
+        self.places.allows(grant, places + held.heirs.count() + 1)
+            && self.could_hold(grant, has.saturating_add(largest))
     }
 
     /// Whether less than an eighth of the memory is free.
@@ -537,6 +546,7 @@ mod tests {
         let places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
         let files: Vec<_> = std::iter::from_fn(|| shares.open(&grant, ClientId(0), 0)).collect();
         assert_eq!((places.len(), files.len()), (100, 5));
+        assert!(!shares.allows_another(&grant) && shares.allows_another(neighbour.grant()));
         assert!(shares.take_instance_memory(&grant, 90 << 20));
         assert!(!shares.take_instance_memory(&grant, 8 << 20) && !shares.take_memory(&grant, 10 << 20));
     }

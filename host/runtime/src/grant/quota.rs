@@ -132,6 +132,8 @@ pub(crate) struct Held {
     pub(crate) connection_heirs: Heirs,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
+    /// Held by each of its requests that has waited a while for an instance.
+    pub(crate) overdue: Arc<()>,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.

@@ -13,11 +13,21 @@ const PATIENCE: Duration = Duration::from_millis(2500);
 /// From when on it ends guests that might have ended by themselves.
 const LAST_RESORT: Duration = Duration::from_secs(2);
 
-/// The longest pause between two tries. Room that becomes free meanwhile goes to newcomers.
+/// The longest pause between two tries. Newcomers [leave](let_others_go_first) it room that becomes free meanwhile.
 const PAUSE: Duration = Duration::from_millis(160);
 
 /// How long a guest may take to end that was displaced, or is brief.
 const ENDING: Duration = Duration::from_millis(200);
+
+/// Lets a new request wait for two pauses at most while others are overdue. Or clients that leave and come back at once would keep
+/// their instances among themselves.
+pub(super) async fn let_others_go_first(grant: &ModuleGrant) {
+    let mut waited = Duration::ZERO;
+    while Arc::strong_count(&grant.held().overdue) > 1 && waited < 2 * PAUSE {
+        Box::pin(tokio::time::sleep(RETRY)).await;
+        waited += RETRY;
+    }
+}
 
 /// A request that can wait, and how long it has.
 pub(super) struct Patience {
@@ -34,6 +44,8 @@ impl Patience {
 
     /// Returns when it is worth asking for an instance again; false if it is not.
     pub(super) async fn wait_for_instance(&mut self, grant: &Arc<ModuleGrant>) -> bool {
+        let _overdue =
+            (self.waited >= ENDING && self.asker.has_few_guests()).then(|| grant.held().overdue.clone());
         self.pause(grant, grant.held().average_instance(), true, |_| false).await
     }
 

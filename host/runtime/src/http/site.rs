@@ -2,7 +2,7 @@
 
 use super::connections::{Asker, RETRY};
 use super::kept::Kept;
-use super::patience::{Patience, Served};
+use super::patience::{Patience, Served, let_others_go_first};
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
@@ -169,6 +169,9 @@ impl Site {
             if let Some(idle) = reuses.then(|| self.waiting()).flatten() {
                 return Ok(idle);
             }
+            if patience.is_none() {
+                let_others_go_first(self.module.grant()).await;
+            }
             let room = self.room(asker).await;
             let (Err(RunError::Busy(_)), Some(asker)) = (&room, asker) else { return room };
             if !patience
@@ -196,7 +199,9 @@ impl Site {
         let (shares, grant) = (self.runtime.shares(), self.module.grant());
         // Event streams and deaf clients stay, so those of a few modules would keep all that shares allow from the others.
         for _ in 0..RELIEF {
-            let Some(asker) = asker.filter(|_| shares.is_short(grant)) else { break };
+            let Some(asker) = asker.filter(|_| shares.allows_another(grant) && shares.is_short(grant)) else {
+                break;
+            };
             if !asker.relieve_guests(shares, grant).await {
                 break;
             }

@@ -85,12 +85,12 @@ impl MemoryLimit {
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
         self.wanted = total;
-        raise(&self.grant.held().largest, total);
         // First, or the idle instances of all modules would end in vain.
         if !self.shares.could_hold(&self.grant, total) {
             self.grant.exceeded(Quota::NodeMemory);
             return Err(self.shares.used_up());
         }
+        raise(&self.grant.held().largest, total);
         if !self.shares.take_instance_memory(&self.grant, more) {
             return Err(self.shares.used_up());
         }

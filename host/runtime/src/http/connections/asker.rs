@@ -3,7 +3,6 @@
 use super::client::{Client, is_far_more};
 use super::place::Place;
 use super::searches::{Need, Search};
-use super::state::STALL;
 use super::{BUSY, Connection, Connections, Kind, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
@@ -23,6 +22,12 @@ const PAGE: usize = 120;
 /// Milliseconds in which the guest of a page's part mostly ends by itself, and after which a request has waited in vain for that.
 pub(super) const BRIEF: u64 = 500;
 const IN_VAIN: u64 = 2 * BRIEF;
+
+/// Milliseconds within which a usual download or upload is over.
+pub(super) const TRANSFER: u64 = 5000;
+
+/// Instances by which two clients do not differ: a page has an event stream or two.
+const FEW_GUESTS: usize = 4;
 
 /// Instances of one client that are more than the parts of a page take, which end as fast as they begin.
 const MANY_GUESTS: usize = 56;
@@ -75,11 +80,17 @@ impl Asker {
         HasGuest { state: self.state.clone(), memory: 0 }
     }
 
-    /// Whether it has waited for long while its client has no other instance.
+    fn has_waited(&self) -> bool {
+        self.state.claimed.load(Ordering::Relaxed).saturating_add(IN_VAIN) <= self.all.now()
+    }
+
+    /// Whether it has waited for long while its client has no instance.
     fn is_starving(&self) -> bool {
-        let claimed = self.state.claimed.load(Ordering::Relaxed);
-        self.client.guests() <= self.state.guests.load(Ordering::Relaxed)
-            && claimed.saturating_add(IN_VAIN) <= self.all.now()
+        self.client.guests() == 0 && self.has_waited()
+    }
+
+    pub(in crate::http) fn has_few_guests(&self) -> bool {
+        self.client.guests() <= FEW_GUESTS
     }
 
     /// Whether it had better wait for a guest than end it.
@@ -98,7 +109,8 @@ impl Asker {
     /// The same where it `wants` so many bytes. Requests that move do not end for that if their client has less than half of it.
     pub(in crate::http) fn close_guest_for(&self, grant: &Arc<ModuleGrant>, wants: Option<u64>) -> bool {
         let (memory, wants) = (wants.is_some(), wants.unwrap_or(0));
-        let need = Need::Instance { memory, wants: wants.checked_ilog2(), starving: self.is_starving() };
+        let (starving, has_waited) = (self.is_starving(), self.has_waited());
+        let need = Need::Instance { memory, wants: wants.checked_ilog2(), starving, has_waited };
         self.search(need, grant, || {
             let leftovers = memory && self.close_slow(|state| state.is_of(grant), State::leftovers_since);
             // A page whose many parts wait for instances does not lose its few to those who have the rest.
@@ -112,30 +124,31 @@ impl Asker {
             };
             self.close_request(grant, may, is_spared)
                 || leftovers
-                || self.is_starving() && self.shed(|state| may(state) && state.is_of(grant))
+                || has_waited && self.shed(|state| may(state) && state.is_of(grant))
         })
     }
 
-    /// Ends the youngest guest that waits for its client, if a third of those `among` which it is go at their clients' pace:
-    /// a dozen steady downloads from an interpreter would keep a small machine for good. One at a time, and none of the older half, or in
-    /// a crowd no download would get to its end.
+    /// Ends a guest that has long gone at its client's pace: a dozen steady downloads from an interpreter would keep a small machine for
+    /// good. One whose client pauses, else the youngest. One at a time, and only while they are more than a third of those `among` which they
+    /// are, or in a crowd no download would get to its end.
     fn shed(&self, among: impl Fn(&State) -> bool) -> bool {
-        let (now, mut ages, mut lasting) = (self.all.now(), Vec::new(), 0);
+        let (now, mut all, mut lasting) = (self.all.now(), 0, 0);
         let age = |state: &State| now.saturating_sub(state.guest_began.load(Ordering::Relaxed));
+        let pauses = |state: &State| state.has_waited_for_client(IN_VAIN, now);
+        let lasts = |state: &State| pauses(state) || state.waits_for_client() && age(state) >= TRANSFER;
         for state in self.all.open().values().filter(|state| among(state)) {
             if state.closing.load(Ordering::Relaxed) {
                 return false;
             }
-            ages.push(age(state));
-            lasting += usize::from(state.waits_for_client() && age(state) >= BRIEF);
+            all += 1;
+            lasting += usize::from(lasts(state));
         }
-        if lasting == 0 || 3 * lasting < ages.len() {
-            return false;
-        }
-        let middle = ages.len() / 2;
-        let young = STALL..=*ages.select_nth_unstable(middle).1;
-        let may = |state: &State| state.waits_for_client() && young.contains(&age(state)) && among(state);
-        self.all.evict(may, |state| age(state).min(u16::MAX.into()) << 47).is_some()
+        let may = |state: &State| {
+            lasts(state) && self.client.guests() <= state.client.guests() + FEW_GUESTS && among(state)
+        };
+        // Times are far from 2⁴⁴ ms.
+        let rank = |state: &State| if pauses(state) { 0 } else { age(state).min(1 << 19) << 44 };
+        3 * lasting > all && self.all.evict(may, rank).is_some()
     }
 
     /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Client::has_far_more_than) than this
@@ -259,9 +272,7 @@ impl Asker {
             let is_far_larger = |state: &State| state.module(part) > Some(LARGE_PART.max(2 * part(grant)));
             self.relieve(grant, part, State::has_guest, urgent)
                 || leftovers
-                || urgent
-                    && self.client.guests() == 0
-                    && self.shed(|state| state.has_guest() && is_far_larger(state))
+                || urgent && self.shed(|state| state.has_guest() && is_far_larger(state))
         });
         if closes {
             tokio::time::sleep(RETRY).await;
@@ -274,7 +285,10 @@ impl Asker {
         let quiet = &self.all.quiet;
         let part = |of: &ModuleGrant| quiet.part(&of.held().connections);
         let is_larger = |state: &State| state.module(part) > Some(2 * part(grant));
-        quiet.is_short() && self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
+        let wanted = grant.held().connections.load(Ordering::Relaxed) + self.state.kind.weight();
+        quiet.is_short()
+            && quiet.allows(grant, wanted)
+            && self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
     }
 
     /// Closes a request that `holds` what lacks, of a module with a large `part` of that; false if there is none. First one that waits for

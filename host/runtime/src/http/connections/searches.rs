@@ -35,6 +35,7 @@ pub(super) enum Need {
         memory: bool,
         wants: Option<u32>,
         starving: bool,
+        has_waited: bool,
     },
     Relief {
         urgent: bool,

@@ -251,6 +251,11 @@ impl State {
         self.waits.iter().any(|since| since.load(Ordering::Relaxed) != BUSY)
     }
 
+    /// Whether it has done that for so long at a stretch.
+    pub(super) fn has_waited_for_client(&self, time: u64, now: u64) -> bool {
+        self.waits.iter().any(|since| long(since, time, now) != BUSY)
+    }
+
     /// Whether its request will not end by itself in a moment.
     pub(super) fn is_lasting(&self, now: u64) -> bool {
         self.uploads() || self.stands(now)

@@ -726,14 +726,16 @@ async fn the_wait_for_a_busy_worker_does_not_count_against_a_new_socket() {
 
 #[tokio::test]
 async fn the_youngest_steady_download_ends_for_a_client_that_has_waited_in_vain() {
-    let (all, grant, mut requests, mut held) = (Connections::new(100), grant(), Vec::new(), Vec::new());
+    let (mut all, grant, mut requests, mut held) = (Connections::new(100), grant(), Vec::new(), Vec::new());
+    Arc::get_mut(&mut all).unwrap().start -= Duration::from_millis(asker::TRANSFER);
     for host in 1..=5 {
         let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
         assert!(request.claim(&grant, Duration::MAX).await);
         requests.push(request);
     }
     let visitor = requests.pop().unwrap();
-    for (request, began) in requests.iter().zip([0, 0, 1000, 500]) {
+    // The last has only just begun.
+    for (request, began) in requests.iter().zip([0, 500, 1000, BUSY / 2]) {
         let download = request.connection();
         held.push(download.asker().has_guest());
         download.state.guest_began.store(began, Ordering::Relaxed);
