@@ -7,7 +7,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use bytes::Bytes;
@@ -29,6 +29,8 @@ const JOURNAL_BYTES: u64 = 64 << 20;
 
 /// An open fjall database.
 pub(super) struct Fjall {
+    /// What views show while a batch is written. A new snapshot would have a part of it if fjall had just ended work in the background.
+    before: Mutex<Option<Snapshot>>,
     db: Database,
     rows: Keyspace,
     dir: Arc<Path>,
@@ -72,6 +74,12 @@ impl Read for View {
     }
 }
 
+impl Fjall {
+    fn before(&self) -> MutexGuard<'_, Option<Snapshot>> {
+        self.before.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Map for Fjall {
     type View = View;
 
@@ -91,11 +99,14 @@ impl Map for Fjall {
                 .filter_block_partitioning_policy(PartitioningPolicy::all(true))
         };
         let rows = db.keyspace("rows", options).map_err(|error| failed(dir, error))?;
-        Ok(Self { db, rows, dir: PathBuf::from(dir).into() })
+        Ok(Self { before: Mutex::default(), db, rows, dir: PathBuf::from(dir).into() })
     }
 
     fn view(&self) -> Result<View, KvError> {
-        Ok(View { at: self.db.snapshot(), rows: self.rows.clone(), dir: self.dir.clone() })
+        // Held, so that no batch begins meanwhile.
+        let before = self.before();
+        let at = before.clone().unwrap_or_else(|| self.db.snapshot());
+        Ok(View { at, rows: self.rows.clone(), dir: self.dir.clone() })
     }
 
     fn apply(&self, writes: Writes) -> Result<(), KvError> {
@@ -107,7 +118,10 @@ impl Map for Fjall {
                 None => batch.remove(&self.rows, key),
             }
         }
-        batch.commit().map_err(|error| failed(&self.dir, error))
+        *self.before() = Some(self.db.snapshot());
+        batch.commit().map_err(|error| failed(&self.dir, error))?;
+        *self.before() = None;
+        Ok(())
     }
 
     fn sync(&self) -> Result<(), KvError> {
@@ -116,5 +130,28 @@ impl Map for Fjall {
 
     fn disk_bytes(&self) -> u64 {
         dir_bytes(&self.dir)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_in_the_background_shows_no_part_of_a_batch() {
+        let dir = tempfile::tempdir().unwrap();
+        let (map, key) = (Fjall::open(dir.path()).unwrap(), |n: u16| n.to_be_bytes().to_vec());
+        std::thread::scope(|scope| {
+            let writer = scope.spawn(|| {
+                for round in 0..30 {
+                    map.apply((0..=10_000).map(|n| (key(n), Some(vec![round].into()))).collect()).unwrap();
+                    map.rows.rotate_memtable().unwrap();
+                }
+            });
+            while !writer.is_finished() {
+                let view = map.view().unwrap();
+                assert_eq!(view.get(&key(0)).unwrap(), view.get(&key(10_000)).unwrap());
+            }
+        });
     }
 }
