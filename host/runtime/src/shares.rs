@@ -254,20 +254,19 @@ impl Shares {
         )
     }
 
-    /// Whether a module has a place for one more instance, and as much memory as any has wanted.
+    /// Whether a module has a place for one more instance, and the node as much memory as any has wanted and its quota allows.
     pub(crate) fn has_room(&self, grant: &ModuleGrant) -> bool {
         let [has, largest] =
             [&grant.held().memory, &grant.held().largest].map(|it| it.load(Ordering::Relaxed));
-        self.has_place(grant) && self.has_instance_memory(grant, has, largest)
+        let more = largest.saturating_add(has.saturating_add(largest) / PARTS_FOR_HOST);
+        let allowed = quota_of(grant, self.memory.total).saturating_sub(has);
+        self.has_place(grant) && self.memory.has_room(grant, has, more.min(allowed))
     }
 
-    /// The same by its quota alone. If not, nothing that other modules give up would help it.
+    /// Whether its quota allows it that place. If not, nothing that other modules give up would help it.
     pub(crate) fn allows_another(&self, grant: &ModuleGrant) -> bool {
-        let held = grant.held();
-        let [places, has, largest] =
-            [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
-        self.places.allows(grant, places + held.heirs.count() + 1)
-            && self.could_hold(grant, has.saturating_add(largest))
+        self.places
+            .allows(grant, grant.held().places.load(Ordering::Relaxed) + grant.held().heirs.count() + 1)
     }
 
     /// Whether less than an eighth of the memory is free.
@@ -548,6 +547,9 @@ mod tests {
         assert_eq!((places.len(), files.len()), (100, 5));
         assert!(!shares.allows_another(&grant) && shares.allows_another(neighbour.grant()));
         assert!(shares.take_instance_memory(&grant, 90 << 20));
+        drop(places);
+        grant.held().largest.store(90 << 20, Ordering::Relaxed);
+        assert!(shares.allows_another(&grant) && shares.has_room(&grant), "the node lacks nothing");
         assert!(!shares.take_instance_memory(&grant, 8 << 20) && !shares.take_memory(&grant, 10 << 20));
     }
 }
