@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 /// Bytes after which a push is split into several messages.
 const PUSH_BYTES: usize = 1024 * 1024;
 
-/// A page with more batches than this is catching up, and no repair of a few lost pushes.
+/// A page with more batches than this is catching up, and no repair of a few lost pushes. A writer with more in one tick is told
+/// to slow down while frames wait.
 const FEW: usize = 32;
 
 /// Writers are told to slow down when batches have waited so many milliseconds for the log, and so many bytes of theirs wait.

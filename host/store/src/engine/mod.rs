@@ -1,5 +1,6 @@
 //! The engines that hold rows on disk. Each is one ordered map of bytes ([`map::Map`]); [`tables::Tables`] makes tables
-//! of it, and keeps a failed engine from being written on.
+//! of it, and keeps a failed engine from being written on. Between them and redb or fjall stand [`long_keys`] and
+//! [`large_values`].
 
 #[cfg(feature = "fjall")]
 mod fjall;
