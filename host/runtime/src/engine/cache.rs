@@ -6,6 +6,7 @@
 //! An entry is written to a temporary name and renamed, and is never changed in place: a process may have it mapped. When
 //! all of them are too large, those go that were not used for longest.
 
+use numax_os::files::Space;
 use numax_os::owner;
 use std::ffi::OsStr;
 use std::fs::File;
@@ -19,6 +20,9 @@ use wasmtime::{Engine, Module, Result};
 
 /// Bytes of all entries: dozens of modules in the languages with the largest ones.
 const MAX_BYTES: u64 = 2 << 30;
+
+/// They take no more than one part in so many of what would be free without them: the datastore may be on the same disk.
+const PARTS_OF_DISK: u64 = 8;
 
 /// Bytes of machine code that any module may become, and how many more for each of its own. The images of memories and tables are
 /// part of it, and a few bytes can ask for megabytes of those.
@@ -154,9 +158,6 @@ impl CodeCache {
         if let Err(e) = new.code().map_err(std::io::Error::other).and_then(|code| self.write(&path, &code)) {
             tracing::warn!(entry = %path.display(), error = %e, "compiled code could not be cached");
         }
-        if let Err(e) = trim(&self.dir, MAX_BYTES) {
-            tracing::warn!(folder = %self.dir.display(), error = %e, "the cache of compiled code could not be looked through");
-        }
         Ok(new)
     }
 
@@ -179,6 +180,7 @@ impl CodeCache {
     }
 
     fn write(&self, path: &Path, code: &[u8]) -> std::io::Result<()> {
+        make_room(&self.dir, code.len() as u64, Space::of(&self.dir).map_or(u64::MAX, |disk| disk.free))?;
         let n = self.temporary.fetch_add(1, Ordering::Relaxed);
         let temporary = self.dir.join(format!("tmp-{}-{n}", std::process::id()));
         let put = |name: &Path, bytes: &[u8]| -> std::io::Result<()> {
@@ -197,23 +199,31 @@ impl CodeCache {
     }
 }
 
-/// Removes the entries that were not used for longest, until no more than so many bytes are left.
-fn trim(dir: &Path, max: u64) -> std::io::Result<()> {
+/// Removes the entries that were not used for longest, until a `new` one of so many bytes fits on a disk that has so many `free`.
+fn make_room(dir: &Path, new: u64, free: u64) -> std::io::Result<()> {
     let mut entries = Vec::new();
     for file in std::fs::read_dir(dir)? {
         let file = file?;
-        if file.path().extension() == Some(OsStr::new("cwasm")) {
-            let about = file.metadata()?;
+        if file.path().extension() == Some(OsStr::new("cwasm"))
+            // Another process may have removed it.
+            && let Ok(about) = file.metadata()
+        {
             entries.push((about.modified()?, about.len(), file.path()));
         }
     }
     entries.sort_unstable();
     let mut bytes: u64 = entries.iter().map(|(_, bytes, _)| bytes).sum();
+    let max = MAX_BYTES.min(free.saturating_add(bytes) / PARTS_OF_DISK);
+    if new > max {
+        let why =
+            format!("{} MiB are more than an eighth of what is free on its disk", new.div_ceil(1 << 20));
+        return Err(std::io::Error::new(std::io::ErrorKind::StorageFull, why));
+    }
     for (_, size, path) in entries {
-        if bytes <= max {
+        if bytes + new <= max {
             break;
         }
-        // Another process may have removed it. One that has it mapped keeps it.
+        // A process that has it mapped keeps it.
         let _ = std::fs::remove_file(path.with_extension(SUM));
         let _ = std::fs::remove_file(path);
         bytes -= size;
@@ -276,7 +286,8 @@ mod tests {
             file.set_len(10).unwrap();
             file.set_modified(SystemTime::now() - std::time::Duration::from_secs(age * 60)).unwrap();
         }
-        trim(dir.path(), 25).unwrap();
+        make_room(dir.path(), 31, 210).unwrap_err();
+        make_room(dir.path(), 5, 210).unwrap();
         let left = ages.map(|(name, _)| dir.path().join(name).with_extension("cwasm").exists());
         assert_eq!(left, [true, false, true]);
     }
