@@ -2,7 +2,7 @@
 
 use crate::error::RunError;
 use crate::fair::ClientId;
-use crate::grant::{ModuleGrant, Quota};
+use crate::grant::{AllRows, ModuleGrant, Quota};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
@@ -97,6 +97,13 @@ impl Supply {
         (more == 0 || self.allows(grant, has)) && left(self.free(), has, more).is_some()
     }
 
+    /// The most that [`Supply::take`] would.
+    fn room(&self, grant: &ModuleGrant, held: u64) -> u64 {
+        let free = self.free();
+        let share = free.saturating_add(1).saturating_mul(SHARE).saturating_sub(held) / (SHARE + 1);
+        share.min(free).min(quota_of(grant, self.total).saturating_sub(held))
+    }
+
     pub(crate) fn give_back(&self, held: &AtomicU64, amount: u64) {
         held.fetch_sub(amount, Ordering::Relaxed);
         self.free.fetch_add(amount, Ordering::Relaxed);
@@ -128,6 +135,7 @@ pub(crate) struct Shares {
     places: Supply,
     memory: Supply,
     open: Supply,
+    pub(crate) rows: Arc<AllRows>,
     pools: Mutex<Vec<Weak<dyn IdlePool>>>,
     requests: Mutex<Option<Weak<dyn Requests>>>,
 }
@@ -139,6 +147,7 @@ impl Shares {
             places: Supply::new(u64::from(instances)),
             memory: Supply::new(memory),
             open: Supply::new(open),
+            rows: Arc::default(),
             pools: Mutex::default(),
             requests: Mutex::default(),
         }
@@ -263,7 +272,17 @@ impl Shares {
         self.has_place(grant) && self.memory.has_room(grant, has, more.min(allowed))
     }
 
-    /// Whether its quota allows it that place. If not, nothing that other modules give up would help it.
+    /// About how many more instances a module could have now.
+    pub(crate) fn vacancies(&self, grant: &ModuleGrant) -> u64 {
+        let held = grant.held();
+        let [places, has, largest] =
+            [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
+        let each = has.checked_div(places).unwrap_or(largest).min(largest).max(1);
+        let memory = self.memory.room(grant, has).saturating_sub(has / PARTS_FOR_HOST);
+        self.places.room(grant, places).min(memory / each)
+    }
+
+    /// Whether its quota allows another place. If not, nothing that other modules give up would help it.
     pub(crate) fn allows_another(&self, grant: &ModuleGrant) -> bool {
         self.places
             .allows(grant, grant.held().places.load(Ordering::Relaxed) + grant.held().heirs.count() + 1)
@@ -408,6 +427,10 @@ impl Lent {
         Lent { shares: self.shares.clone(), grant: self.grant.clone(), bytes: 0, free }
     }
 
+    pub(crate) fn shares(&self) -> &Shares {
+        &self.shares
+    }
+
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -463,7 +486,9 @@ mod tests {
 
     fn fill(supply: &Supply) -> (AtomicU64, u64) {
         let held = AtomicU64::new(0);
+        let room = supply.room(&module(""), 0);
         let count = (0..).take_while(|_| supply.take(&module(""), &held, 1)).count();
+        assert_eq!(room, count as u64);
         (held, u64::try_from(count).unwrap())
     }
 

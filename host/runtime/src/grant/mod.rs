@@ -1,5 +1,6 @@
 //! What a module is granted, and what its instances share: policy, quotas, counters.
 
+mod all_rows;
 mod bucket;
 mod error;
 mod holders;
@@ -8,7 +9,9 @@ mod queues;
 mod quota;
 mod rate;
 mod storage;
+mod waiters;
 
+pub(crate) use all_rows::AllRows;
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
@@ -16,6 +19,7 @@ pub(crate) use locks::Lock;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
 pub(crate) use storage::{STORES, list_ids};
+pub(crate) use waiters::Waiter;
 
 use crate::audit::AuditLog;
 use crate::cpu::Processors;

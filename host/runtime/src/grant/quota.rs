@@ -1,10 +1,12 @@
 //! Everything that a module can have too much of, and how much of it it has.
 
+use super::waiters::Waiters;
 use crate::fair::ClientId;
 use crate::in_use::InUse;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::sync::Notify;
 
 /// A limit of a module: one of its policy, its share of the node, or a fixed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,8 +134,9 @@ pub(crate) struct Held {
     pub(crate) connection_heirs: Heirs,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
-    /// Held by each of its requests that has waited a while for an instance.
-    pub(crate) overdue: Arc<()>,
+    /// Wakes one of those.
+    pub(crate) freed: Notify,
+    pub(crate) waiters: Waiters,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.
@@ -150,6 +153,13 @@ pub(crate) fn raise(most: &AtomicU64, value: u64) {
 }
 
 impl Held {
+    /// A request waits so long for the instance that it has ended. Meanwhile the next in the queue may end another.
+    pub(crate) async fn inherit(&self, time: Duration) {
+        let _counted = self.heirs.0.clone();
+        self.waiters.wake(|| Arc::strong_count(&self.heirs.0));
+        tokio::time::sleep(time).await;
+    }
+
     /// Bytes of memory for each of its instances.
     pub(crate) fn average_instance(&self) -> u64 {
         self.memory.load(Ordering::Relaxed) / self.places.load(Ordering::Relaxed).max(1)

@@ -8,6 +8,7 @@
 //! asked once more when it commits.
 
 use super::SessionError;
+use super::all_rows::{AllRows, REST};
 use crate::shares::largest_share;
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
@@ -28,9 +29,6 @@ pub(crate) fn list_ids(list: &str) -> String {
 /// The rows are counted again after this part of what was left has been written, but after no less than [`LEAST`] of the limit.
 const PART: u64 = 4;
 const LEAST: u64 = 16;
-
-/// The rows of a module that has too much are not counted again for so many times as long as that took.
-const REST: u32 = 10;
 
 /// The parts of the disk that a module without a quota has at most and at least, and between those the part of which it has a share.
 /// Rows can take twice their bytes in the engine, and checkpoints and the log come on top. The engine's files do not shrink, so a disk
@@ -112,6 +110,7 @@ impl Storage {
     pub(crate) async fn renew(
         self: &Arc<Self>,
         reader: Reader,
+        all_rows: Arc<AllRows>,
         disk: impl FnOnce() -> Option<u64> + Send + 'static,
         open: u64,
     ) -> Result<(), SessionError> {
@@ -128,7 +127,7 @@ impl Storage {
         let counting = tokio::task::spawn_blocking(move || {
             let began = Instant::now();
             let disk = disk().filter(|_| !storage.deterministic);
-            let counted = storage.count(&reader, disk, open);
+            let counted = storage.count(&reader, &all_rows, disk, open);
             if let (Err(SessionError::Quota(why)), false) = (&counted, storage.deterministic) {
                 let (from, until) =
                     (storage.largest.load(Ordering::Relaxed), Instant::now() + REST * began.elapsed());
@@ -140,7 +139,13 @@ impl Storage {
     }
 
     /// Gives a new allowance if there is room. Blocking.
-    fn count(&self, reader: &Reader, disk: Option<u64>, open: u64) -> Result<(), SessionError> {
+    fn count(
+        &self,
+        reader: &Reader,
+        all_rows: &Arc<AllRows>,
+        disk: Option<u64>,
+        open: u64,
+    ) -> Result<(), SessionError> {
         let unavailable = |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
         let mut known =
             self.max_mb.map(|max| max.saturating_mul(1 << 20)).or(disk.map(|disk| disk / PARTS_FOR_MOST));
@@ -153,6 +158,10 @@ impl Storage {
         let rows = all.filter(|_| is_far).map_or_else(|| reader.stored(&self.keys, most), Ok);
         let rows = rows.map_err(|error| unavailable(&error))?;
         let stored = rows.saturating_add(committing);
+        if !is_far {
+            let [before, _] = *self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+            all_rows.add(rows.saturating_sub(before.unwrap_or(0)));
+        }
         // What every module without a quota may have. It writes no more between two counts, as all may do so at once.
         let assured = disk.filter(|_| all.is_some()).map_or(u64::MAX, |disk| disk / PARTS_FOR_ASSURED);
         if let (Some(all), Some(disk)) = (all, disk)
@@ -160,10 +169,14 @@ impl Storage {
             && stored > assured / 2
             && largest_share((disk / PARTS_FOR_ALL).saturating_sub(all.saturating_sub(rows))) < most
         {
-            let others =
-                reader.stored_in_all(disk / PARTS_FOR_ALL + rows).map_err(|error| unavailable(&error))?;
-            let left = (disk / PARTS_FOR_ALL).saturating_sub(others.saturating_sub(rows));
-            known = Some(largest_share(left).clamp(assured, most));
+            let (room, enough) = (disk / PARTS_FOR_ALL, disk / PARTS_FOR_ALL + most);
+            let share =
+                |all: u64| largest_share(room.saturating_sub(all.saturating_sub(rows))).clamp(assured, most);
+            known = Some(match share(all_rows.estimate(reader, enough)) {
+                limit if stored.saturating_add(open) < limit || limit == most => limit,
+                // Nobody is refused by an estimate.
+                _ => share(all_rows.count(reader, enough).map_err(SessionError::Unavailable)?),
+            });
         }
         *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = [(!is_far).then_some(rows), known];
         let limit = known.unwrap_or(u64::MAX);

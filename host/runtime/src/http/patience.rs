@@ -2,10 +2,12 @@
 
 use super::connections::{Asker, HasGuest, RETRY};
 use crate::cpu::CpuMeter;
-use crate::grant::ModuleGrant;
+use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
+use crate::shares::Shares;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use tokio::sync::Notify;
 
 /// How long a request waits for each of the two: longer than a slow client may keep an instance.
 const PATIENCE: Duration = Duration::from_millis(2500);
@@ -13,24 +15,88 @@ const PATIENCE: Duration = Duration::from_millis(2500);
 /// From when on it ends guests that might have ended by themselves.
 const LAST_RESORT: Duration = Duration::from_secs(2);
 
-/// The longest pause between two tries. Newcomers [leave](let_others_go_first) it room that becomes free meanwhile.
+/// The longest pause between two tries. Nobody tells it of room that another module frees.
 const PAUSE: Duration = Duration::from_millis(160);
 
 /// How long a guest may take to end that was displaced, or is brief.
 const ENDING: Duration = Duration::from_millis(200);
 
-/// Lets a new request wait for two pauses at most while others are overdue. Or clients that leave and come back at once would keep
-/// their instances among themselves.
-pub(super) async fn let_others_go_first(grant: &ModuleGrant) {
-    let mut waited = Duration::ZERO;
-    while Arc::strong_count(&grant.held().overdue) > 1 && waited < 2 * PAUSE {
-        Box::pin(tokio::time::sleep(RETRY)).await;
-        waited += RETRY;
+/// How many of the requests in a module's queue may try to get an instance: one for each that is free or about to be, or the first.
+fn due(shares: &Shares, grant: &ModuleGrant) -> usize {
+    usize::try_from(shares.vacancies(grant).max(1) + grant.held().heirs.count()).unwrap_or(usize::MAX)
+}
+
+/// Tells those who wait for room in a module when it is dropped, behind an instance.
+pub(super) struct Handover<'a>(pub(super) &'a Shares, pub(super) &'a ModuleGrant);
+
+impl Drop for Handover<'_> {
+    fn drop(&mut self) {
+        let Handover(shares, grant) = self;
+        match Arc::strong_count(&grant.held().growing) {
+            1 => grant.held().waiters.wake(|| due(shares, grant)),
+            // A guest that has begun has more to lose. The queue finds out by itself what that leaves.
+            _ => grant.held().freed.notify_one(),
+        }
+    }
+}
+
+/// A request in the queue of a full module.
+pub(super) struct InQueue<'a> {
+    shares: &'a Shares,
+    grant: &'a Arc<ModuleGrant>,
+    waiter: Waiter<'a>,
+    patience: Patience,
+    pub(super) has_instance: bool,
+}
+
+impl<'a> InQueue<'a> {
+    pub(super) fn of(asker: &Asker, shares: &'a Shares, grant: &'a Arc<ModuleGrant>) -> Box<InQueue<'a>> {
+        let waiter = grant.held().waiters.with_rank(asker.rank());
+        Box::new(InQueue { shares, grant, waiter, patience: Patience::of(asker), has_instance: false })
+    }
+
+    /// Whether it may try to get an instance, on a worker that has so many `idle` ones.
+    pub(super) fn is_due(&self, idle: usize) -> bool {
+        let due = due(self.shares, self.grant).saturating_add(idle.saturating_sub(1));
+        self.waiter.is_among_first(due, Instant::now())
+    }
+
+    /// Returns when it is worth looking again; false if it is not. Only one that `is_due` ends a guest, whose room would go to another.
+    pub(super) async fn wait(&mut self, is_due: bool) -> bool {
+        let InQueue { grant, waiter, patience, .. } = self;
+        if patience.is_over() {
+            return false;
+        }
+        // Its client has to leave room to others, who must not wait behind it.
+        if patience.asker.has_many_requests(grant) {
+            waiter.step_out();
+        } else {
+            waiter.stand(Instant::now());
+        }
+        if !is_due {
+            patience.pause(PAUSE, waiter.woken()).await;
+        } else if !patience.inherits(grant, grant.held().average_instance(), true, |_| false).await {
+            let is_first =
+                !patience.asker.has_many_requests(grant) && waiter.is_among_first(1, Instant::now());
+            patience.pause(if is_first { RETRY } else { PAUSE }, waiter.woken()).await;
+        }
+        true
+    }
+}
+
+impl Drop for InQueue<'_> {
+    fn drop(&mut self) {
+        if self.waiter.step_out() {
+            self.grant.held().waiters.wake(|| due(self.shares, self.grant));
+        }
+        if !self.has_instance && !self.patience.waited.is_zero() {
+            self.patience.asker.has_waited_in_vain(self.patience.waited);
+        }
     }
 }
 
 /// A request that can wait, and how long it has.
-pub(super) struct Patience {
+struct Patience {
     asker: Asker,
     waited: Duration,
     /// Until when it waits for a guest to end, even if it may not linger.
@@ -38,45 +104,40 @@ pub(super) struct Patience {
 }
 
 impl Patience {
-    pub(super) fn of(asker: &Asker) -> Patience {
+    fn of(asker: &Asker) -> Patience {
         Patience { asker: asker.clone(), waited: Duration::ZERO, expects: ENDING }
     }
 
-    /// Returns when it is worth asking for an instance again; false if it is not.
-    pub(super) async fn wait_for_instance(&mut self, grant: &Arc<ModuleGrant>) -> bool {
-        let _overdue =
-            (self.waited >= ENDING && self.asker.has_few_guests()).then(|| grant.held().overdue.clone());
-        self.pause(grant, grant.held().average_instance(), true, |_| false).await
+    /// A client with more requests than a page makes has none.
+    fn is_over(&self) -> bool {
+        self.waited >= PATIENCE || !self.asker.is_like_a_page()
     }
 
-    /// Waits for the end of a request that it displaces for the bytes that it `wants`, or `closes`; or for any, if it `may_linger`. A
-    /// client with more requests than a page makes does neither.
-    async fn pause(
+    /// Waits for the end of a request that it displaces for the bytes that it `wants`, or `closes`. False if there is none.
+    async fn inherits(
         &mut self,
         grant: &Arc<ModuleGrant>,
         wants: u64,
         may_linger: bool,
         closes: impl FnOnce(&Asker) -> bool,
     ) -> bool {
-        if self.waited >= PATIENCE || !self.asker.is_like_a_page() {
-            return false;
-        }
         let displaces = |last_resort| self.asker.displace_guest(grant, wants, last_resort);
         // Most of a full module's guests would end each other if those that may not linger closed any.
-        if may_linger && (displaces(false) || closes(&self.asker))
-            || (!may_linger || self.waited >= LAST_RESORT) && displaces(true)
-        {
+        let inherits = may_linger && (displaces(false) || closes(&self.asker))
+            || (!may_linger || self.waited >= LAST_RESORT) && displaces(true);
+        if inherits {
             self.expects = self.waited + ENDING;
             self.waited += RETRY;
-            grant.held().heirs.wait(RETRY).await;
-        } else if may_linger || self.waited < self.expects {
-            let pause = (self.waited / 2).clamp(RETRY, PAUSE);
-            self.waited += pause;
-            tokio::time::sleep(pause).await;
-        } else {
-            return false;
+            grant.held().inherit(RETRY).await;
         }
-        true
+        inherits
+    }
+
+    /// Waits until it is `woken`, and not for long. What a busy thread adds to that does not count.
+    async fn pause(&mut self, longest: Duration, woken: &Notify) {
+        let (began, pause) = (Instant::now(), (self.waited / 2).clamp(RETRY, longest));
+        let is_early = tokio::time::timeout(pause, woken.notified()).await.is_ok();
+        self.waited += if is_early { began.elapsed().min(pause) } else { pause };
     }
 }
 
@@ -102,6 +163,24 @@ impl Caller for Served {
     async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool {
         // All who want its locks and documents would wait with it.
         let may_linger = may_linger && !self.meter.is_holder();
-        self.patience.pause(grant, wants, may_linger, |asker| asker.close_guest_for(grant, Some(wants))).await
+        let (patience, closes) =
+            (&mut self.patience, |asker: &Asker| asker.close_guest_for(grant, Some(wants)));
+        if patience.is_over() {
+            return false;
+        }
+        if patience.inherits(grant, wants, may_linger, closes).await {
+            return true;
+        }
+        let waits = may_linger || patience.waited < patience.expects;
+        if waits {
+            patience.pause(PAUSE, &grant.held().freed).await;
+        }
+        waits
+    }
+}
+
+impl Drop for Served {
+    fn drop(&mut self) {
+        self.patience.asker.was_served(&self.guest);
     }
 }

@@ -75,10 +75,14 @@ impl Worker {
             && request.headers().get(header::ACCEPT).is_some_and(|kind| kind == EVENTS);
         let answer = match self.routes.find(request.uri().path(), self.number) {
             Ok(site) => {
-                let answer = self.ask(&site, request, connection).await;
+                let mut answer = self.ask(&site, request, connection).await;
                 let kind = answer.headers().get(header::CONTENT_TYPE);
                 if kind.is_some_and(|kind| kind.as_bytes().starts_with(EVENTS.as_bytes())) {
                     connection.has_events();
+                    // Or nginx holds events back. A guest's own headers may be as many as there can be.
+                    if let Ok(header) = answer.headers_mut().try_entry("x-accel-buffering") {
+                        let _ = header.or_try_insert(HeaderValue::from_static("no"));
+                    }
                 }
                 site.module.grant().answered(answer.status().as_u16());
                 answer

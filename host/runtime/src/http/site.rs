@@ -2,7 +2,7 @@
 
 use super::connections::{Asker, RETRY};
 use super::kept::Kept;
-use super::patience::{Patience, Served, let_others_go_first};
+use super::patience::{Handover, InQueue, Served};
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
@@ -109,7 +109,9 @@ impl Site {
             }
         }
         let reuse = grant.policy().http().reuse.max;
-        let mut idle = self.instance(reuse > 1, asker.as_ref()).await?;
+        let instance = self.instance(reuse > 1, asker.as_ref()).await?;
+        let _handover = Handover(shares, grant);
+        let mut idle = instance;
         // It may have waited for seconds.
         if self.withdrawn.is_cancelled() {
             return Err(withdrawn());
@@ -164,24 +166,35 @@ impl Site {
 
     /// An instance for a request. A client with no more requests than a page makes waits for one.
     async fn instance(&self, reuses: bool, asker: Option<&Asker>) -> Result<Idle, RunError> {
-        let mut patience = None;
+        let (shares, grant) = (self.runtime.shares(), self.module.grant());
+        let enter = |asker| InQueue::of(asker, shares, grant);
+        let mut queued = asker.filter(|_| !grant.held().waiters.is_empty()).map(enter);
         loop {
-            if let Some(idle) = reuses.then(|| self.waiting()).flatten() {
-                return Ok(idle);
-            }
-            if patience.is_none() {
-                let_others_go_first(self.module.grant()).await;
-            }
-            let room = self.room(asker).await;
-            let (Err(RunError::Busy(_)), Some(asker)) = (&room, asker) else { return room };
-            if !patience
-                .get_or_insert_with(|| Patience::of(asker))
-                .wait_for_instance(self.module.grant())
-                .await
+            let is_due = queued.as_ref().is_none_or(|queued| queued.is_due(self.idle().len()));
+            let room = match (is_due && reuses).then(|| self.waiting()).flatten() {
+                Some(idle) => Some(Ok(idle)),
+                None if is_due => Some(self.room(asker).await),
+                None => None,
+            };
+            if let (None | Some(Err(RunError::Busy(_))), Some(asker)) = (&room, asker)
+                && Box::pin(queued.get_or_insert_with(|| enter(asker)).wait(is_due)).await
             {
-                return room;
+                continue;
             }
+            queued.iter_mut().for_each(|queued| queued.has_instance = matches!(room, Some(Ok(_))));
+            return room.unwrap_or_else(|| Err(self.full()));
         }
+    }
+
+    /// What a request is told for which others have left no room.
+    fn full(&self) -> RunError {
+        let (shares, grant) = (self.runtime.shares(), self.module.grant());
+        if shares.has_place(grant) {
+            grant.exceeded(Quota::NodeMemory);
+            return shares.used_up();
+        }
+        grant.exceeded(Quota::Instances);
+        RunError::Busy("only so many instances".to_owned())
     }
 
     /// An instance that may serve again. One that has seen what the log then lost may not.
@@ -213,11 +226,7 @@ impl Site {
             && !asker.make_room(grant, shares.has_place(grant)).await
         {
             // Those that end for them may leave far more than they need.
-            let Some(less) = retries.checked_sub(1) else {
-                grant.exceeded(Quota::Instances);
-                return Err(RunError::Busy("only so many instances".to_owned()));
-            };
-            retries = less;
+            retries = retries.checked_sub(1).ok_or_else(|| self.full())?;
             tokio::time::sleep(RETRY).await;
         }
         // Few guests that have begun can wait for memory. A client with many requests leaves it to those of others.

@@ -536,7 +536,7 @@ impl Session {
         let reader = self.open().await?.reader.clone();
         let (backend, folders) = (self.backend.clone(), self.grant.folder_disks().clone());
         let disk = move || Some(folders.left_for_rows(backend.disk()?));
-        let allowed = storage.renew(reader, disk, stored as u64).await;
+        let allowed = storage.renew(reader, self.memory.shares().rows.clone(), disk, stored as u64).await;
         if let Err(SessionError::Quota(_)) = allowed {
             self.grant.exceeded(Quota::Storage);
         }

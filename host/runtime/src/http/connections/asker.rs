@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
@@ -25,6 +25,9 @@ const IN_VAIN: u64 = 2 * BRIEF;
 
 /// Milliseconds within which a usual download or upload is over.
 pub(super) const TRANSFER: u64 = 5000;
+
+/// Milliseconds by which a request waits longer for each other one of its client.
+const BEHIND: u64 = 25;
 
 /// Instances by which two clients do not differ: a page has an event stream or two.
 const FEW_GUESTS: usize = 4;
@@ -75,9 +78,10 @@ impl Asker {
     pub(in crate::http) fn has_guest(&self) -> HasGuest {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
         self.client.guests.fetch_add(1, Ordering::Relaxed);
-        self.state.guest_began.store(self.all.now(), Ordering::Relaxed);
+        let began = self.all.now();
+        self.state.guest_began.store(began, Ordering::Relaxed);
         self.state.had_guest.store(true, Ordering::Relaxed);
-        HasGuest { state: self.state.clone(), memory: 0 }
+        HasGuest { state: self.state.clone(), began, memory: 0 }
     }
 
     fn has_waited(&self) -> bool {
@@ -89,8 +93,24 @@ impl Asker {
         self.client.guests() == 0 && self.has_waited()
     }
 
-    pub(in crate::http) fn has_few_guests(&self) -> bool {
-        self.client.guests() <= FEW_GUESTS
+    /// Where its request stands in a module's queue: as if it had come later by what its client has, and has lately had.
+    pub(in crate::http) fn rank(&self) -> u64 {
+        let (now, client) = (self.all.now(), &self.client);
+        let has = BRIEF * client.guests().saturating_sub(1) as u64 + BEHIND * client.requests() as u64;
+        now + has + self.all.history().of(client.id, now).handicap()
+    }
+
+    /// Its guest ends. One with a stream of events has kept nobody waiting.
+    pub(in crate::http) fn was_served(&self, guest: &HasGuest) {
+        let now = self.all.now();
+        if now > guest.began + BRIEF && !self.state.had_events.load(Ordering::Relaxed) {
+            self.all.history().served(self.client.id, now - guest.began, now);
+        }
+    }
+
+    pub(in crate::http) fn has_waited_in_vain(&self, time: Duration) {
+        let time = u64::try_from(time.as_millis()).unwrap_or(0);
+        self.all.history().waited_in_vain(self.client.id, time, self.all.now());
     }
 
     /// Whether it had better wait for a guest than end it.
@@ -129,26 +149,33 @@ impl Asker {
     }
 
     /// Ends a guest that has long gone at its client's pace: a dozen steady downloads from an interpreter would keep a small machine for
-    /// good. One whose client pauses, else the youngest. One at a time, and only while they are more than a third of those `among` which they
-    /// are, or in a crowd no download would get to its end.
+    /// good. One whose client pauses, else the youngest of those whose clients have lately had most. One at a time, and only while they are
+    /// more than a third of those `among` which they are, or in a crowd no download would get to its end.
     fn shed(&self, among: impl Fn(&State) -> bool) -> bool {
-        let (now, mut all, mut lasting) = (self.all.now(), 0, 0);
-        let age = |state: &State| now.saturating_sub(state.guest_began.load(Ordering::Relaxed));
-        let pauses = |state: &State| state.has_waited_for_client(IN_VAIN, now);
-        let lasts = |state: &State| pauses(state) || state.waits_for_client() && age(state) >= TRANSFER;
-        for state in self.all.open().values().filter(|state| among(state)) {
-            if state.closing.load(Ordering::Relaxed) {
-                return false;
-            }
-            all += 1;
-            lasting += usize::from(lasts(state));
+        let now = self.all.now();
+        let all: Vec<Arc<State>> = self.all.open().values().filter(|state| among(state)).cloned().collect();
+        if all.iter().any(|state| state.closing.load(Ordering::Relaxed)) {
+            return false;
         }
+        let age = |state: &State| now.saturating_sub(state.guest_began.load(Ordering::Relaxed));
+        let served = |state: &State| self.all.history().of(state.client.id, now).served;
+        let own = served(&self.state);
+        // Clients that all leave and come back at one moment would keep the queue still without any guest that is old.
+        let is_still = all.iter().all(|state| age(state) >= IN_VAIN);
+        let is_back = |state: &State| is_still && served(state) > 2 * own + IN_VAIN;
+        let is_old = |state: &State| age(state) >= TRANSFER && age(state) + served(state) >= own;
+        let pauses = |state: &State| state.has_waited_for_client(IN_VAIN, now);
+        let lasts =
+            |state: &State| pauses(state) || state.waits_for_client() && (is_old(state) || is_back(state));
         let may = |state: &State| {
             lasts(state) && self.client.guests() <= state.client.guests() + FEW_GUESTS && among(state)
         };
-        // Times are far from 2⁴⁴ ms.
-        let rank = |state: &State| if pauses(state) { 0 } else { age(state).min(1 << 19) << 44 };
-        3 * lasting > all && self.all.evict(may, rank).is_some()
+        // Times are far from 2⁴⁰ ms.
+        let rank = |state: &State| match pauses(state) {
+            true => 0,
+            false => (7 - (served(state) / TRANSFER).min(7)) << 60 | age(state).min(1 << 19) << 40,
+        };
+        3 * all.iter().filter(|state| lasts(state)).count() > all.len() && self.all.evict(may, rank).is_some()
     }
 
     /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Client::has_far_more_than) than this
@@ -331,7 +358,7 @@ impl Asker {
     pub(in crate::http) async fn make_room(&self, grant: &Arc<ModuleGrant>, memory: bool) -> bool {
         let closes = self.close_guest(grant, memory);
         if closes {
-            grant.held().heirs.wait(RETRY).await;
+            grant.held().inherit(RETRY).await;
         }
         closes
     }
@@ -361,6 +388,7 @@ impl Requests for Connections {
 /// See [`Asker::has_guest`].
 pub(in crate::http) struct HasGuest {
     state: Arc<State>,
+    began: u64,
     memory: u64,
 }
 

@@ -4,6 +4,7 @@
 mod asker;
 mod client;
 mod debts;
+mod history;
 mod lobby;
 mod place;
 mod request;
@@ -17,6 +18,7 @@ pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
 use client::{Client, Clients, is_far_more};
 use debts::{Blame, Debts};
+use history::History;
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};
@@ -65,6 +67,7 @@ pub(super) struct Connections {
     spare_reserve: usize,
     clients: Clients,
     debts: Mutex<Debts>,
+    history: Mutex<History>,
     /// Those that are not busy, for modules to share. Some sockets are not among them, or a few full modules would stop the lobby.
     quiet: Arc<Supply>,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
@@ -85,6 +88,7 @@ impl Connections {
             spare_reserve: limit / 32,
             clients: Clients::new(limit.div_ceil(32)),
             debts: Mutex::default(),
+            history: Mutex::default(),
             quiet: Arc::new(Supply::new(u64::try_from(sockets - limit / 32).unwrap_or(u64::MAX))),
             open: Mutex::default(),
             searches: Searches::default(),
@@ -100,6 +104,10 @@ impl Connections {
 
     fn debts(&self) -> MutexGuard<'_, Debts> {
         self.debts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> u64 {
@@ -447,6 +455,7 @@ impl Connection {
         self.state.idle.fetch_max(self.all.now(), Ordering::Relaxed);
         self.state.over.store(false, Ordering::Relaxed);
         self.state.had_guest.store(false, Ordering::Relaxed);
+        self.state.had_events.store(false, Ordering::Relaxed);
         self.state.asked.store(true, Ordering::Relaxed);
         if let Some(carrier) = self.state.kind.carrier() {
             carrier.begun.fetch_add(1, Ordering::Relaxed);

@@ -78,6 +78,7 @@ impl Request {
         // Its client connects again by itself, so it gives way at any age.
         let since = self.connection.all.now().saturating_sub(SILENCE);
         self.connection.state.endless.store(since, Ordering::Relaxed);
+        self.connection.state.had_events.store(true, Ordering::Relaxed);
     }
 
     pub(in crate::http) fn connection(&self) -> &Connection {

@@ -102,6 +102,8 @@ pub(super) struct State {
     pub(super) guest_began: AtomicU64,
     /// A guest has had its request, so what waits of the answer counts as the module's memory.
     pub(super) had_guest: AtomicBool,
+    /// Its latest answer was a stream of events.
+    pub(super) had_events: AtomicBool,
     /// Its own room, which one of its streams may have when there is no other.
     pub(super) own: Arc<Semaphore>,
     /// Its streams that have a request.
@@ -141,6 +143,7 @@ impl State {
             memory: 0.into(),
             guest_began: now.into(),
             had_guest: false.into(),
+            had_events: false.into(),
             own: Arc::new(Semaphore::new(1)),
             begun: 0.into(),
             carried: 0.into(),
