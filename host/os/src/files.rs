@@ -230,6 +230,12 @@ impl Stamp {
         let numbers = (0, 0);
         Self { numbers, size: about.len(), written: about.modified().ok() }
     }
+
+    /// Whether the file has no bytes.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.size == 0
+    }
 }
 
 /// Names a file as it is now, on this machine. It differs also where a new file has the old one's time, length and number; but, unlike a

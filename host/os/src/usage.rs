@@ -1,16 +1,53 @@
 //! How much of its disk a folder takes, however deep and wide others have made it.
 
+use std::fs::Metadata;
 use std::io;
 use std::path::Path;
 
-/// Bytes that all in a folder takes of the folder's disk. No link is followed, and what may not be read counts as nothing. Blocking.
+/// Room on a disk.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Usage {
+    /// In whole blocks, without holes.
+    pub bytes: u64,
+    /// Files and folders, once for each name.
+    pub files: u64,
+}
+
+impl std::ops::Add for Usage {
+    type Output = Self;
+
+    fn add(self, more: Self) -> Self {
+        Self { bytes: self.bytes.saturating_add(more.bytes), files: self.files.saturating_add(more.files) }
+    }
+}
+
+/// What those of these open files take of a disk that have no name any more.
+#[must_use]
+pub fn of_removed(open: impl Iterator<Item = Metadata>, device: u64) -> Usage {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::MetadataExt;
+        let mut seen = std::collections::BTreeSet::new();
+        open.filter(|file| file.nlink() == 0 && file.dev() == device && seen.insert(file.ino()))
+            .fold(Usage::default(), |all, file| {
+                all + Usage { bytes: file.blocks().saturating_mul(512), files: 1 }
+            })
+    }
+    #[cfg(not(unix))]
+    {
+        let _ = (open, device);
+        Usage::default()
+    }
+}
+
+/// What all in a folder takes of the folder's disk. No link is followed, and what may not be read counts as nothing. Blocking.
 ///
 /// # Errors
 /// The system's; [`io::ErrorKind::Unsupported`] on Windows.
-pub fn bytes_in(folder: &Path) -> io::Result<u64> {
+pub fn of_folder(folder: &Path) -> io::Result<Usage> {
     #[cfg(unix)]
     {
-        Ok(unix::bytes_in(folder)?)
+        Ok(unix::of_folder(folder)?)
     }
     #[cfg(not(unix))]
     {
@@ -21,6 +58,7 @@ pub fn bytes_in(folder: &Path) -> io::Result<u64> {
 
 #[cfg(unix)]
 mod unix {
+    use super::Usage;
     use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, open, openat, statat};
     use rustix::io::{Errno, Result};
     use std::collections::VecDeque;
@@ -33,14 +71,14 @@ mod unix {
 
     /// By handles, since a path may be longer than the system takes.
     #[allow(clippy::unnecessary_cast, trivial_numeric_casts, reason = "the types differ between systems")]
-    pub(super) fn bytes_in(folder: &Path) -> Result<u64> {
+    pub(super) fn of_folder(folder: &Path) -> Result<Usage> {
         let mut here = Dir::new(open(folder, FOLDER, Mode::empty())?)?;
-        let (device, mut bytes) = (here.stat()?.st_dev, 0u64);
+        let (device, mut usage) = (here.stat()?.st_dev, Usage::default());
         // How many entries were read here and at each level above, and the nearest of those levels.
         let (mut read, mut read_above, mut above) = (0, Vec::new(), VecDeque::new());
         loop {
             let Some(entry) = here.next().transpose()? else {
-                let Some(before) = read_above.pop() else { return Ok(bytes) };
+                let Some(before) = read_above.pop() else { return Ok(usage) };
                 here = above.pop_back().map_or_else(|| parent(&here, before), Ok)?;
                 read = before;
                 continue;
@@ -53,7 +91,8 @@ mod unix {
             }
             let is_folder = FileType::from_raw_mode(about.st_mode).is_dir();
             let names = if is_folder { 1 } else { (about.st_nlink as u64).max(1) };
-            bytes = bytes.saturating_add((about.st_blocks as u64).saturating_mul(512) / names);
+            usage = usage
+                + Usage { bytes: (about.st_blocks as u64).saturating_mul(512).div_ceil(names), files: 1 };
             if !is_folder {
                 continue;
             }
@@ -109,6 +148,6 @@ mod tests {
         write(&at("file"));
         fs::hard_link(at("file"), at("a/same")).unwrap();
         crate::files::symlink(folder.path(), at("circle")).unwrap();
-        assert_eq!(bytes_in(folder.path()).unwrap() / (4 << 20), 4);
+        assert_eq!(of_folder(folder.path()).unwrap().bytes / (4 << 20), 4);
     }
 }

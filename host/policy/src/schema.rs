@@ -105,7 +105,7 @@ pub fn schema() -> Value {
         (
             "share_percent",
             with(
-                number("Its part of the node's instances, memory, files and connections"),
+                number("Its part of the node's instances, memory, files, connections and its folders' disks"),
                 "maximum",
                 json!(100),
             ),

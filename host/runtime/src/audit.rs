@@ -2,14 +2,15 @@
 //!
 //! A call never waits for the disk. Records collect in memory, and a thread appends them at intervals. Each module has room
 //! of its own for allowed and for denied calls, so that a flood displaces neither a neighbour's records nor its own denials;
-//! what does not fit is counted. A full file is renamed to `<name>.1`, which replaces the one before.
+//! what does not fit is counted. A full file is renamed to `<name>.1`, which replaces the one before. Of that, each
+//! module's latest records stay in `<name>.2`, or a flood would push a neighbour's out within seconds.
 
 use numax_policy::Capability;
 use numax_replica::Seldom;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -22,6 +23,9 @@ const MAX_WAITING: usize = 1000;
 
 /// Bytes of a subject that are recorded. A key may have 8 KiB.
 const MAX_SUBJECT: usize = 256;
+
+/// Bytes of older records that stay, at most.
+const MAX_KEPT: u64 = 8 << 20;
 
 /// An open audit log, shared by all modules of a node.
 #[derive(Debug)]
@@ -118,6 +122,9 @@ impl AuditLog {
             // A pipe or a device is not renamed.
             if about.is_file() && bytes + line.len() as u64 > self.max_bytes {
                 file.flush()?;
+                if let Err(error) = keep_latest(path, MAX_KEPT.min(self.max_bytes / 2)) {
+                    tracing::warn!(file = %path.display(), %error, "older records of the audit log were not kept");
+                }
                 fs::rename(path, path.with_added_extension("1"))?;
                 (file, bytes) = (append(path)?, 0);
             }
@@ -126,6 +133,43 @@ impl AuditLog {
         }
         file.flush()
     }
+}
+
+/// Adds `<path>.1` to `<path>.2`, and leaves so many bytes of both: the module that has most loses its oldest records first, of allowed
+/// and of denied calls apart.
+fn keep_latest(path: &Path, max: u64) -> io::Result<()> {
+    let [newer, older, temporary] = ["1", "2", "tmp"].map(|end| path.with_added_extension(end));
+    let Ok(newer) = File::open(newer) else { return Ok(()) };
+    let (mut kept, mut all) = (BTreeMap::<_, (u64, VecDeque<(usize, Vec<u8>)>)>::new(), 0);
+    let files = File::open(&older).into_iter().chain([newer]);
+    for (number, line) in files.flat_map(|file| BufReader::new(file).split(b'\n')).enumerate() {
+        let line = line?;
+        let (bytes, lines) = kept.entry(origin(&line)).or_default();
+        *bytes += line.len() as u64;
+        all += line.len() as u64;
+        lines.push_back((number, line));
+        while all > max
+            && let Some((bytes, lines)) = kept.values_mut().max_by_key(|(bytes, _)| *bytes)
+        {
+            let freed = lines.pop_front().map_or(0, |(_, line)| line.len() as u64);
+            *bytes -= freed;
+            all -= freed;
+        }
+    }
+    let mut file = append(&temporary)?;
+    file.get_ref().set_len(0)?;
+    for line in BTreeMap::from_iter(kept.into_values().flat_map(|(_, lines)| lines)).into_values() {
+        file.write_all(&line).and_then(|()| file.write_all(b"\n"))?;
+    }
+    file.flush()?;
+    fs::rename(temporary, older)
+}
+
+/// The module of a record, and whether it is of a denial. Within a subject all quotes are escaped.
+fn origin(line: &[u8]) -> Option<(String, bool)> {
+    let line = str::from_utf8(line).ok()?;
+    let (module, _) = line.split_once(r#""module":""#)?.1.split_once('"')?;
+    Some((module.to_owned(), line.contains(r#""allowed":false"#)))
 }
 
 impl Waiting {
@@ -158,11 +202,24 @@ mod tests {
 
         let files = ["audit.1", "audit"].map(|name| fs::read_to_string(folder.path().join(name)).unwrap());
         assert!(files.iter().all(|text| text.len() <= 10_000));
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3);
         let last: Vec<serde_json::Value> =
             files.concat().lines().rev().map(|line| line.parse().unwrap()).collect();
         assert_eq!(last[0]["module"], "neighbour");
         assert_eq!(last[1]["dropped"], 7);
         assert_eq!((&last[2]["subject"], &last[2]["allowed"]), (&json!("a\n\""), &json!(false)));
+    }
+
+    #[test]
+    fn a_flood_pushes_out_no_records_but_its_like() {
+        let folder = tempfile::tempdir().unwrap();
+        let log = AuditLog::new(folder.path().join("audit"), 10_000);
+        log.record("flood", Capability::Env, "denied once", false);
+        log.record("neighbour", Capability::Env, "long ago", true);
+        log.flush();
+        (0..MAX_WAITING).for_each(|_| log.record("flood", Capability::Env, r#""module":"neighbour""#, true));
+        log.flush();
+        let kept = fs::read_to_string(folder.path().join("audit.2")).unwrap();
+        assert!(kept.len() < 6000 && kept.contains("denied once") && kept.contains("long ago"), "{kept}");
     }
 }

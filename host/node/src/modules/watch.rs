@@ -14,6 +14,9 @@ use crate::config::ModuleConfig;
 /// How often the files are looked at. One that has changed since the last look is still being written.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// Looks for which an empty file is still being written. An empty policy is valid, and would take all grants away.
+const EMPTY_FOR: u32 = 20;
+
 /// Looks after which a project's own policy is compared with the copy that is watched.
 const SOURCE_EVERY: u32 = 20;
 
@@ -25,6 +28,7 @@ impl Modules {
         let Some(mut loaded) = files() else { return };
         // Of what is so from the start its loading has warned.
         let (mut last, mut is_warned) = (loaded, self.policy_warning(name).await.is_some());
+        let mut unchanged = 0u32;
         for look in (0..SOURCE_EVERY).cycle() {
             tokio::time::sleep(PAUSE).await;
             if look == 0 {
@@ -36,7 +40,9 @@ impl Modules {
                 }
             }
             let Some(now) = files() else { return };
-            let settled = std::mem::replace(&mut last, now) == now;
+            unchanged =
+                if std::mem::replace(&mut last, now) == now { unchanged.saturating_add(1) } else { 0 };
+            let settled = unchanged >= if now.iter().flatten().any(Stamp::is_empty) { EMPTY_FOR } else { 1 };
             // Without a component there is nothing to load yet.
             if !settled || now == loaded || now[0].is_none() {
                 continue;

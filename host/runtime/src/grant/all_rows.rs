@@ -4,8 +4,8 @@ use numax_replica::Reader;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-/// Rows are not counted again for so many times as long as that took.
-pub(super) const REST: u32 = 10;
+/// Rows and files are not counted again for so many times as long as that took.
+pub(crate) const REST: u32 = 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct AllRows(Mutex<Known>);

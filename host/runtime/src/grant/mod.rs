@@ -11,7 +11,7 @@ mod rate;
 mod storage;
 mod waiters;
 
-pub(crate) use all_rows::AllRows;
+pub(crate) use all_rows::{AllRows, REST};
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;

@@ -3,6 +3,7 @@
 use super::waiters::Waiters;
 use crate::fair::ClientId;
 use crate::in_use::InUse;
+use crate::wasi::FilesInUse;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub enum Quota {
     Open,
     /// Its share of the connections of clients.
     Connections,
-    /// The disks of its folders, down to their reserve.
+    /// Its share of the disks of its folders, down to their reserve.
     Disk,
 }
 
@@ -96,8 +97,8 @@ impl Quota {
                 "the module has its share of sockets and files open; see guests.max_open, guests.max_memory and its share_percent",
             ),
             Quota::Disk => Some(
-                "a folder's disk is nearly full, or is the datastore's, of which files may take half of what would be free without them; \
-                 make room, or set guests.disk_reserve",
+                "a folder's disk is nearly full, or is the datastore's, of which files may take half of what would be free without them, \
+                 or the module has its share of that; make room, or see guests.disk_reserve and its share_percent",
             ),
             _ => None,
         }
@@ -143,6 +144,7 @@ pub(crate) struct Held {
     pub(crate) open: AtomicU64,
     /// A token for each client, held by each of its sockets and files: their number is that of its holders.
     pub(crate) open_of: InUse<ClientId, ()>,
+    pub(crate) files: FilesInUse,
 }
 
 /// Notes a value if it is the most so far. That is rare, and a write would take the line from the caches of all other workers.

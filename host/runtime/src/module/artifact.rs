@@ -220,7 +220,7 @@ impl Artifact {
     pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
-        engine.folder_disks().add(&self.policy);
+        engine.folder_disks().add(&self.options.name, &self.policy);
         let code = blake3::hash(&self.component);
         let (exports, cached) =
             if self.is_legacy() { self.link_legacy(engine, code) } else { self.link(engine, code) }?;

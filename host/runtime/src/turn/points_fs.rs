@@ -26,6 +26,7 @@ macro_rules! change {
             $(if $grows && !may_grow(d).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
+            let _changing = d.session.grant().held().files.changing.clone().read_owned().await;
             let r = HostDescriptor::$method(&mut d.filesystem(), $fd $(, $arg)*).await;
             answer(d, r)
         })

@@ -1,14 +1,16 @@
 //! Guests do not fill a disk, which the datastore may be on: their files stop growing while a reserve is still free.
 //!
 //! The file system is asked how much is free: a count of bytes would miss files that are removed and still open. Only what a module's
-//! folders hold before it first changes them is counted, or each start would give it half of the rest.
+//! folders hold before it first changes them is counted, or each start would give it half of the rest. Modules have [shares](super::folder_share) of that room.
 
+use super::folder_share::{Count, usage};
 use crate::grant::{ModuleGrant, Quota};
+use crate::shares::quota_of;
 use numax_os::files::{Space, files_left};
-use numax_os::usage::bytes_in;
+use numax_os::usage::Usage;
 use numax_policy::Policy;
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The most that is kept free unless the operator says otherwise: room for a full log and for rewriting rows.
@@ -39,49 +41,59 @@ impl DiskReserve {
     /// What is free of the datastore's disk, with what these folders hold there. Blocking.
     fn shared(&self, folders: &[PathBuf]) -> u64 {
         let Some(datastore) = self.datastore.filter(|_| self.set.is_none()) else { return 0 };
-        let (mut free, mut there) = (0, Vec::new());
-        for folder in folders {
-            if let Some(disk) = Space::of(folder).ok().filter(|disk| disk.device == datastore.device) {
-                free = disk.free;
-                there.push(folder.clone());
-            }
-        }
-        there.sort();
-        there.dedup_by(|inner, outer| inner.starts_with(outer));
-        let taken = there.iter().filter_map(|folder| {
-            let failed =
-                |error: &_| tracing::warn!(%error, folder = %folder.display(), "its files cannot be counted");
-            bytes_in(folder).inspect_err(failed).ok()
-        });
-        taken.fold(free, u64::saturating_add).min(datastore.total)
+        let Some((disk, there)) = by_disk(folders).remove(&datastore.device) else { return 0 };
+        disk.free.saturating_add(usage(&there).bytes).min(datastore.total)
     }
 }
 
-/// The disks on which modules of this process have had folders to write in.
+/// The disks of these folders, each with those on it that lie in no other. Blocking.
+fn by_disk(folders: &[PathBuf]) -> BTreeMap<u64, (Space, Vec<PathBuf>)> {
+    let mut disks = BTreeMap::new();
+    for folder in BTreeSet::from_iter(folders) {
+        // It may have been renamed.
+        let Some(disk) = folder.ancestors().find_map(|path| Space::of(path).ok()) else { continue };
+        let (_, there) = disks.entry(disk.device).or_insert((disk, Vec::new()));
+        if there.last().is_none_or(|outer| !folder.starts_with(outer)) {
+            there.push(folder.clone());
+        }
+    }
+    disks
+}
+
+/// The disks on which modules of this process have had folders to write in, with the names of those.
 #[derive(Debug, Default)]
-pub(crate) struct FolderDisks(Mutex<BTreeSet<u64>>);
+pub(crate) struct FolderDisks(Mutex<BTreeMap<u64, BTreeSet<String>>>);
 
 impl FolderDisks {
     /// Blocking.
-    pub(crate) fn add(&self, policy: &Policy) {
-        let disks = writable(policy).into_iter().filter_map(|folder| Space::of(&folder).ok());
-        let devices: Vec<u64> = disks.map(|disk| disk.device).collect();
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(devices);
+    pub(crate) fn add(&self, module: &str, policy: &Policy) {
+        for device in by_disk(&writable(policy)).into_keys() {
+            self.0
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .entry(device)
+                .or_default()
+                .insert(module.to_owned());
+        }
+    }
+
+    fn writers(&self, disk: Space) -> usize {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&disk.device).map_or(0, BTreeSet::len)
     }
 
     /// Bytes of the datastore's disk that are not given to files.
     pub(crate) fn left_for_rows(&self, disk: Space) -> u64 {
-        let has_folders = self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(&disk.device);
-        if has_folders { disk.total / 2 } else { disk.total }
+        if self.writers(disk) > 0 { disk.total / 2 } else { disk.total }
     }
 }
 
-/// [`DiskReserve::shared`] for one module's folders.
+/// What is known of one module's folders.
 #[derive(Debug, Default)]
 pub(crate) struct DiskShare {
+    /// [`DiskReserve::shared`].
     bytes: OnceLock<u64>,
-    /// Calls wait for the count here, and not on threads. The count holds it, since it goes on when its call is dropped.
-    counting: Arc<tokio::sync::Mutex<()>>,
+    /// By device.
+    counts: Mutex<BTreeMap<u64, Count>>,
 }
 
 pub(super) fn writable(policy: &Policy) -> Vec<PathBuf> {
@@ -93,34 +105,66 @@ pub(super) async fn shared(grant: &Arc<ModuleGrant>, reserve: DiskReserve) -> u6
     if let Some(bytes) = grant.disk_share().bytes.get() {
         return *bytes;
     }
-    let (counting, grant) = (grant.disk_share().counting.clone().lock_owned().await, grant.clone());
-    let count = move || {
-        let _counting = counting;
+    let count = move |grant: &ModuleGrant| {
         *grant.disk_share().bytes.get_or_init(|| reserve.shared(&writable(grant.policy())))
     };
-    tokio::task::spawn_blocking(count).await.unwrap_or(u64::MAX)
+    counting(grant.clone(), count).await.unwrap_or(u64::MAX)
+}
+
+/// Counts a module's files while it moves none. Its calls wait for the lock, and not on threads; the count holds that, since it goes on
+/// when its call is dropped.
+async fn counting<T: Send + 'static>(
+    grant: Arc<ModuleGrant>,
+    count: impl FnOnce(&ModuleGrant) -> T + Send + 'static,
+) -> Option<T> {
+    let still = grant.held().files.changing.clone().write_owned().await;
+    let count = move || {
+        let _still = still;
+        count(&grant)
+    };
+    tokio::task::spawn_blocking(count).await.ok()
 }
 
 /// Whether the module may add to its folders. A handle does not say which of them it is in, so all must have room.
 pub(super) async fn has_room(grant: Arc<ModuleGrant>, reserve: DiskReserve) -> bool {
-    let shared = shared(&grant, reserve).await;
-    let ask = move || {
-        let full =
-            writable(grant.policy()).iter().any(|folder| is_full(folder, |disk| reserve.of(disk, shared)));
-        if full {
-            grant.exceeded(Quota::Disk);
-        }
-        !full
+    let (shared, of) = (shared(&grant, reserve).await, grant.clone());
+    let reserve = move |disk| reserve.of(disk, shared);
+    let has_room = match tokio::task::spawn_blocking(move || look(&of, reserve, false)).await {
+        Ok(Some(known)) => known,
+        _ => counting(grant.clone(), move |of| look(of, reserve, true)).await.flatten().unwrap_or(false),
     };
-    tokio::task::spawn_blocking(ask).await.unwrap_or(false)
+    if !has_room {
+        grant.exceeded(Quota::Disk);
+    }
+    has_room
 }
 
-fn is_full(folder: &Path, reserve: impl Fn(Space) -> u64) -> bool {
-    // A guest can rename a folder that lies within another one of its own.
-    let Some((path, space)) = folder.ancestors().find_map(|path| Some((path, Space::of(path).ok()?))) else {
-        return false;
-    };
-    space.free < reserve(space) || files_left(path).is_some_and(|left| left < FILES)
+/// Whether all its folders have room; none if only a count can tell, and it may not make one. Blocking.
+fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) -> Option<bool> {
+    let counts = || grant.disk_share().counts.lock().unwrap_or_else(PoisonError::into_inner);
+    for (device, (disk, folders)) in by_disk(&writable(grant.policy())) {
+        let files = folders.iter().find_map(|folder| files_left(folder)).unwrap_or(u64::MAX);
+        let (Some(bytes), Some(files)) = (disk.free.checked_sub(reserve(disk)), files.checked_sub(FILES))
+        else {
+            return Some(false);
+        };
+        let (left, quota, last) =
+            (Usage { bytes, files }, quota_of(grant, disk.total), counts().get(&device).copied());
+        let is_alone = quota == u64::MAX && grant.folder_disks().writers(disk) < 2;
+        if is_alone || last.is_some_and(|last| last.fits(left, quota)) {
+            continue;
+        }
+        if last.is_some_and(|last| last.rests()) {
+            return Some(false);
+        }
+        let count =
+            may_count.then(|| Count::new(left, quota, || grant.held().files.with(&folders, device)))?;
+        counts().insert(device, count);
+        if !count.fits(left, quota) {
+            return Some(false);
+        }
+    }
+    Some(true)
 }
 
 #[cfg(test)]
@@ -143,9 +187,31 @@ mod tests {
         let disk = Space { total: 800, ..Space::of(folder.path()).unwrap() };
         for (write, left) in [(false, 800), (true, 400)] {
             let grant = format!("fs = [{{ host = {:?}, guest = '/d', write = {write} }}]", folder.path());
-            disks.add(&Policy::parse(&format!("version = 1\n[capabilities]\n{grant}"), "test").unwrap());
+            disks.add(
+                "test",
+                &Policy::parse(&format!("version = 1\n[capabilities]\n{grant}"), "test").unwrap(),
+            );
             assert_eq!(disks.left_for_rows(disk), left);
         }
         assert_eq!(disks.left_for_rows(Space { device: !disk.device, ..disk }), 800);
+    }
+
+    #[test]
+    fn a_module_with_its_share_leaves_the_rest_to_its_neighbour() {
+        let disks = Arc::<FolderDisks>::default();
+        let module = |name: &str, words: u64| {
+            let folder = tempfile::tempdir().unwrap();
+            let noise = Vec::from_iter((0..words).flat_map(|_| rand::random::<u64>().to_le_bytes()));
+            std::fs::write(folder.path().join("file"), noise).unwrap();
+            let grant = format!("fs = [{{ host = {:?}, guest = '/d', write = true }}]", folder.path());
+            let policy = Policy::parse(&format!("[capabilities]\n{grant}"), "test").unwrap();
+            disks.add(name, &policy);
+            (ModuleGrant::new(name.to_owned(), policy, None).beside(disks.clone()), folder)
+        };
+        let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true).unwrap();
+        let large = module("large", 100_000);
+        assert!(has_room(&large), "it is alone");
+        let small = module("small", 1000);
+        assert_eq!([&large, &small].map(has_room), [false, true]);
     }
 }

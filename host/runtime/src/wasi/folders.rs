@@ -142,6 +142,9 @@ impl Drop for ClosedElsewhere {
 
 /// Keeps the room of a file that a guest has opened, and sees to its closing.
 pub(crate) fn opened(data: &mut Data, fd: Fd, room: Open) -> Fd {
+    if let Ok(Descriptor::File(file)) = data.table.get(&fd) {
+        data.session.grant().held().files.add(&file.file);
+    }
     let file = data.table.get(&fd).ok().map(|file| (file.clone(), room));
     let file = ClosedElsewhere { file, grant: data.session.grant().clone(), client: data.cpu.client() };
     data.outputs.files.insert(fd.rep(), Arc::new(file));

@@ -14,6 +14,7 @@
 mod clocks;
 pub(crate) mod denials;
 mod disk;
+mod folder_share;
 pub(crate) mod folders;
 pub(crate) mod heads;
 mod hooks;
@@ -22,6 +23,7 @@ mod stdio;
 mod throttle;
 
 pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks};
+pub(crate) use folder_share::FilesInUse;
 pub(crate) use hooks::{Hooks, WAITING};
 pub(crate) use stdio::LineLog;
 

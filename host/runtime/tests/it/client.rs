@@ -53,8 +53,13 @@ impl Client {
 
     /// As somebody else, from another address of the loopback.
     pub async fn connect_as_another(addr: SocketAddr) -> Client {
+        Client::connect_from(2, addr).await
+    }
+
+    /// From 127.0.0.`host`.
+    pub async fn connect_from(host: u8, addr: SocketAddr) -> Client {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind(([127, 0, 0, 2], 0).into()).unwrap();
+        socket.bind(([127, 0, 0, host], 0).into()).unwrap();
         Client { stream: BufReader::new(socket.connect(addr).await.unwrap()) }
     }
 

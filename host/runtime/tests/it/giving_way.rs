@@ -384,3 +384,36 @@ async fn whatever_a_module_is_short_of_its_stalled_requests_give_way() {
         gives_way("/keep?50", 1, "/grow?45", hour),
     );
 }
+
+#[tokio::test]
+async fn a_visitor_gets_an_instance_before_clients_that_have_just_had_one() {
+    let (node, engine) = (Node::new(), new_engine(5));
+    let module = load_with(&engine, Guest::Web, "limits-returning", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |config| config.linger = Duration::ZERO).await;
+    let ask = async |host| {
+        let mut client = Client::connect_from(host, server.addr()).await;
+        client.request("GET", "/stall").await;
+        client
+    };
+    let fill = async |hosts: std::ops::Range<u8>| {
+        let mut clients = Vec::new();
+        for host in hosts {
+            let mut client = ask(host).await;
+            assert_eq!(client.head().await.unwrap().status, 200);
+            clients.push(client);
+        }
+        clients
+    };
+    let returning = fill(10..14).await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    drop(returning);
+    let mut others = fill(20..24).await;
+    let mut waiting = Vec::new();
+    for host in (10..14).chain(10..14) {
+        waiting.push(ask(host).await);
+    }
+    let mut visitor = ask(30).await;
+    tokio::time::sleep(Duration::from_millis(800)).await;
+    others.pop();
+    assert_eq!(visitor.head().await.unwrap().status, 200);
+}

@@ -749,3 +749,21 @@ async fn the_youngest_steady_download_ends_for_a_client_that_has_waited_in_vain(
     let closing = requests.iter().map(|it| it.connection().state.closing.load(Ordering::Relaxed));
     assert!(closing.eq([false, false, true, false]));
 }
+
+#[tokio::test]
+async fn a_young_download_ends_only_if_its_client_is_back_for_more() {
+    let (all, grant) = (Connections::new(100), grant());
+    let ask = async |host| {
+        let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+        assert!(request.claim(&grant, Duration::MAX).await);
+        request.connection().state.claimed.store(0, Ordering::Relaxed);
+        request
+    };
+    let (download, visitor) = (ask(1).await, ask(2).await);
+    let (state, _guest) = (&download.connection().state, download.connection().asker().has_guest());
+    state.guest_began.store(all.now() - 1000, Ordering::Relaxed);
+    state.waits[1].store(BUSY / 2, Ordering::Relaxed);
+    assert!(!visitor.connection().asker().close_guest(&grant, false));
+    all.history().served(state.client.id, 4500, 0);
+    assert!(visitor.connection().asker().close_guest(&grant, false));
+}
