@@ -65,6 +65,9 @@ pub(super) trait Code: Sized {
     /// Its machine code.
     fn code(&self) -> Result<Vec<u8>>;
 
+    /// How large that is.
+    fn bytes(&self) -> usize;
+
     /// Maps machine code.
     ///
     /// # Safety
@@ -77,8 +80,7 @@ macro_rules! code {
         impl Code for $kind {
             fn compile(engine: &Engine, wasm: &[u8]) -> Result<Self> {
                 let code = Self::from_binary(engine, &super::unwinding::interruptible(wasm)?)?;
-                let image = code.image_range();
-                let (bytes, most) = (image.end.addr() - image.start.addr(), CODE + GROWTH * wasm.len());
+                let (bytes, most) = (code.bytes(), CODE + GROWTH * wasm.len());
                 if bytes > most {
                     wasmtime::bail!("its code of {} MiB exceeds the configured maximum of {} MiB", bytes >> 20, most >> 20);
                 }
@@ -87,6 +89,10 @@ macro_rules! code {
 
             fn code(&self) -> Result<Vec<u8>> {
                 self.serialize()
+            }
+
+            fn bytes(&self) -> usize {
+                self.image_range().end.addr() - self.image_range().start.addr()
             }
 
             unsafe fn map(engine: &Engine, path: &Path) -> Result<Self> {

@@ -3,6 +3,7 @@
 //!
 //! That process fills the cache. A node without one compiles the module once more, and knows then that this ends.
 
+use super::cache::{Code, CodeCache};
 use super::lanes::{Lane, Lanes};
 use super::{Engine, EngineConfig};
 use numax_policy::legacy;
@@ -24,6 +25,9 @@ const REST: u32 = 6;
 
 /// Bytes that are kept of its error, in which the module chooses names. They fit into a pipe that is read only at the end.
 const MAX_ERROR: usize = 2000;
+
+/// Bytes of code that the node compiles once more, and keeps in its own memory, if the cache has no room. Engines of languages have half.
+const MAX_UNCACHED: usize = 64 << 20;
 
 /// Between two looks at what it has taken.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -150,9 +154,19 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     // With a pool, so that what does not fit into its places is found out here.
     let cache_dir = cache.map(Path::to_owned);
     let engine = Engine::new(EngineConfig { cache_dir, max_instances: 4, ..EngineConfig::default() })?;
-    match wasm.starts_with(&legacy::HEADER) {
-        true => drop(engine.compile_core(blake3::hash(&wasm), &wasm)?),
-        false => drop(engine.compile(&wasm)?),
+    let (hash, is_core) = (blake3::hash(&wasm), wasm.starts_with(&legacy::HEADER));
+    let bytes =
+        if is_core { engine.compile_core(hash, &wasm)?.0.bytes() } else { engine.compile(&wasm)?.bytes() };
+    let has_it = |cache: &CodeCache| match is_core {
+        true => cache.find::<wasmtime::Module>(engine.wasmtime(), &hash).is_some(),
+        false => Engine::known(cache, engine.wasmtime(), &hash).is_some(),
+    };
+    if let Some(folder) = cache.filter(|_| bytes > MAX_UNCACHED && !engine.inner.cache.iter().all(has_it)) {
+        wasmtime::bail!(
+            "its code of {} MiB exceeds the configured maximum, an eighth of what is free for {}; make room there",
+            bytes >> 20,
+            folder.display()
+        );
     }
     Ok(())
 }

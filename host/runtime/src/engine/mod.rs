@@ -335,6 +335,10 @@ pub(crate) struct Compiled {
 }
 
 impl Compiled {
+    fn bytes(&self) -> usize {
+        self.engines.iter().fold(self.component.bytes(), |all, (_, engine)| all + engine.bytes())
+    }
+
     /// The component with everything that it imports.
     pub(crate) fn link(&self, linker: &Linker<Data>) -> wasmtime::Result<InstancePre<Data>> {
         if self.engines.is_empty() {

@@ -13,8 +13,10 @@ pub(crate) struct AllRows(Mutex<Known>);
 #[derive(Debug, Default)]
 struct Known {
     counted: u64,
-    /// What modules have found added to their own rows since that count began.
-    added: u64,
+    /// What modules have found added to their own rows, less what was removed.
+    added: i64,
+    /// The last count has begun when that was so much.
+    included: i64,
     counting: bool,
     rests_until: Option<Instant>,
 }
@@ -24,10 +26,10 @@ impl AllRows {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A module has so many bytes more than at its last count.
-    pub(super) fn add(&self, bytes: u64) {
+    /// A module has counted its own rows, which were so many bytes `before`.
+    pub(super) fn changed(&self, before: u64, now: u64) {
         let mut known = self.known();
-        known.added = known.added.saturating_add(bytes);
+        known.added = known.added.saturating_add_unsigned(now).saturating_sub_unsigned(before);
     }
 
     /// The last count with what was added since. Another begins in the background if it is due, and ends when it has found `enough`.
@@ -42,7 +44,7 @@ impl AllRows {
                 all.known().counting = false;
             });
         }
-        known.counted.saturating_add(known.added)
+        known.counted.saturating_add_signed(known.added.saturating_sub(known.included))
     }
 
     /// Counts until it has found `enough`. Blocking.
@@ -50,7 +52,7 @@ impl AllRows {
         let (began, before) = (Instant::now(), self.known().added);
         let counted = reader.stored_in_all(enough).map_err(|error| error.to_string())?;
         let mut known = self.known();
-        (known.counted, known.added) = (counted, known.added.saturating_sub(before));
+        (known.counted, known.included) = (counted, before);
         known.rests_until = Some(Instant::now() + REST * began.elapsed());
         Ok(counted)
     }

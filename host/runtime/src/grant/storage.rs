@@ -160,7 +160,7 @@ impl Storage {
         let stored = rows.saturating_add(committing);
         if !is_far {
             let [before, _] = *self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-            all_rows.add(rows.saturating_sub(before.unwrap_or(0)));
+            all_rows.changed(before.unwrap_or(0), rows);
         }
         // What every module without a quota may have. It writes no more between two counts, as all may do so at once.
         let assured = disk.filter(|_| all.is_some()).map_or(u64::MAX, |disk| disk / PARTS_FOR_ASSURED);

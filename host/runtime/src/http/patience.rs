@@ -1,6 +1,6 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
-use super::connections::{Asker, HasGuest, RETRY};
+use super::connections::{Asker, HasGuest, RETRY, Visitor};
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
@@ -51,7 +51,7 @@ pub(super) struct InQueue<'a> {
 
 impl<'a> InQueue<'a> {
     pub(super) fn of(asker: &Asker, shares: &'a Shares, grant: &'a Arc<ModuleGrant>) -> Box<InQueue<'a>> {
-        let waiter = grant.held().waiters.with_rank(asker.rank());
+        let waiter = grant.held().waiters.with_rank(asker.rank(grant));
         Box::new(InQueue { shares, grant, waiter, patience: Patience::of(asker), has_instance: false })
     }
 
@@ -64,7 +64,7 @@ impl<'a> InQueue<'a> {
     /// Returns when it is worth looking again; false if it is not. Only one that `is_due` ends a guest, whose room would go to another.
     pub(super) async fn wait(&mut self, is_due: bool) -> bool {
         let InQueue { grant, waiter, patience, .. } = self;
-        if patience.is_over() {
+        if patience.is_over(grant) {
             return false;
         }
         // Its client has to leave room to others, who must not wait behind it.
@@ -90,7 +90,7 @@ impl Drop for InQueue<'_> {
             self.grant.held().waiters.wake(|| due(self.shares, self.grant));
         }
         if !self.has_instance && !self.patience.waited.is_zero() {
-            self.patience.asker.has_waited_in_vain(self.patience.waited);
+            self.patience.asker.has_waited_in_vain(self.grant, self.patience.waited);
         }
     }
 }
@@ -109,8 +109,8 @@ impl Patience {
     }
 
     /// A client with more requests than a page makes has none.
-    fn is_over(&self) -> bool {
-        self.waited >= PATIENCE || !self.asker.is_like_a_page()
+    fn is_over(&self, grant: &ModuleGrant) -> bool {
+        self.waited >= PATIENCE || !self.asker.is_like_a_page(grant)
     }
 
     /// Waits for the end of a request that it displaces for the bytes that it `wants`, or `closes`. False if there is none.
@@ -144,13 +144,19 @@ impl Patience {
 /// A request whose guest runs.
 pub(super) struct Served {
     patience: Patience,
+    visitor: Visitor,
     guest: HasGuest,
     meter: Arc<CpuMeter>,
 }
 
 impl Served {
-    pub(super) fn of(asker: &Asker, meter: Arc<CpuMeter>) -> Box<dyn Caller> {
-        Box::new(Served { patience: Patience::of(asker), guest: asker.has_guest(), meter })
+    pub(super) fn of(asker: &Asker, grant: &ModuleGrant, meter: Arc<CpuMeter>) -> Box<dyn Caller> {
+        Box::new(Served {
+            patience: Patience::of(asker),
+            visitor: asker.visitor(grant),
+            guest: asker.has_guest(),
+            meter,
+        })
     }
 }
 
@@ -165,7 +171,7 @@ impl Caller for Served {
         let may_linger = may_linger && !self.meter.is_holder();
         let (patience, closes) =
             (&mut self.patience, |asker: &Asker| asker.close_guest_for(grant, Some(wants)));
-        if patience.is_over() {
+        if patience.is_over(grant) {
             return false;
         }
         if patience.inherits(grant, wants, may_linger, closes).await {
@@ -181,6 +187,6 @@ impl Caller for Served {
 
 impl Drop for Served {
     fn drop(&mut self) {
-        self.patience.asker.was_served(&self.guest);
+        self.patience.asker.was_served(self.visitor, &self.guest);
     }
 }

@@ -123,7 +123,7 @@ impl Site {
             .store
             .data_mut()
             .memory
-            .set_caller(asker.as_ref().map(|asker| Served::of(asker, meter.clone())));
+            .set_caller(asker.as_ref().map(|asker| Served::of(asker, grant, meter.clone())));
         let body = request.extensions_mut().remove();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
         idle.slot.store.data_mut().memory.set_caller(None);

@@ -405,7 +405,7 @@ async fn a_visitor_gets_an_instance_before_clients_that_have_just_had_one() {
         clients
     };
     let returning = fill(10..14).await;
-    tokio::time::sleep(Duration::from_secs(3)).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
     drop(returning);
     let mut others = fill(20..24).await;
     let mut waiting = Vec::new();

@@ -1,6 +1,7 @@
 //! Who gives way when a module has no room for a request.
 
-use super::client::{Client, is_far_more};
+use super::client::{Client, FEW, is_far_more};
+use super::history::{MAX_HANDICAP, Visitor};
 use super::place::Place;
 use super::searches::{Need, Search};
 use super::{BUSY, Connection, Connections, Kind, RETRY, State};
@@ -26,8 +27,9 @@ const IN_VAIN: u64 = 2 * BRIEF;
 /// Milliseconds within which a usual download or upload is over.
 pub(super) const TRANSFER: u64 = 5000;
 
-/// Milliseconds by which a request waits longer for each other one of its client.
-const BEHIND: u64 = 25;
+/// Milliseconds by which a request waits longer for each request that its client has in the module, and for each instance.
+const BEHIND_REQUEST: u64 = 5;
+const BEHIND_GUEST: u64 = 100;
 
 /// Instances by which two clients do not differ: a page has an event stream or two.
 const FEW_GUESTS: usize = 4;
@@ -65,13 +67,13 @@ impl Asker {
     /// Whether it has more requests than a page makes, many instances, or most of a module's: a few dozen interpreters fill a small
     /// machine.
     pub(in crate::http) fn has_many_requests(&self, grant: &ModuleGrant) -> bool {
-        !self.is_like_a_page()
-            || self.client.guests() >= MANY_GUESTS
-            || self.client.has_most_of(places(grant))
+        let places = places(grant);
+        let many = if places > FEW { MANY_GUESTS.min(FEW.max(places / 2) + 1) } else { MANY_GUESTS };
+        !self.is_like_a_page(grant) || self.client.guests() >= many && self.client.requests_in(grant) >= many
     }
 
-    pub(in crate::http) fn is_like_a_page(&self) -> bool {
-        self.client.requests() < PAGE
+    pub(in crate::http) fn is_like_a_page(&self, grant: &ModuleGrant) -> bool {
+        self.client.requests() < PAGE || self.client.requests_in(grant) < PAGE
     }
 
     /// Its request has an instance for as long as the answer is held.
@@ -94,23 +96,28 @@ impl Asker {
     }
 
     /// Where its request stands in a module's queue: as if it had come later by what its client has, and has lately had.
-    pub(in crate::http) fn rank(&self) -> u64 {
-        let (now, client) = (self.all.now(), &self.client);
-        let has = BRIEF * client.guests().saturating_sub(1) as u64 + BEHIND * client.requests() as u64;
-        now + has + self.all.history().of(client.id, now).handicap()
+    pub(in crate::http) fn rank(&self, grant: &ModuleGrant) -> u64 {
+        let (now, others) = (self.all.now(), self.client.requests_in(grant).saturating_sub(1));
+        let has = BEHIND_GUEST * self.client.guests().min(others) as u64 + BEHIND_REQUEST * others as u64;
+        now + has.min(MAX_HANDICAP) + self.all.history().of(self.visitor(grant), now).handicap()
+    }
+
+    /// Who it is in the [history](super::history) of a module.
+    pub(in crate::http) fn visitor(&self, grant: &ModuleGrant) -> Visitor {
+        Visitor::of(self.client.id, grant)
     }
 
     /// Its guest ends. One with a stream of events has kept nobody waiting.
-    pub(in crate::http) fn was_served(&self, guest: &HasGuest) {
+    pub(in crate::http) fn was_served(&self, visitor: Visitor, guest: &HasGuest) {
         let now = self.all.now();
         if now > guest.began + BRIEF && !self.state.had_events.load(Ordering::Relaxed) {
-            self.all.history().served(self.client.id, now - guest.began, now);
+            self.all.history().served(visitor, now - guest.began, now);
         }
     }
 
-    pub(in crate::http) fn has_waited_in_vain(&self, time: Duration) {
+    pub(in crate::http) fn has_waited_in_vain(&self, grant: &ModuleGrant, time: Duration) {
         let time = u64::try_from(time.as_millis()).unwrap_or(0);
-        self.all.history().waited_in_vain(self.client.id, time, self.all.now());
+        self.all.history().waited_in_vain(self.visitor(grant), time, self.all.now());
     }
 
     /// Whether it had better wait for a guest than end it.
@@ -158,15 +165,18 @@ impl Asker {
             return false;
         }
         let age = |state: &State| now.saturating_sub(state.guest_began.load(Ordering::Relaxed));
-        let served = |state: &State| self.all.history().of(state.client.id, now).served;
+        let served = |state: &State| {
+            let visitor = state.module(|grant| Visitor::of(state.client.id, grant));
+            visitor.map_or(0, |visitor| self.all.history().of(visitor, now).served)
+        };
         let own = served(&self.state);
         // Clients that all leave and come back at one moment would keep the queue still without any guest that is old.
         let is_still = all.iter().all(|state| age(state) >= IN_VAIN);
         let is_back = |state: &State| is_still && served(state) > 2 * own + IN_VAIN;
-        let is_old = |state: &State| age(state) >= TRANSFER && age(state) + served(state) >= own;
         let pauses = |state: &State| state.has_waited_for_client(IN_VAIN, now);
-        let lasts =
-            |state: &State| pauses(state) || state.waits_for_client() && (is_old(state) || is_back(state));
+        let lasts = |state: &State| {
+            pauses(state) || state.waits_for_client() && (age(state) >= TRANSFER || is_back(state))
+        };
         let may = |state: &State| {
             lasts(state) && self.client.guests() <= state.client.guests() + FEW_GUESTS && among(state)
         };
@@ -262,7 +272,9 @@ impl Asker {
         let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
         let requests =
             usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
+        let own = self.client.requests_in(grant);
         let evict = |is_large: &dyn Fn(&Client) -> bool| {
+            let is_large = |client: &Client| is_large(client) && client.requests_in(grant) > 2 * own;
             let evicted =
                 all.evict(|state| is_large(&state.client) && its(state) && !is_spared(state), |_| 0);
             // Or its next request would take the room while this one waits for it.

@@ -30,6 +30,8 @@ pub(super) struct Client {
     pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
+    /// The same by the identity of each module that has any.
+    by_module: Mutex<Vec<(usize, usize)>>,
     /// Instances that run for it.
     pub(super) guests: AtomicUsize,
     /// Bytes of memory that those have, in all modules.
@@ -57,6 +59,23 @@ impl Client {
 
     pub(super) fn requests(&self) -> usize {
         self.requests.load(Ordering::Relaxed)
+    }
+
+    /// Those of one module. What a slow neighbour holds of a proxy's must not count against it here.
+    pub(super) fn requests_in(&self, grant: &ModuleGrant) -> usize {
+        let modules = self.by_module.lock().unwrap_or_else(PoisonError::into_inner);
+        modules.iter().find(|(module, _)| *module == grant.identity()).map_or(0, |(_, count)| *count)
+    }
+
+    /// A module has taken one of its requests, or has one less.
+    pub(super) fn count_request(&self, grant: &ModuleGrant, change: isize) {
+        let mut modules = self.by_module.lock().unwrap_or_else(PoisonError::into_inner);
+        match modules.iter_mut().find(|(module, _)| *module == grant.identity()) {
+            Some((_, count)) => *count = count.saturating_add_signed(change),
+            None => modules.push((grant.identity(), 1)),
+        }
+        modules.retain(|(_, count)| *count > 0);
+        self.requests.store(self.requests().saturating_add_signed(change), Ordering::Relaxed);
     }
 
     pub(super) fn guests(&self) -> usize {
@@ -90,11 +109,6 @@ impl Client {
     /// The same by their instances, in a module that is full with so many.
     pub(super) fn fills_places(&self, other: &Client, places: usize) -> bool {
         self.guests() > 2 * other.guests() + FEW.min(places / 4)
-    }
-
-    /// Whether it has more instances than a few, and than half of so many, which are more than a few too.
-    pub(super) fn has_most_of(&self, all: usize) -> bool {
-        all > FEW && self.guests() > FEW.max(all / 2)
     }
 
     /// Whether its instances have more memory than the other's will with what it `wants`, and are far more; or have far more memory, and
@@ -187,6 +201,7 @@ impl Clients {
             open: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
+            by_module: Mutex::default(),
             guests: 0.into(),
             memory: 0.into(),
             waiting: 0.into(),

@@ -1,7 +1,8 @@
-//! What clients have lately taken of the instances. One that leaves and asks again has nothing at that moment, like any visitor.
+//! What clients have lately taken of each module's instances. One that leaves and asks again has nothing at that moment, like any visitor.
 
 use super::asker::{BRIEF, TRANSFER};
 use crate::fair::ClientId;
+use crate::grant::ModuleGrant;
 use std::collections::HashMap;
 
 /// In milliseconds, as all times here.
@@ -12,6 +13,19 @@ const MOST: usize = 1 << 14;
 
 /// How long a client's requests wait in vain before that counts: a visitor tries twice.
 const TRIES: u64 = 5000;
+
+/// Half of a request's patience. More would be a refusal for as long as anybody else waits.
+pub(super) const MAX_HANDICAP: u64 = 1250;
+
+/// A client of one module.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(in crate::http) struct Visitor(ClientId, usize);
+
+impl Visitor {
+    pub(super) fn of(client: ClientId, grant: &ModuleGrant) -> Visitor {
+        Visitor(client, grant.identity())
+    }
+}
 
 /// One client's past.
 #[derive(Clone, Copy, Default)]
@@ -26,32 +40,32 @@ impl Past {
     /// By how much its requests come behind those of a client without a past. Waits count too, or each address of a crowd would have to be
     /// served once before a visitor comes first; but for less than being served, so that all of them get their turn.
     pub(super) fn handicap(self) -> u64 {
-        self.served + self.in_vain.saturating_sub(TRIES).min(TRANSFER / 2)
+        ((self.served + self.in_vain.saturating_sub(TRIES).min(TRANSFER * 3 / 4)) / 4).min(MAX_HANDICAP)
     }
 }
 
 #[derive(Default)]
 pub(super) struct History {
-    clients: HashMap<ClientId, Past>,
+    clients: HashMap<Visitor, Past>,
     halved: u64,
 }
 
 impl History {
-    pub(super) fn of(&mut self, client: ClientId, now: u64) -> Past {
+    pub(super) fn of(&mut self, client: Visitor, now: u64) -> Past {
         self.fade(now);
         self.clients.get(&client).copied().unwrap_or_default()
     }
 
     /// A guest has run for so long. A long download counts no more than a usual one: it has had to give way meanwhile.
-    pub(super) fn served(&mut self, client: ClientId, time: u64, now: u64) {
+    pub(super) fn served(&mut self, client: Visitor, time: u64, now: u64) {
         self.note(client, now, |past| past.served += time.saturating_sub(BRIEF).min(TRANSFER));
     }
 
-    pub(super) fn waited_in_vain(&mut self, client: ClientId, time: u64, now: u64) {
+    pub(super) fn waited_in_vain(&mut self, client: Visitor, time: u64, now: u64) {
         self.note(client, now, |past| past.in_vain = (past.in_vain + time).min(3 * TRIES));
     }
 
-    fn note(&mut self, client: ClientId, now: u64, change: impl FnOnce(&mut Past)) {
+    fn note(&mut self, client: Visitor, now: u64, change: impl FnOnce(&mut Past)) {
         self.fade(now);
         if self.clients.len() >= MOST {
             while self.clients.len() > MOST / 2 {
@@ -80,23 +94,29 @@ impl History {
 mod tests {
     use super::*;
 
+    fn client(n: usize) -> Visitor {
+        Visitor(ClientId(n), 0)
+    }
+
     #[test]
     fn a_visitor_comes_before_a_crowd_and_that_before_those_who_were_served() {
-        let (mut history, clients) = (History::default(), [1, 2, 3].map(ClientId));
+        let (mut history, clients) = (History::default(), [1, 2, 3].map(client));
         let [visitor, crowd, reader] = clients;
         (0..100).for_each(|_| history.served(visitor, BRIEF, 0));
         history.waited_in_vain(visitor, TRIES, 0);
         history.waited_in_vain(crowd, 100 * TRIES, 0);
         history.served(reader, 4500, 0);
-        assert_eq!(clients.map(|client| history.of(client, 0).handicap()), [0, 2500, 4000]);
-        assert_eq!(clients.map(|client| history.of(client, 2 * HALF_LIFE).handicap()), [0, 0, 1000]);
+        assert_eq!(clients.map(|client| history.of(client, 0).handicap()), [0, 937, 1000]);
+        assert_eq!(clients.map(|client| history.of(client, 2 * HALF_LIFE).handicap()), [0, 0, 250]);
+        (0..100).for_each(|_| history.served(reader, TRANSFER, 0));
+        assert_eq!(history.of(reader, 0).handicap(), MAX_HANDICAP);
     }
 
     #[test]
     fn the_smallest_are_forgotten_when_there_are_too_many() {
         let mut history = History::default();
-        history.served(ClientId(0), TRANSFER, 0);
-        (1..=MOST).for_each(|client| history.waited_in_vain(ClientId(client), BRIEF, 0));
-        assert!(history.clients.len() < MOST && history.of(ClientId(0), 0).served > 0);
+        history.served(client(0), TRANSFER, 0);
+        (1..=MOST).for_each(|n| history.waited_in_vain(client(n), BRIEF, 0));
+        assert!(history.clients.len() < MOST && history.of(client(0), 0).served > 0);
     }
 }

@@ -19,6 +19,7 @@ pub(super) use client::Queued;
 use client::{Client, Clients, is_far_more};
 use debts::{Blame, Debts};
 use history::History;
+pub(super) use history::Visitor;
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};

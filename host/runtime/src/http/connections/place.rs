@@ -5,7 +5,6 @@ use super::state::State;
 use crate::grant::ModuleGrant;
 use crate::shares::Supply;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 /// It counts as a request of its client, and is given back when it is dropped.
 pub(super) struct Place {
@@ -20,7 +19,7 @@ impl Place {
     pub(super) fn take(quiet: &Arc<Supply>, grant: &Arc<ModuleGrant>, state: &State) -> Option<Place> {
         let weight = state.kind.weight();
         quiet.take(grant, &grant.held().connections, weight).then(|| {
-            state.client.requests.fetch_add(1, Ordering::Relaxed);
+            state.client.count_request(grant, 1);
             Place { quiet: quiet.clone(), grant: grant.clone(), client: state.client.clone(), weight }
         })
     }
@@ -44,6 +43,6 @@ impl Place {
 impl Drop for Place {
     fn drop(&mut self) {
         self.give_back(self.weight);
-        self.client.requests.fetch_sub(1, Ordering::Relaxed);
+        self.client.count_request(&self.grant, -1);
     }
 }

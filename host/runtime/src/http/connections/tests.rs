@@ -764,6 +764,6 @@ async fn a_young_download_ends_only_if_its_client_is_back_for_more() {
     state.guest_began.store(all.now() - 1000, Ordering::Relaxed);
     state.waits[1].store(BUSY / 2, Ordering::Relaxed);
     assert!(!visitor.connection().asker().close_guest(&grant, false));
-    all.history().served(state.client.id, 4500, 0);
+    all.history().served(Visitor::of(state.client.id, &grant), 4500, 0);
     assert!(visitor.connection().asker().close_guest(&grant, false));
 }
