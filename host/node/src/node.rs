@@ -153,6 +153,10 @@ impl Backend for Node {
         Path::new(".").join(self.datastore()).ancestors().find_map(|path| Space::of(path).ok())
     }
 
+    fn stored(&self) -> u64 {
+        numax_os::usage::of_folder(self.datastore()).map_or(0, |usage| usage.bytes)
+    }
+
     fn bus(&self) -> &Bus {
         &self.bus
     }

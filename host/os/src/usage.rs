@@ -73,7 +73,9 @@ mod unix {
     #[allow(clippy::unnecessary_cast, trivial_numeric_casts, reason = "the types differ between systems")]
     pub(super) fn of_folder(folder: &Path) -> Result<Usage> {
         let mut here = Dir::new(open(folder, FOLDER, Mode::empty())?)?;
-        let (device, mut usage) = (here.stat()?.st_dev, Usage::default());
+        let top = here.stat()?;
+        let (device, mut usage) =
+            (top.st_dev, Usage { bytes: (top.st_blocks as u64).saturating_mul(512), files: 0 });
         // How many entries were read here and at each level above, and the nearest of those levels.
         let (mut read, mut read_above, mut above) = (0, Vec::new(), VecDeque::new());
         loop {

@@ -13,6 +13,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
 /// How often records are written, and so how many a crash can lose.
@@ -35,6 +36,8 @@ pub struct AuditLog {
     max_bytes: u64,
     waiting: Mutex<BTreeMap<String, Waiting>>,
     failures: Seldom,
+    /// The thread that runs [`keep_latest`], which takes longer than new records can wait.
+    keeper: Mutex<Option<JoinHandle<()>>>,
 }
 
 /// One module's calls since the last write.
@@ -85,7 +88,13 @@ impl AuditLog {
     }
 
     fn new(path: PathBuf, max_bytes: u64) -> AuditLog {
-        AuditLog { path: Mutex::new(path), max_bytes, waiting: Mutex::default(), failures: Seldom::default() }
+        AuditLog {
+            path: Mutex::new(path),
+            max_bytes,
+            waiting: Mutex::default(),
+            failures: Seldom::default(),
+            keeper: Mutex::default(),
+        }
     }
 
     pub(crate) fn record(&self, module: &str, capability: Capability, subject: &str, allowed: bool) {
@@ -113,6 +122,23 @@ impl AuditLog {
         }
     }
 
+    /// Begins to keep what it can of the file that is about to be replaced.
+    fn keep_older(&self, path: &Path) {
+        self.wait_for_keeper();
+        let Ok(replaced) = File::open(path.with_added_extension("1")) else { return };
+        let (path, max) = (path.to_owned(), MAX_KEPT.min(self.max_bytes / 2));
+        let failed =
+            |error: io::Error| tracing::warn!(%error, "older records of the audit log were not kept");
+        let keep = move || keep_latest(replaced, &path, max).unwrap_or_else(failed);
+        *lock(&self.keeper) =
+            std::thread::Builder::new().name("numax-audit".to_owned()).spawn(keep).map_err(failed).ok();
+    }
+
+    fn wait_for_keeper(&self) {
+        // It tells of its own failures.
+        let _ = lock(&self.keeper).take().map(JoinHandle::join);
+    }
+
     /// Opens the file each time, so that a collector may move it away.
     fn write(&self, path: &Path, lines: impl Iterator<Item = String>) -> io::Result<()> {
         let mut file = append(path)?;
@@ -122,9 +148,7 @@ impl AuditLog {
             // A pipe or a device is not renamed.
             if about.is_file() && bytes + line.len() as u64 > self.max_bytes {
                 file.flush()?;
-                if let Err(error) = keep_latest(path, MAX_KEPT.min(self.max_bytes / 2)) {
-                    tracing::warn!(file = %path.display(), %error, "older records of the audit log were not kept");
-                }
+                self.keep_older(path);
                 fs::rename(path, path.with_added_extension("1"))?;
                 (file, bytes) = (append(path)?, 0);
             }
@@ -135,11 +159,10 @@ impl AuditLog {
     }
 }
 
-/// Adds `<path>.1` to `<path>.2`, and leaves so many bytes of both: the module that has most loses its oldest records first, of allowed
+/// Adds `newer` records to `<path>.2`, and leaves so many bytes of both: the module that has most loses its oldest records first, of allowed
 /// and of denied calls apart.
-fn keep_latest(path: &Path, max: u64) -> io::Result<()> {
-    let [newer, older, temporary] = ["1", "2", "tmp"].map(|end| path.with_added_extension(end));
-    let Ok(newer) = File::open(newer) else { return Ok(()) };
+fn keep_latest(newer: File, path: &Path, max: u64) -> io::Result<()> {
+    let [older, temporary] = ["2", "tmp"].map(|end| path.with_added_extension(end));
     let (mut kept, mut all) = (BTreeMap::<_, (u64, VecDeque<(usize, Vec<u8>)>)>::new(), 0);
     let files = File::open(&older).into_iter().chain([newer]);
     for (number, line) in files.flat_map(|file| BufReader::new(file).split(b'\n')).enumerate() {
@@ -199,6 +222,7 @@ mod tests {
         log.record("flood", Capability::Env, "a\n\"", false);
         log.record("neighbour", Capability::Time, "", true);
         log.flush();
+        log.wait_for_keeper();
 
         let files = ["audit.1", "audit"].map(|name| fs::read_to_string(folder.path().join(name)).unwrap());
         assert!(files.iter().all(|text| text.len() <= 10_000));
@@ -219,6 +243,7 @@ mod tests {
         log.flush();
         (0..MAX_WAITING).for_each(|_| log.record("flood", Capability::Env, r#""module":"neighbour""#, true));
         log.flush();
+        log.wait_for_keeper();
         let kept = fs::read_to_string(folder.path().join("audit.2")).unwrap();
         assert!(kept.len() < 6000 && kept.contains("denied once") && kept.contains("long ago"), "{kept}");
     }

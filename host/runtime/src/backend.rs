@@ -29,6 +29,11 @@ pub trait Backend: Send + Sync + 'static {
         None
     }
 
+    /// Bytes that the datastore takes of that disk. Blocking.
+    fn stored(&self) -> u64 {
+        0
+    }
+
     /// The addresses of a name that a guest asks for: what the system's resolver says. Blocking.
     ///
     /// # Errors

@@ -9,8 +9,15 @@ use crate::runtime::Runtime;
 use arc_swap::ArcSwap;
 use http::StatusCode;
 use numax_policy::{Capability, Diff, KeyPattern};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
+
+/// Earlier versions of a module that requests may keep for long. One endless answer keeps all its code and folders, in no quota.
+const MAX_REPLACED: usize = 3;
+
+/// For how long any number may be kept, so that quick reloads fail no request.
+const JUST_REPLACED: Duration = Duration::from_secs(3);
 
 /// Which module answers on which path.
 pub(super) struct Routes {
@@ -35,6 +42,35 @@ struct Served {
     sites: Arc<[Arc<Site>]>,
     /// See [`Site::withdrawn`].
     withdrawn: CancellationToken,
+    /// The oldest first.
+    replaced: Vec<Replaced>,
+}
+
+/// An earlier version that may still have requests.
+#[derive(Clone)]
+struct Replaced {
+    sites: Vec<Weak<Site>>,
+    withdrawn: CancellationToken,
+    since: Instant,
+}
+
+impl Served {
+    /// It and the versions before it: those that go on beside the `next`, and those that do not.
+    fn give_way_to(self, next: &Module) -> (Vec<Replaced>, Vec<Replaced>) {
+        let Served { module, sites, withdrawn, mut replaced } = self;
+        replaced.retain(|version| version.sites.iter().any(|site| site.strong_count() > 0));
+        replaced.push(Replaced {
+            sites: sites.iter().map(Arc::downgrade).collect(),
+            withdrawn,
+            since: Instant::now(),
+        });
+        let old = replaced.partition_point(|version| version.since.elapsed() >= JUST_REPLACED);
+        let ending = match Diff::restricts(module.grant().policy(), next.grant().policy()) {
+            true => replaced.len(),
+            false => replaced.len().saturating_sub(MAX_REPLACED).min(old),
+        };
+        (replaced.split_off(ending), replaced)
+    }
 }
 
 impl Routes {
@@ -48,26 +84,18 @@ impl Routes {
     pub(super) fn add(&self, module: &Module) -> Result<(), StartError> {
         // So that the log names a missing line at the start; each request is refused by itself.
         let _ = module.grant().authorise(Capability::Serve, "", Cost::Free);
-        let mut withdrawn = None;
+        let mut ending = Vec::new();
         self.change(|served| {
             let before = served.extract_if(.., |served| served.module.name() == module.name()).next();
-            let grants = match before {
-                Some(before) if !Diff::restricts(before.module.grant().policy(), module.grant().policy()) => {
-                    before.withdrawn
-                }
-                before => {
-                    withdrawn = before.map(|before| before.withdrawn);
-                    CancellationToken::new()
-                }
-            };
-            let site = |_| Site::new(self.runtime.clone(), module.clone(), grants.clone());
-            served.push(Served {
-                module: module.clone(),
-                sites: (0..self.workers).map(site).collect(),
-                withdrawn: grants,
-            });
+            let (withdrawn, replaced) =
+                (CancellationToken::new(), before.map(|before| before.give_way_to(module)));
+            let site = |_| Site::new(self.runtime.clone(), module.clone(), withdrawn.clone());
+            let (sites, (replaced, ended)) =
+                ((0..self.workers).map(site).collect(), replaced.unwrap_or_default());
+            ending = ended;
+            served.push(Served { module: module.clone(), sites, withdrawn, replaced });
         })?;
-        withdrawn.iter().for_each(CancellationToken::cancel);
+        ending.iter().for_each(|version| version.withdrawn.cancel());
         Ok(())
     }
 
@@ -75,7 +103,10 @@ impl Routes {
     pub(super) fn remove(&self, module: &Module) -> Result<(), StartError> {
         self.change(|served| {
             let gone = served.extract_if(.., |served| Arc::ptr_eq(served.module.grant(), module.grant()));
-            gone.for_each(|served| served.withdrawn.cancel());
+            for served in gone {
+                served.withdrawn.cancel();
+                served.replaced.iter().for_each(|version| version.withdrawn.cancel());
+            }
         })
     }
 

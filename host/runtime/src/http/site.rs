@@ -52,7 +52,7 @@ pub(super) struct Head {
 pub(super) struct Site {
     pub(super) module: Module,
     pub(super) runtime: Runtime,
-    /// Cancelled when a later version may do less than this one.
+    /// Cancelled when a later version may do less than this one, or too many later ones have requests.
     pub(super) withdrawn: CancellationToken,
     idle: Mutex<VecDeque<Idle>>,
 }
@@ -286,7 +286,9 @@ impl IdlePool for Site {
 }
 
 pub(super) fn withdrawn() -> RunError {
-    RunError::Unavailable("a reload has taken grants from its module".to_owned())
+    RunError::Unavailable(
+        "a reload has taken grants from its module, or its version is too many reloads old".to_owned(),
+    )
 }
 
 /// The end of what a guest has written to its standard error.

@@ -45,7 +45,8 @@ impl Runtime {
             timeout: engine.connect_timeout(),
             deterministic: engine.deterministic().is_some(),
         });
-        let disk_reserve = DiskReserve { set: engine.disk_reserve(), datastore: backend.disk() };
+        let disk_reserve =
+            DiskReserve { set: engine.disk_reserve(), datastore: backend.disk(), stored: backend.stored() };
         Runtime { inner: Arc::new(Inner { engine, backend, shares, uplink, disk_reserve }) }
     }
 

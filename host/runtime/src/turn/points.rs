@@ -4,6 +4,7 @@ use super::point::{Wraps, point};
 use crate::error::RunError;
 use crate::instance::{Data, Direct};
 use crate::outbound::{let_task_begin, sockets};
+use crate::wasi::Growth;
 use crate::wasi::folders::{counted, file_permit, may_grow, stream_permit};
 use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
@@ -50,7 +51,11 @@ fn stdio(data: &Data, stream: &Output) -> bool {
 
 /// What is written to a socket or a file leaves at once, so there the guest itself waits at the gate.
 /// A file's write is to hold the permit: all that wait for one would else have found the same room.
-async fn may_write(data: &mut Data, stream: &Output) -> StreamResult<Option<OwnedSemaphorePermit>> {
+async fn may_write(
+    data: &mut Data,
+    stream: &Output,
+    bytes: u64,
+) -> StreamResult<Option<OwnedSemaphorePermit>> {
     let Some(&direct) = data.outputs.direct.get(&stream.rep()) else { return Ok(None) };
     data.session.wait_durable().await.map_err(|error| StreamError::Trap(error.into()))?;
     if direct == Direct::Socket {
@@ -58,7 +63,7 @@ async fn may_write(data: &mut Data, stream: &Output) -> StreamResult<Option<Owne
     }
     counted(data).await;
     let permit = file_permit(data).await;
-    if !may_grow(data).await {
+    if !may_grow(data, Growth::Bytes(bytes.min(FILE_WRITE as u64))).await {
         return Err(StreamError::LastOperationFailed(numax_os::files::disk_full().into()));
     }
     Ok(permit)
@@ -117,9 +122,9 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
 
 /// A call of an output stream, once the stream may be written to.
 macro_rules! written {
-    ($d:ident, $o:ident, $call:expr) => {{
+    ($d:ident, $o:ident, $bytes:expr, $call:expr) => {{
         let handle = $o.rep();
-        let r = match may_write($d, &$o).await {
+        let r = match may_write($d, &$o, $bytes).await {
             Ok(permit) => {
                 let r = $call;
                 // A write to a file goes on after its call. It keeps its place, or any number would have found the same room.
@@ -140,16 +145,16 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         if d.outputs.direct.get(&o.rep()) == Some(&Direct::File) && b.len() > FILE_WRITE {
             wasmtime::bail!("a write of {} bytes is more than check-write has permitted", b.len());
         }
-        written!(d, o, Out::write(&mut d.table, o, b))
+        written!(d, o, b.len() as u64, Out::write(&mut d.table, o, b))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.write-zeroes", unless stdio(d, &o), |d, o: Output, n: u64| {
-        written!(d, o, Out::write_zeroes(&mut d.table, o, n))
+        written!(d, o, n, Out::write_zeroes(&mut d.table, o, n))
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-and-flush", unless stdio(d, &o), |d, o: Output, b: Vec<u8>| {
-        written!(d, o, Out::blocking_write_and_flush(&mut d.table, o, b).await)
+        written!(d, o, b.len() as u64, Out::blocking_write_and_flush(&mut d.table, o, b).await)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.blocking-write-zeroes-and-flush", unless stdio(d, &o), |d, o: Output, n: u64| {
-        written!(d, o, Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await)
+        written!(d, o, n, Out::blocking_write_zeroes_and_flush(&mut d.table, o, n).await)
     });
     point!(l, "wasi:io/streams", "[method]output-stream.flush", unless stdio(d, &o), |d, o: Output| {
         let r = Out::flush(&mut d.table, o);
@@ -162,7 +167,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     });
     // A splice into a standard stream waits for the other side like any read: it stays a point.
     point!(l, "wasi:io/streams", "[method]output-stream.splice", |d, o: Output, i: Input, n: u64| {
-        written!(d, o, Out::splice(&mut d.table, o, i, n))
+        written!(d, o, n, Out::splice(&mut d.table, o, i, n))
     });
     point!(
         l,
@@ -170,7 +175,7 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
             // Without the permit: the other side may take as long as it likes.
-            let r = match may_write(d, &o).await.map(drop) {
+            let r = match may_write(d, &o, n).await.map(drop) {
                 Ok(()) => Out::blocking_splice(&mut d.table, o, i, n).await,
                 Err(e) => Err(e),
             };

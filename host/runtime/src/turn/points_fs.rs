@@ -3,6 +3,7 @@
 
 use super::point::{Wraps, point};
 use crate::instance::Data;
+use crate::wasi::Growth;
 use crate::wasi::folders::{answer, counted, file_permit, may_grow, opened, room, sync_permit};
 use wasmtime::Result;
 use wasmtime::component::Resource;
@@ -13,17 +14,15 @@ use wasmtime_wasi::p2::bindings::filesystem::types::{
 
 type Fd = Resource<Descriptor>;
 
-/// Whether a change can take more of the disk. A greater size alone takes none; a folder that gets a name grows, and may never shrink.
-const GROWS: bool = true;
-
+/// In brackets stands what a change can add to the disk. A greater size alone takes nothing.
 macro_rules! change {
-    ($l:ident, $name:literal, $method:ident, $($grows:ident,)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
+    ($l:ident, $name:literal, $method:ident, $([$growth:expr],)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.wait_durable().await?;
             counted(d).await;
             // First, or all that wait for it would have found the same room.
             let _permit = file_permit(d).await;
-            $(if $grows && !may_grow(d).await {
+            $(if !may_grow(d, $growth).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
             let _changing = d.session.grant().held().files.changing.clone().read_owned().await;
@@ -57,21 +56,21 @@ async fn is_special(data: &mut Data, folder: &Fd, flags: PathFlags, path: &str) 
 }
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
-    change!(l, "[method]descriptor.write", write, GROWS, |fd, bytes: Vec<u8>, offset: u64|);
+    change!(l, "[method]descriptor.write", write, [Growth::Bytes(bytes.len() as u64)], |fd, bytes: Vec<u8>, offset: u64|);
     change!(l, "[method]descriptor.set-size", set_size, |fd, size: u64|);
     change!(l, "[method]descriptor.set-times", set_times, |fd, accessed: NewTimestamp, modified: NewTimestamp|);
     sync!(l, "[method]descriptor.sync", sync);
     sync!(l, "[method]descriptor.sync-data", sync_data);
-    change!(l, "[method]descriptor.create-directory-at", create_directory_at, GROWS, |fd, path: String|);
+    change!(l, "[method]descriptor.create-directory-at", create_directory_at, [Growth::Name], |fd, path: String|);
     change!(
         l,
         "[method]descriptor.set-times-at",
         set_times_at,
         |fd, flags: PathFlags, path: String, accessed: NewTimestamp, modified: NewTimestamp|
     );
-    change!(l, "[method]descriptor.link-at", link_at, GROWS, |fd, flags: PathFlags, from: String, new: Fd, to: String|);
+    change!(l, "[method]descriptor.link-at", link_at, [Growth::Name], |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
-    change!(l, "[method]descriptor.rename-at", rename_at, GROWS, |fd, from: String, new: Fd, to: String|);
+    change!(l, "[method]descriptor.rename-at", rename_at, [Growth::Name], |fd, from: String, new: Fd, to: String|);
     // No guest gets out through a link, but other programs that read the folder would.
     point!(
         l,
@@ -94,7 +93,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 counted(d).await;
             }
             let _permit = file_permit(d).await;
-            if open.contains(OpenFlags::CREATE) && !may_grow(d).await {
+            if open.contains(OpenFlags::CREATE) && !may_grow(d, Growth::Name).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             }
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.

@@ -3,7 +3,8 @@
 //! The file system is asked how much is free: a count of bytes would miss files that are removed and still open. Only what a module's
 //! folders hold before it first changes them is counted, or each start would give it half of the rest. Modules have [shares](super::folder_share) of that room.
 
-use super::folder_share::{Count, usage};
+use super::folder_share::{Count, Standing, usage};
+use crate::backend::Backend;
 use crate::grant::{ModuleGrant, Quota};
 use crate::shares::quota_of;
 use numax_os::files::{Space, files_left};
@@ -26,14 +27,17 @@ pub(crate) struct DiskReserve {
     pub(crate) set: Option<u64>,
     /// The datastore's disk when the node started.
     pub(crate) datastore: Option<Space>,
+    /// Bytes that the datastore had then.
+    pub(crate) stored: u64,
 }
 
 impl DiskReserve {
-    /// For a module that shares so much of the datastore's disk with the rows.
-    fn of(&self, disk: Space, shared: u64) -> u64 {
+    /// For a module that shares so much of the datastore's disk with the rows, which have `stored` bytes now at least.
+    fn of(&self, disk: Space, shared: u64, stored: u64) -> u64 {
         // The rows of modules are held to shares of that disk, which files must not have taken before.
         let for_rows = self.datastore.filter(|then| then.device == disk.device);
         let for_rows = for_rows.map_or(0, |then| then.free.max(shared) / 2);
+        let for_rows = for_rows.saturating_sub(stored.saturating_sub(self.stored));
         // An eighth is twice what a datastore keeps free of a small disk.
         self.set.unwrap_or(RESERVE.min(disk.total / 8).max(for_rows))
     }
@@ -126,45 +130,45 @@ async fn counting<T: Send + 'static>(
 }
 
 /// Whether the module may add to its folders. A handle does not say which of them it is in, so all must have room.
-pub(super) async fn has_room(grant: Arc<ModuleGrant>, reserve: DiskReserve) -> bool {
+pub(super) async fn has_room(
+    grant: Arc<ModuleGrant>,
+    backend: Arc<dyn Backend>,
+    reserve: DiskReserve,
+) -> bool {
     let (shared, of) = (shared(&grant, reserve).await, grant.clone());
-    let reserve = move |disk| reserve.of(disk, shared);
-    let has_room = match tokio::task::spawn_blocking(move || look(&of, reserve, false)).await {
-        Ok(Some(known)) => known,
-        _ => counting(grant.clone(), move |of| look(of, reserve, true)).await.flatten().unwrap_or(false),
-    };
+    let glance = move || look(&of, |disk| reserve.of(disk, shared, 0), false);
+    let count = move |of: &ModuleGrant| look(of, |disk| reserve.of(disk, shared, backend.stored()), true);
+    let has_room = tokio::task::spawn_blocking(glance).await.unwrap_or(false)
+        || counting(grant.clone(), count).await.unwrap_or(false);
     if !has_room {
         grant.exceeded(Quota::Disk);
     }
     has_room
 }
 
-/// Whether all its folders have room; none if only a count can tell, and it may not make one. Blocking.
-fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) -> Option<bool> {
+/// Whether all its folders are sure to have room. Blocking.
+fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) -> bool {
     let counts = || grant.disk_share().counts.lock().unwrap_or_else(PoisonError::into_inner);
-    for (device, (disk, folders)) in by_disk(&writable(grant.policy())) {
+    by_disk(&writable(grant.policy())).into_iter().all(|(device, (disk, folders))| {
         let files = folders.iter().find_map(|folder| files_left(folder)).unwrap_or(u64::MAX);
         let (Some(bytes), Some(files)) = (disk.free.checked_sub(reserve(disk)), files.checked_sub(FILES))
         else {
-            return Some(false);
+            return false;
         };
-        let (left, quota, last) =
-            (Usage { bytes, files }, quota_of(grant, disk.total), counts().get(&device).copied());
+        let (own, quota) = (&grant.held().files, quota_of(grant, disk.total));
+        let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
         let is_alone = quota == u64::MAX && grant.folder_disks().writers(disk) < 2;
-        if is_alone || last.is_some_and(|last| last.fits(left, quota)) {
-            continue;
+        let last = counts().get(&device).copied();
+        if is_alone || last.is_some_and(|last| last.fits(now)) {
+            return true;
         }
-        if last.is_some_and(|last| last.rests()) {
-            return Some(false);
+        if !may_count || last.is_some_and(|last| last.rests()) {
+            return false;
         }
-        let count =
-            may_count.then(|| Count::new(left, quota, || grant.held().files.with(&folders, device)))?;
+        let count = Count::new(now, || own.with(&folders, device));
         counts().insert(device, count);
-        if !count.fits(left, quota) {
-            return Some(false);
-        }
-    }
-    Some(true)
+        count.fits(now)
+    })
 }
 
 #[cfg(test)]
@@ -174,11 +178,16 @@ mod tests {
     #[test]
     fn files_leave_the_datastore_half_of_what_was_free() {
         let disk = Space { free: 600, total: 800, device: 1 };
-        let reserve = DiskReserve { set: None, datastore: Some(disk) };
-        assert_eq!(reserve.of(Space { free: 10, ..disk }, 0), 300);
-        assert_eq!(reserve.of(disk, 700), 350);
-        assert_eq!(reserve.of(Space { device: 2, ..disk }, 700), 100);
-        assert_eq!(DiskReserve { set: Some(7), ..reserve }.of(disk, 700), 7);
+        let reserve = DiskReserve { set: None, datastore: Some(disk), stored: 50 };
+        assert_eq!(reserve.of(Space { free: 10, ..disk }, 0, 0), 300);
+        assert_eq!(
+            [130, 700].map(|stored| reserve.of(disk, 0, stored)),
+            [220, 100],
+            "less what it has taken"
+        );
+        assert_eq!(reserve.of(disk, 700, 0), 350);
+        assert_eq!(reserve.of(Space { device: 2, ..disk }, 700, 0), 100);
+        assert_eq!(DiskReserve { set: Some(7), ..reserve }.of(disk, 700, 0), 7);
     }
 
     #[test]
@@ -208,7 +217,7 @@ mod tests {
             disks.add(name, &policy);
             (ModuleGrant::new(name.to_owned(), policy, None).beside(disks.clone()), folder)
         };
-        let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true).unwrap();
+        let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true);
         let large = module("large", 100_000);
         assert!(has_room(&large), "it is alone");
         let small = module("small", 1000);

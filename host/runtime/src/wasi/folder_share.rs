@@ -1,7 +1,6 @@
 //! A module's share of the room that folders have on a disk, in bytes and in files: four times what it leaves, as of all else.
 //!
-//! Nothing is booked. Whatever has gone from the disk since its folders were counted may be the module's, and they are counted again
-//! when that would be too much.
+//! Each call books the most that it can add, and no removal takes anything off. The folders are counted again when that would be too much.
 
 use crate::grant::REST;
 use crate::shares::largest_share;
@@ -12,15 +11,41 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Instant;
 use tokio::sync::RwLock;
 
-/// What could hide a module's files from a count.
+/// Bytes that a call can add beside those that it writes: a block at each end, or one for a new folder and one for its name.
+const BLOCKS: u64 = 8 << 10;
+
+/// What a call adds to a folder.
+#[derive(Clone, Copy)]
+pub(crate) enum Growth {
+    Bytes(u64),
+    /// A folder that gets one grows, and may never shrink.
+    Name,
+}
+
+/// What all versions of a module do to its files.
 #[derive(Debug, Default)]
 pub(crate) struct FilesInUse {
     /// Read by the calls that change its folders, written by the count.
     pub(crate) changing: Arc<RwLock<()>>,
     open: Mutex<Vec<Weak<File>>>,
+    booked: Mutex<Usage>,
 }
 
 impl FilesInUse {
+    pub(super) fn book(&self, growth: Growth) {
+        let more = match growth {
+            Growth::Bytes(bytes) => Usage { bytes: bytes.saturating_add(BLOCKS), files: 0 },
+            Growth::Name => Usage { bytes: BLOCKS, files: 1 },
+        };
+        let mut booked = self.booked.lock().unwrap_or_else(PoisonError::into_inner);
+        *booked = *booked + more;
+    }
+
+    pub(super) fn booked(&self) -> Usage {
+        *self.booked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A file or folder that a guest has opened.
     pub(super) fn add(&self, file: &Arc<File>) {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if open.len() == open.capacity() {
@@ -49,34 +74,40 @@ pub(super) fn usage(folders: &[PathBuf]) -> Usage {
     taken.fold(Usage::default(), |all, more| all + more)
 }
 
+/// How a module stands on one disk.
+#[derive(Clone, Copy)]
+pub(super) struct Standing {
+    /// What all folders can still take.
+    pub(super) left: Usage,
+    /// All that it has ever booked.
+    pub(super) booked: Usage,
+    /// In bytes.
+    pub(super) quota: u64,
+}
+
 /// The last count on one disk.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Count {
     has: Usage,
-    /// What all folders could still take then.
-    left: Usage,
+    booked: Usage,
     /// If it was too much, when the next is due.
     rests_until: Option<Instant>,
 }
 
 impl Count {
-    /// Of a module that may have a `quota` of bytes.
-    pub(super) fn new(left: Usage, quota: u64, count: impl FnOnce() -> Usage) -> Count {
+    pub(super) fn new(now: Standing, count: impl FnOnce() -> Usage) -> Count {
         let began = Instant::now();
-        let new = Count { has: count(), left, rests_until: None };
-        Count {
-            rests_until: (!new.fits(left, quota)).then(|| Instant::now() + REST * began.elapsed()),
-            ..new
-        }
+        let new = Count { has: count(), booked: now.booked, rests_until: None };
+        Count { rests_until: (!new.fits(now)).then(|| Instant::now() + REST * began.elapsed()), ..new }
     }
 
-    /// Whether the module is sure to be within its share, now that so much is `left`.
-    pub(super) fn fits(&self, left: Usage, quota: u64) -> bool {
+    /// Whether the module is sure to be within its share.
+    pub(super) fn fits(&self, now: Standing) -> bool {
         let fits = |of: fn(Usage) -> u64, quota| {
-            let has = of(self.has).saturating_add(of(self.left).saturating_sub(of(left)));
-            has < largest_share(has.saturating_add(of(left))).min(quota)
+            let has = of(self.has).saturating_add(of(now.booked).saturating_sub(of(self.booked)));
+            has < largest_share(has.saturating_add(of(now.left))).min(quota)
         };
-        fits(|usage| usage.bytes, quota) && fits(|usage| usage.files, u64::MAX)
+        fits(|usage| usage.bytes, now.quota) && fits(|usage| usage.files, u64::MAX)
     }
 
     pub(super) fn rests(&self) -> bool {
@@ -91,10 +122,19 @@ mod tests {
     #[test]
     fn a_module_leaves_a_fifth_of_the_bytes_and_of_the_files() {
         let usage = |bytes, files| Usage { bytes, files };
-        let count = Count::new(usage(900, 90), u64::MAX, || usage(100, 10));
-        let left = [usage(201, 21), usage(200, 90), usage(900, 20)];
-        assert_eq!(left.map(|left| count.fits(left, u64::MAX)), [true, false, false]);
-        assert_eq!([701, 700].map(|bytes| count.fits(usage(bytes, 90), 300)), [true, false]);
+        let after = |bytes, files| Standing {
+            left: usage(900 - bytes, 90 - files),
+            booked: usage(bytes, files),
+            quota: u64::MAX,
+        };
+        let count = Count::new(after(0, 0), || usage(100, 10));
+        assert_eq!(
+            [after(699, 69), after(700, 0), after(0, 70)].map(|now| count.fits(now)),
+            [true, false, false]
+        );
+        // Whatever others have freed.
+        let with_quota = |bytes| Standing { left: usage(5000, 90), quota: 300, ..after(bytes, 0) };
+        assert_eq!([199, 200].map(|bytes| count.fits(with_quota(bytes))), [true, false]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The folders that a policy shows to a module. They are opened once, when it is loaded; wasmtime keeps every path inside of
 //! them, wherever `..` and links lead. What a guest opens in them counts against its share of the node's open files.
 
+use super::Growth;
 use crate::cpu::Size;
 use crate::error::LoadError;
 use crate::fair::ClientId;
@@ -16,7 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource, ResourceType};
-use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemCtx, WasiFilesystemView};
+use wasmtime_wasi::filesystem::{Descriptor, Dir, File, WasiFilesystemCtx, WasiFilesystemView};
 use wasmtime_wasi::p2::bindings::filesystem::types::{Advice, ErrorCode, Host, HostDescriptor, PathFlags};
 use wasmtime_wasi::p2::bindings::io::streams::HostInputStream;
 use wasmtime_wasi::p2::{DynInputStream, FsResult, ReaddirIterator};
@@ -96,9 +97,14 @@ pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
     Ok(data.memory.shares.open(data.session.grant(), data.cpu.client(), bytes).ok_or(ErrorCode::Quota)?)
 }
 
-/// Whether the guest may make files and write to them now.
-pub(crate) async fn may_grow(data: &mut Data) -> bool {
-    super::disk::has_room(data.session.grant().clone(), data.disk_reserve).await
+/// Whether the guest may add this to its folders now.
+pub(crate) async fn may_grow(data: &mut Data, growth: Growth) -> bool {
+    let (grant, backend) = (data.session.grant().clone(), data.session.backend().clone());
+    let has_room = super::disk::has_room(grant.clone(), backend, data.disk_reserve).await;
+    if has_room {
+        grant.held().files.book(growth);
+    }
+    has_room
 }
 
 /// Waits until its files are counted: what it moves, or removes and keeps open, would escape that.
@@ -142,8 +148,10 @@ impl Drop for ClosedElsewhere {
 
 /// Keeps the room of a file that a guest has opened, and sees to its closing.
 pub(crate) fn opened(data: &mut Data, fd: Fd, room: Open) -> Fd {
-    if let Ok(Descriptor::File(file)) = data.table.get(&fd) {
-        data.session.grant().held().files.add(&file.file);
+    if let Ok(Descriptor::File(File { file, .. }) | Descriptor::Dir(Dir { dir: file, .. })) =
+        data.table.get(&fd)
+    {
+        data.session.grant().held().files.add(file);
     }
     let file = data.table.get(&fd).ok().map(|file| (file.clone(), room));
     let file = ClosedElsewhere { file, grant: data.session.grant().clone(), client: data.cpu.client() };

@@ -23,7 +23,7 @@ mod stdio;
 mod throttle;
 
 pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks};
-pub(crate) use folder_share::FilesInUse;
+pub(crate) use folder_share::{FilesInUse, Growth};
 pub(crate) use hooks::{Hooks, WAITING};
 pub(crate) use stdio::LineLog;
 

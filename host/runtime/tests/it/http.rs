@@ -635,6 +635,22 @@ async fn an_endless_answer_outlasts_reloads_but_not_the_loss_of_a_grant() {
 }
 
 #[tokio::test]
+async fn endless_answers_keep_only_a_few_versions() {
+    let (node, mut clients) = (Node::new(), Vec::new());
+    let server = web(&node, "http-versions").await;
+    for pause in [0, 0, 0, 3] {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/events").await;
+        client.head().await.unwrap();
+        clients.push(client);
+        tokio::time::sleep(Duration::from_secs(pause)).await;
+        server.replace(&load(Guest::Web, "http-versions", OPEN));
+    }
+    soon("the end of the oldest", clients[0].rest()).await;
+    assert!(server.runtime.instances() >= 3);
+}
+
+#[tokio::test]
 async fn a_request_that_waits_for_its_body_does_not_outlast_the_loss_of_a_grant() {
     let node = Node::new();
     let server =

@@ -171,8 +171,9 @@ impl Asker {
         };
         let own = served(&self.state);
         // Clients that all leave and come back at one moment would keep the queue still without any guest that is old.
-        let is_still = all.iter().all(|state| age(state) >= IN_VAIN);
-        let is_back = |state: &State| is_still && served(state) > 2 * own + IN_VAIN;
+        let is_still = all.iter().all(|state| age(state) >= IN_VAIN)
+            && self.state.module(|of| of.held().heirs.count()) == Some(0);
+        let is_back = |state: &State| is_still && served(state) > 2 * own + TRANSFER / 2;
         let pauses = |state: &State| state.has_waited_for_client(IN_VAIN, now);
         let lasts = |state: &State| {
             pauses(state) || state.waits_for_client() && (age(state) >= TRANSFER || is_back(state))

@@ -32,8 +32,9 @@ impl Visitor {
 pub(super) struct Past {
     /// How long guests have run for it, each beyond a brief time.
     pub(super) served: u64,
-    /// How long its requests have waited without getting one.
+    /// How long it has had any request waiting that got none, and when that was last.
     in_vain: u64,
+    refused: u64,
 }
 
 impl Past {
@@ -62,7 +63,10 @@ impl History {
     }
 
     pub(super) fn waited_in_vain(&mut self, client: Visitor, time: u64, now: u64) {
-        self.note(client, now, |past| past.in_vain = (past.in_vain + time).min(3 * TRIES));
+        self.note(client, now, |past| {
+            past.in_vain = (past.in_vain + time.min(now.saturating_sub(past.refused))).min(3 * TRIES);
+            past.refused = now;
+        });
     }
 
     fn note(&mut self, client: Visitor, now: u64, change: impl FnOnce(&mut Past)) {
@@ -84,7 +88,7 @@ impl History {
 
     fn halve(&mut self, times: u64) {
         self.clients.retain(|_, past| {
-            *past = Past { served: past.served >> times, in_vain: past.in_vain >> times };
+            *past = Past { served: past.served >> times, in_vain: past.in_vain >> times, ..*past };
             past.served + past.in_vain >= BRIEF
         });
     }
@@ -103,8 +107,8 @@ mod tests {
         let (mut history, clients) = (History::default(), [1, 2, 3].map(client));
         let [visitor, crowd, reader] = clients;
         (0..100).for_each(|_| history.served(visitor, BRIEF, 0));
-        history.waited_in_vain(visitor, TRIES, 0);
-        history.waited_in_vain(crowd, 100 * TRIES, 0);
+        (0..6).for_each(|_| history.waited_in_vain(visitor, TRIES, TRIES));
+        history.waited_in_vain(crowd, 5 * TRIES, 5 * TRIES);
         history.served(reader, 4500, 0);
         assert_eq!(clients.map(|client| history.of(client, 0).handicap()), [0, 937, 1000]);
         assert_eq!(clients.map(|client| history.of(client, 2 * HALF_LIFE).handicap()), [0, 0, 250]);
@@ -116,7 +120,7 @@ mod tests {
     fn the_smallest_are_forgotten_when_there_are_too_many() {
         let mut history = History::default();
         history.served(client(0), TRANSFER, 0);
-        (1..=MOST).for_each(|n| history.waited_in_vain(client(n), BRIEF, 0));
+        (1..=MOST).for_each(|n| history.waited_in_vain(client(n), BRIEF, BRIEF));
         assert!(history.clients.len() < MOST && history.of(client(0), 0).served > 0);
     }
 }
