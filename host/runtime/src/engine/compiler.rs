@@ -11,7 +11,8 @@ use std::collections::HashMap;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -28,6 +29,9 @@ const MAX_ERROR: usize = 2000;
 
 /// Bytes of code that the node compiles once more, and keeps in its own memory, if the cache has no room. Engines of languages have half.
 const MAX_UNCACHED: usize = 64 << 20;
+
+/// The same for the memory that compiling it takes.
+const MAX_UNCACHED_PEAK: u64 = 768 << 20;
 
 /// Between two looks at what it has taken.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -145,9 +149,12 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     io::stdin().read_exact(&mut length)?;
     io::stdin().take(u64::from_le_bytes(length)).read_to_end(&mut wasm)?;
     let (began, parent) = (Instant::now(), thread::spawn(|| io::stdin().read(&mut [0])));
+    let peak = Arc::new(AtomicU64::new(0));
+    let seen = peak.clone();
     thread::spawn(move || {
-        while !parent.is_finished() && began.elapsed() < TIME && numax_os::memory::resident() < memory {
+        while !parent.is_finished() && began.elapsed() < TIME && seen.load(Ordering::Relaxed) < memory {
             thread::sleep(PAUSE);
+            seen.fetch_max(numax_os::memory::resident(), Ordering::Relaxed);
         }
         std::process::exit(TOO_MUCH);
     });
@@ -161,7 +168,8 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
         true => cache.find::<wasmtime::Module>(engine.wasmtime(), &hash).is_some(),
         false => Engine::known(cache, engine.wasmtime(), &hash).is_some(),
     };
-    if let Some(folder) = cache.filter(|_| bytes > MAX_UNCACHED && !engine.inner.cache.iter().all(has_it)) {
+    let is_large = bytes > MAX_UNCACHED || peak.load(Ordering::Relaxed) > MAX_UNCACHED_PEAK;
+    if let Some(folder) = cache.filter(|_| is_large && !engine.inner.cache.iter().all(has_it)) {
         wasmtime::bail!(
             "its code of {} MiB exceeds the configured maximum, an eighth of what is free for {}; make room there",
             bytes >> 20,

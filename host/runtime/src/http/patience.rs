@@ -1,6 +1,6 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
-use super::connections::{Asker, HasGuest, RETRY, Visitor};
+use super::connections::{Asker, HasGuest, RETRY};
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
@@ -144,7 +144,7 @@ impl Patience {
 /// A request whose guest runs.
 pub(super) struct Served {
     patience: Patience,
-    visitor: Visitor,
+    has_returned: bool,
     guest: HasGuest,
     meter: Arc<CpuMeter>,
 }
@@ -153,8 +153,8 @@ impl Served {
     pub(super) fn of(asker: &Asker, grant: &ModuleGrant, meter: Arc<CpuMeter>) -> Box<dyn Caller> {
         Box::new(Served {
             patience: Patience::of(asker),
-            visitor: asker.visitor(grant),
-            guest: asker.has_guest(),
+            has_returned: false,
+            guest: asker.has_guest(grant),
             meter,
         })
     }
@@ -162,6 +162,10 @@ impl Served {
 
 #[async_trait::async_trait]
 impl Caller for Served {
+    fn returns(&mut self) {
+        self.has_returned = true;
+    }
+
     fn holds(&mut self, bytes: u64) {
         self.guest.holds(bytes);
     }
@@ -187,6 +191,6 @@ impl Caller for Served {
 
 impl Drop for Served {
     fn drop(&mut self) {
-        self.patience.asker.was_served(self.visitor, &self.guest);
+        self.patience.asker.was_served(&self.guest, self.has_returned);
     }
 }

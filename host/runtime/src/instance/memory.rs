@@ -18,6 +18,9 @@ const MAX_TABLE: usize = 20_000;
 /// it cannot be run again.
 #[async_trait::async_trait]
 pub(crate) trait Caller: Send + Sync {
+    /// The call is over, and was not dropped.
+    fn returns(&mut self) {}
+
     /// The instance has so many bytes now.
     fn holds(&mut self, bytes: u64);
 
@@ -62,7 +65,7 @@ impl MemoryLimit {
     /// Whom the next call is for, or nobody once it has ended.
     pub(crate) fn set_caller(&mut self, mut caller: Option<Box<dyn Caller>>) {
         caller.iter_mut().for_each(|caller| caller.holds(self.used));
-        self.caller = caller;
+        std::mem::replace(&mut self.caller, caller).iter_mut().for_each(|before| before.returns());
     }
 
     /// The engine's pool has one memory and a few tables for each place. An instance with more takes more places, or a module

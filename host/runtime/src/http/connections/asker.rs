@@ -1,9 +1,10 @@
 //! Who gives way when a module has no room for a request.
 
-use super::client::{Client, FEW, is_far_more};
+use super::client::{Client, FEW, is_far_more, size};
 use super::history::{MAX_HANDICAP, Visitor};
 use super::place::Place;
 use super::searches::{Need, Search};
+use super::tally::Tally;
 use super::{BUSY, Connection, Connections, Kind, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
@@ -69,21 +70,22 @@ impl Asker {
     pub(in crate::http) fn has_many_requests(&self, grant: &ModuleGrant) -> bool {
         let places = places(grant);
         let many = if places > FEW { MANY_GUESTS.min(FEW.max(places / 2) + 1) } else { MANY_GUESTS };
-        !self.is_like_a_page(grant) || self.client.guests() >= many && self.client.requests_in(grant) >= many
+        !self.is_like_a_page(grant)
+            || self.client.requests() >= many && self.client.tally(grant).guests >= many
     }
 
     pub(in crate::http) fn is_like_a_page(&self, grant: &ModuleGrant) -> bool {
-        self.client.requests() < PAGE || self.client.requests_in(grant) < PAGE
+        self.client.requests() < PAGE || self.client.tally(grant).requests < PAGE
     }
 
     /// Its request has an instance for as long as the answer is held.
-    pub(in crate::http) fn has_guest(&self) -> HasGuest {
+    pub(in crate::http) fn has_guest(&self, grant: &ModuleGrant) -> HasGuest {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
-        self.client.guests.fetch_add(1, Ordering::Relaxed);
+        self.client.count(grant.identity(), |has| has.guests += 1);
         let began = self.all.now();
         self.state.guest_began.store(began, Ordering::Relaxed);
         self.state.had_guest.store(true, Ordering::Relaxed);
-        HasGuest { state: self.state.clone(), began, memory: 0 }
+        HasGuest { state: self.state.clone(), module: grant.identity(), began, memory: 0 }
     }
 
     fn has_waited(&self) -> bool {
@@ -91,40 +93,39 @@ impl Asker {
     }
 
     /// Whether it has waited for long while its client has no instance.
-    fn is_starving(&self) -> bool {
-        self.client.guests() == 0 && self.has_waited()
+    fn is_starving(&self, grant: &ModuleGrant) -> bool {
+        self.has_waited() && self.client.tally(grant).guests == 0
     }
 
     /// Where its request stands in a module's queue: as if it had come later by what its client has, and has lately had.
     pub(in crate::http) fn rank(&self, grant: &ModuleGrant) -> u64 {
-        let (now, others) = (self.all.now(), self.client.requests_in(grant).saturating_sub(1));
-        let has = BEHIND_GUEST * self.client.guests().min(others) as u64 + BEHIND_REQUEST * others as u64;
-        now + has.min(MAX_HANDICAP) + self.all.history().of(self.visitor(grant), now).handicap()
+        let (now, own) = (self.all.now(), self.client.tally(grant));
+        let has = BEHIND_GUEST * own.guests as u64 + BEHIND_REQUEST * own.requests as u64;
+        now + has.min(MAX_HANDICAP)
+            + self.all.history().of(Visitor::of(self.client.id, grant), now).handicap()
     }
 
-    /// Who it is in the [history](super::history) of a module.
-    pub(in crate::http) fn visitor(&self, grant: &ModuleGrant) -> Visitor {
-        Visitor::of(self.client.id, grant)
-    }
-
-    /// Its guest ends. One with a stream of events has kept nobody waiting.
-    pub(in crate::http) fn was_served(&self, visitor: Visitor, guest: &HasGuest) {
+    /// Its guest ends. One with a stream of events has kept nobody waiting, and one that `has_returned` counts a quarter: to hold an
+    /// instance and leave costs a client nothing.
+    pub(in crate::http) fn was_served(&self, guest: &HasGuest, has_returned: bool) {
         let now = self.all.now();
         if now > guest.began + BRIEF && !self.state.had_events.load(Ordering::Relaxed) {
-            self.all.history().served(visitor, now - guest.began, now);
+            // A long download counts no more than a usual one: it has had to give way meanwhile.
+            let time = (now - guest.began - BRIEF).min(TRANSFER) / if has_returned { 4 } else { 1 };
+            self.all.history().served(Visitor(self.client.id, guest.module), time, now);
         }
     }
 
     pub(in crate::http) fn has_waited_in_vain(&self, grant: &ModuleGrant, time: Duration) {
         let time = u64::try_from(time.as_millis()).unwrap_or(0);
-        self.all.history().waited_in_vain(self.visitor(grant), time, self.all.now());
+        self.all.history().waited_in_vain(Visitor::of(self.client.id, grant), time, self.all.now());
     }
 
     /// Whether it had better wait for a guest than end it.
-    fn waits_for(&self, state: &State) -> bool {
-        state.client.requests() < PAGE
+    fn waits_for(&self, grant: &ModuleGrant, state: &State) -> bool {
+        state.client.tally(grant).requests < PAGE
             && self.all.now() < state.guest_began.load(Ordering::Relaxed) + BRIEF
-            && !self.is_starving()
+            && !self.is_starving(grant)
     }
 
     /// Closes a request that has one of a module's instances and, where `memory` lacks, one whose answer has waited long in that.
@@ -136,18 +137,18 @@ impl Asker {
     /// The same where it `wants` so many bytes. Requests that move do not end for that if their client has less than half of it.
     pub(in crate::http) fn close_guest_for(&self, grant: &Arc<ModuleGrant>, wants: Option<u64>) -> bool {
         let (memory, wants) = (wants.is_some(), wants.unwrap_or(0));
-        let (starving, has_waited) = (self.is_starving(), self.has_waited());
+        let (starving, has_waited) = (self.is_starving(grant), self.has_waited());
         let need = Need::Instance { memory, wants: wants.checked_ilog2(), starving, has_waited };
         self.search(need, grant, || {
             let leftovers = memory && self.close_slow(|state| state.is_of(grant), State::leftovers_since);
             // A page whose many parts wait for instances does not lose its few to those who have the rest.
-            let (now, places) = (self.all.now(), places(grant));
+            let (now, places, own) = (self.all.now(), places(grant), self.client.tally(grant));
             let is_spared = |state: &State| {
-                self.waits_for(state)
-                    || !state.is_lasting(now) && !state.client.fills_places(&self.client, places)
+                self.waits_for(grant, state)
+                    || !state.is_lasting(now) && !state.client.tally(grant).fills_places(own, places)
             };
             let may = |state: &State| {
-                state.has_guest() && (state.client.memory() >= wants / 2 || state.stands(now))
+                state.has_guest() && (state.client.tally(grant).memory >= wants / 2 || state.stands(now))
             };
             self.close_request(grant, may, is_spared)
                 || leftovers
@@ -169,6 +170,7 @@ impl Asker {
             let visitor = state.module(|grant| Visitor::of(state.client.id, grant));
             visitor.map_or(0, |visitor| self.all.history().of(visitor, now).served)
         };
+        let guests = |state: &State| state.module(|grant| state.client.tally(grant).guests).unwrap_or(0);
         let own = served(&self.state);
         // Clients that all leave and come back at one moment would keep the queue still without any guest that is old.
         let is_still = all.iter().all(|state| age(state) >= IN_VAIN)
@@ -178,9 +180,8 @@ impl Asker {
         let lasts = |state: &State| {
             pauses(state) || state.waits_for_client() && (age(state) >= TRANSFER || is_back(state))
         };
-        let may = |state: &State| {
-            lasts(state) && self.client.guests() <= state.client.guests() + FEW_GUESTS && among(state)
-        };
+        let may =
+            |state: &State| lasts(state) && guests(&self.state) <= guests(state) + FEW_GUESTS && among(state);
         // Times are far from 2⁴⁰ ms.
         let rank = |state: &State| match pauses(state) {
             true => 0,
@@ -189,7 +190,7 @@ impl Asker {
         3 * all.iter().filter(|state| lasts(state)).count() > all.len() && self.all.evict(may, rank).is_some()
     }
 
-    /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Client::has_far_more_than) than this
+    /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Tally::has_far_more_than) than this
     /// one would with what it `wants`: a few such clients fill a small machine, and none of them has more requests than a page. Only a
     /// request whose guest waits for its client, unless this one would be turned away otherwise. Never one of another
     /// module: strangers could then end the requests of one that has room.
@@ -199,21 +200,26 @@ impl Asker {
         wants: u64,
         last_resort: bool,
     ) -> bool {
-        let all = grant.held().memory.load(Ordering::Relaxed);
+        let (all, own) = (grant.held().memory.load(Ordering::Relaxed), self.client.tally(grant));
         let may = |state: &State| {
             state.has_guest()
-                && (last_resort || state.waits_for_client() && !self.waits_for(state))
-                && state.client.has_far_more_than(&self.client, wants, all)
+                && (last_resort || state.waits_for_client() && !self.waits_for(grant, state))
+                && state.client.tally(grant).has_far_more_than(own, wants, all)
                 && state.is_of(grant)
         };
-        let memory = self.client.memory().saturating_add(wants);
-        let need =
-            Need::Displacement { memory: memory.checked_ilog2(), starving: self.is_starving(), last_resort };
-        let search = Search::new(need, Some(grant), (self.client.guests() + 1).ilog2());
+        let memory = own.memory.saturating_add(wants);
+        let need = Need::Displacement {
+            memory: memory.checked_ilog2(),
+            starving: self.is_starving(grant),
+            last_resort,
+        };
+        let search = Search::new(need, Some(grant), (own.guests + 1).ilog2());
         self.all.search(search, usize::try_from(memory).unwrap_or(usize::MAX), || {
             let open = self.all.open();
             let clients = open.values().filter(|state| may(state)).map(|state| &state.client);
-            let Some(largest) = clients.max_by_key(|client| client.memory()).cloned() else { return false };
+            let Some(largest) = clients.max_by_key(|client| client.tally(grant).memory).cloned() else {
+                return false;
+            };
             drop(open);
             // Or a few dozen small ones would use up the asker's time. Times are far from 2⁴⁸ ms.
             let rank = |state: &State| u64::from(state.memory.load(Ordering::Relaxed).leading_zeros()) << 48;
@@ -252,11 +258,11 @@ impl Asker {
     }
 
     fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
-        self.all.search(
-            Search::new(need, Some(grant), self.client.size_by_requests()),
-            self.client.requests(),
-            find,
-        )
+        let has = match need {
+            Need::Relief { .. } => self.client.requests(),
+            _ => self.client.tally(grant).requests,
+        };
+        self.all.search(Search::new(need, Some(grant), size(has)), has, find)
     }
 
     /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger
@@ -270,14 +276,12 @@ impl Asker {
         is_spared: impl Fn(&State) -> bool,
     ) -> bool {
         let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
-        let its_peers = |state: &State| !self.client.crowds(&state.client, 0) && its(state);
+        let (own, has) = (self.client.tally(grant), |state: &State| state.client.tally(grant));
+        let its_peers = |state: &State| !own.crowds(has(state), 0) && its(state);
         let requests =
             usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
-        let own = self.client.requests_in(grant);
-        let evict = |is_large: &dyn Fn(&Client) -> bool| {
-            let is_large = |client: &Client| is_large(client) && client.requests_in(grant) > 2 * own;
-            let evicted =
-                all.evict(|state| is_large(&state.client) && its(state) && !is_spared(state), |_| 0);
+        let evict = |is_large: &dyn Fn(Tally) -> bool| {
+            let evicted = all.evict(|state| its(state) && is_large(has(state)) && !is_spared(state), |_| 0);
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
@@ -291,13 +295,13 @@ impl Asker {
         };
         self.close_slow(its, State::idle_since)
             // Many may be behind that address, and only this costs none of them a request.
-            || all.close(|state| state.client.crowds(&self.client, 0) && its(state), State::endless_since)
-            || evict(&|client| client.crowds(&self.client, burst(grant)))
+            || all.close(|state| has(state).crowds(own, 0) && its(state), State::endless_since)
+            || evict(&|has| has.crowds(own, burst(grant)))
             || all.close(
-                |state| !self.client.crowds(&state.client, burst(grant)) && its(state),
+                |state| !own.crowds(has(state), burst(grant)) && its(state),
                 State::endless_since,
             )
-            || evict(&|client| client.fills(&self.client, requests))
+            || evict(&|has| has.fills(own, requests))
             || all.close(its_peers, State::stalled_since)
             || most_upload() && all.close(its_peers, State::uploads_for)
     }
@@ -401,6 +405,7 @@ impl Requests for Connections {
 /// See [`Asker::has_guest`].
 pub(in crate::http) struct HasGuest {
     state: Arc<State>,
+    module: usize,
     began: u64,
     memory: u64,
 }
@@ -410,7 +415,7 @@ impl HasGuest {
     pub(in crate::http) fn holds(&mut self, bytes: u64) {
         let more = bytes.saturating_sub(self.memory);
         self.state.memory.fetch_add(more, Ordering::Relaxed);
-        self.state.client.memory.fetch_add(more, Ordering::Relaxed);
+        self.state.client.count(self.module, |has| has.memory += more);
         self.memory += more;
     }
 }
@@ -418,8 +423,10 @@ impl HasGuest {
 impl Drop for HasGuest {
     fn drop(&mut self) {
         self.state.guests.fetch_sub(1, Ordering::Relaxed);
-        self.state.client.guests.fetch_sub(1, Ordering::Relaxed);
         self.state.memory.fetch_sub(self.memory, Ordering::Relaxed);
-        self.state.client.memory.fetch_sub(self.memory, Ordering::Relaxed);
+        self.state.client.count(self.module, |has| {
+            has.guests -= 1;
+            has.memory -= self.memory;
+        });
     }
 }

@@ -3,6 +3,7 @@
 //! It decides only who gives way when there is no room. So a proxy, from which all come, may have all there is.
 
 use super::NEW;
+use super::tally::Tally;
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::in_use::InUse;
@@ -30,12 +31,8 @@ pub(super) struct Client {
     pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
-    /// The same by the identity of each module that has any.
-    by_module: Mutex<Vec<(usize, usize)>>,
-    /// Instances that run for it.
-    pub(super) guests: AtomicUsize,
-    /// Bytes of memory that those have, in all modules.
-    pub(super) memory: AtomicU64,
+    /// By the identity of each module of which it has anything.
+    tallies: Mutex<Vec<(usize, Tally)>>,
     /// Its connections in the lobby.
     pub(super) waiting: AtomicUsize,
     /// When the last of those is due.
@@ -61,29 +58,25 @@ impl Client {
         self.requests.load(Ordering::Relaxed)
     }
 
-    /// Those of one module. What a slow neighbour holds of a proxy's must not count against it here.
-    pub(super) fn requests_in(&self, grant: &ModuleGrant) -> usize {
-        let modules = self.by_module.lock().unwrap_or_else(PoisonError::into_inner);
-        modules.iter().find(|(module, _)| *module == grant.identity()).map_or(0, |(_, count)| *count)
+    /// What it has of a module.
+    pub(super) fn tally(&self, grant: &ModuleGrant) -> Tally {
+        let tallies = self.tallies.lock().unwrap_or_else(PoisonError::into_inner);
+        tallies
+            .iter()
+            .find(|(module, _)| *module == grant.identity())
+            .map(|(_, tally)| *tally)
+            .unwrap_or_default()
     }
 
-    /// A module has taken one of its requests, or has one less.
-    pub(super) fn count_request(&self, grant: &ModuleGrant, change: isize) {
-        let mut modules = self.by_module.lock().unwrap_or_else(PoisonError::into_inner);
-        match modules.iter_mut().find(|(module, _)| *module == grant.identity()) {
-            Some((_, count)) => *count = count.saturating_add_signed(change),
-            None => modules.push((grant.identity(), 1)),
-        }
-        modules.retain(|(_, count)| *count > 0);
-        self.requests.store(self.requests().saturating_add_signed(change), Ordering::Relaxed);
-    }
-
-    pub(super) fn guests(&self) -> usize {
-        self.guests.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn memory(&self) -> u64 {
-        self.memory.load(Ordering::Relaxed)
+    /// Changes that, for the module with this identity.
+    pub(super) fn count(&self, module: usize, change: impl FnOnce(&mut Tally)) {
+        let mut tallies = self.tallies.lock().unwrap_or_else(PoisonError::into_inner);
+        let at = tallies.iter().position(|(of, _)| *of == module);
+        let mut tally = at.map(|at| tallies.swap_remove(at).1).unwrap_or_default();
+        let elsewhere = self.requests() - tally.requests;
+        change(&mut tally);
+        self.requests.store(elsewhere + tally.requests, Ordering::Relaxed);
+        tallies.extend((tally != Tally::default()).then_some((module, tally)));
     }
 
     /// Whether its connections give way to the other's, whatever they are doing. The two do not change places by that.
@@ -96,32 +89,9 @@ impl Client {
         is_far_more(self.sockets.load(Ordering::Relaxed), other.sockets.load(Ordering::Relaxed))
     }
 
-    /// The same for the room of a module, by their requests; so many more make no difference.
+    /// The same for the room of all modules, by their requests; so many more make no difference.
     pub(super) fn crowds(&self, other: &Client, slack: usize) -> bool {
-        self.has_more_requests(other, FEW + slack)
-    }
-
-    /// The same without slack, in a module that is full with so many requests. That may be fewer than a browser makes.
-    pub(super) fn fills(&self, other: &Client, requests: usize) -> bool {
-        self.has_more_requests(other, FEW.min(requests / 4))
-    }
-
-    /// The same by their instances, in a module that is full with so many.
-    pub(super) fn fills_places(&self, other: &Client, places: usize) -> bool {
-        self.guests() > 2 * other.guests() + FEW.min(places / 4)
-    }
-
-    /// Whether its instances have more memory than the other's will with what it `wants`, and are far more; or have far more memory, and
-    /// a large part of `all` that a module has. So the two do not change places, and nobody ends small guests for a large one.
-    pub(super) fn has_far_more_than(&self, other: &Client, wants: u64, all: u64) -> bool {
-        let (own, wanted) = (self.memory(), other.memory().saturating_add(wants));
-        own > wanted
-            && (self.guests() >= 2 * other.guests() + FEW / 2
-                || own - wanted > other.memory() + wants / 2 && own >= all / FEW as u64)
-    }
-
-    fn has_more_requests(&self, other: &Client, margin: usize) -> bool {
-        self.requests() > 2 * other.requests() + margin
+        is_far_more(self.requests().saturating_sub(slack), other.requests())
     }
 
     /// Whether a socket that gets in now is one of the few that have their time to ask, however large their client is.
@@ -201,9 +171,7 @@ impl Clients {
             open: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
-            by_module: Mutex::default(),
-            guests: 0.into(),
-            memory: 0.into(),
+            tallies: Mutex::default(),
             waiting: 0.into(),
             due: 0.into(),
             next_grace: 0.into(),

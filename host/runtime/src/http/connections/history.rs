@@ -19,7 +19,7 @@ pub(super) const MAX_HANDICAP: u64 = 1250;
 
 /// A client of one module.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(in crate::http) struct Visitor(ClientId, usize);
+pub(super) struct Visitor(pub(super) ClientId, pub(super) usize);
 
 impl Visitor {
     pub(super) fn of(client: ClientId, grant: &ModuleGrant) -> Visitor {
@@ -57,9 +57,8 @@ impl History {
         self.clients.get(&client).copied().unwrap_or_default()
     }
 
-    /// A guest has run for so long. A long download counts no more than a usual one: it has had to give way meanwhile.
     pub(super) fn served(&mut self, client: Visitor, time: u64, now: u64) {
-        self.note(client, now, |past| past.served += time.saturating_sub(BRIEF).min(TRANSFER));
+        self.note(client, now, |past| past.served += time);
     }
 
     pub(super) fn waited_in_vain(&mut self, client: Visitor, time: u64, now: u64) {
@@ -106,10 +105,9 @@ mod tests {
     fn a_visitor_comes_before_a_crowd_and_that_before_those_who_were_served() {
         let (mut history, clients) = (History::default(), [1, 2, 3].map(client));
         let [visitor, crowd, reader] = clients;
-        (0..100).for_each(|_| history.served(visitor, BRIEF, 0));
         (0..6).for_each(|_| history.waited_in_vain(visitor, TRIES, TRIES));
         history.waited_in_vain(crowd, 5 * TRIES, 5 * TRIES);
-        history.served(reader, 4500, 0);
+        history.served(reader, 4000, 0);
         assert_eq!(clients.map(|client| history.of(client, 0).handicap()), [0, 937, 1000]);
         assert_eq!(clients.map(|client| history.of(client, 2 * HALF_LIFE).handicap()), [0, 0, 250]);
         (0..100).for_each(|_| history.served(reader, TRANSFER, 0));

@@ -11,6 +11,7 @@ mod request;
 mod searches;
 mod silence;
 mod state;
+mod tally;
 
 use super::spare::Spare;
 use crate::shares::Supply;
@@ -19,7 +20,6 @@ pub(super) use client::Queued;
 use client::{Client, Clients, is_far_more};
 use debts::{Blame, Debts};
 use history::History;
-pub(super) use history::Visitor;
 pub(super) use lobby::Lobby;
 pub(super) use request::Request;
 use searches::{Need, Search, Searches};

@@ -19,7 +19,7 @@ impl Place {
     pub(super) fn take(quiet: &Arc<Supply>, grant: &Arc<ModuleGrant>, state: &State) -> Option<Place> {
         let weight = state.kind.weight();
         quiet.take(grant, &grant.held().connections, weight).then(|| {
-            state.client.count_request(grant, 1);
+            state.client.count(grant.identity(), |has| has.requests += 1);
             Place { quiet: quiet.clone(), grant: grant.clone(), client: state.client.clone(), weight }
         })
     }
@@ -43,6 +43,6 @@ impl Place {
 impl Drop for Place {
     fn drop(&mut self) {
         self.give_back(self.weight);
-        self.client.count_request(&self.grant, -1);
+        self.client.count(self.grant.identity(), |has| has.requests -= 1);
     }
 }

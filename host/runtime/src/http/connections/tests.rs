@@ -237,8 +237,8 @@ async fn requests_without_an_instance_do_not_shield_those_with_one() {
         assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
     }
     let [file, answered, events] = &requests[..] else { unreachable!() };
-    drop(answered.connection().asker().has_guest());
-    let _guest = events.connection().asker().has_guest();
+    drop(answered.connection().asker().has_guest(&grant));
+    let _guest = events.connection().asker().has_guest(&grant);
     events.has_events();
     let deaf = [file, answered].map(|request| request.connection().silence(Side::Answer));
     deaf.iter().for_each(|silence| silence.begins(Duration::from_millis(SILENCE)));
@@ -336,7 +336,7 @@ async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
         flood.last().unwrap().claim(&grant, Duration::MAX).await;
     }
     let _guests =
-        Vec::from_iter(flood.iter().chain([&download]).map(|it| it.connection().asker().has_guest()));
+        Vec::from_iter(flood.iter().chain([&download]).map(|it| it.connection().asker().has_guest(&grant)));
     let large = flood[0].connection();
     assert!(!large.close_for_stream() && !large.asker().close_guest(&grant, true));
     assert!(tokio::time::timeout(RETRY, all.admit(HERE)).await.is_err());
@@ -353,7 +353,7 @@ async fn a_client_with_far_more_files_gives_one_request_up() {
     let large = Arc::new(all.admit(HERE).await).begin();
     assert!(large.claim(&grant, Duration::MAX).await);
     let (asker, small) = (large.connection().asker(), all.admit([127, 0, 0, 2].into()).await.asker());
-    let _guest = asker.has_guest();
+    let _guest = asker.has_guest(&grant);
     let mut files = vec![grant.held().open_of.get(asker.client(), || ()); 8];
     assert!(!small.free_files(&grant).await);
     files.push(files[0].clone());
@@ -382,7 +382,8 @@ async fn uploads_of_a_client_with_far_more_instances_give_way_to_one_whose_reque
         requests.push(Arc::new(all.admit([127, 0, 0, host].into()).await).begin());
         assert!(requests.last().unwrap().claim(&grant, Duration::MAX).await);
     }
-    let mut guests: Vec<_> = requests[..4].iter().map(|it| it.connection().asker().has_guest()).collect();
+    let mut guests: Vec<_> =
+        requests[..4].iter().map(|it| it.connection().asker().has_guest(&grant)).collect();
     guests.iter_mut().for_each(|guest| guest.holds(1));
     // None of them has much of that.
     grant.held().memory.store(1000, Ordering::Relaxed);
@@ -391,7 +392,7 @@ async fn uploads_of_a_client_with_far_more_instances_give_way_to_one_whose_reque
     assert!(!page.displace_guest(&grant, 1, false), "they compute");
     let uploading = requests[0].connection().silence(Side::Request);
     uploading.begins(Duration::ZERO);
-    let first = page.has_guest();
+    let first = page.has_guest(&grant);
     assert!(!page.displace_guest(&grant, 1, false));
     drop(first);
     let began = &requests[0].connection().state.guest_began;
@@ -414,7 +415,7 @@ async fn small_requests_that_move_do_not_end_for_one_that_wants_far_more() {
     for host in [1].into_iter().chain([2; 20]) {
         let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
         assert!(request.claim(&grant, Duration::MAX).await);
-        guests.push(request.connection().asker().has_guest());
+        guests.push(request.connection().asker().has_guest(&grant));
         guests.last_mut().unwrap().holds(1 << 20);
         requests.push(request);
     }
@@ -430,7 +431,7 @@ async fn the_last_resort_is_the_client_with_most_memory_and_not_the_one_with_mos
     for (host, mib) in [(1, 1), (2, 100), (2, 1)].into_iter().chain([(3, 2); 20]) {
         let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
         assert!(request.claim(&grant, Duration::MAX).await);
-        guests.push(request.connection().asker().has_guest());
+        guests.push(request.connection().asker().has_guest(&grant));
         guests.last_mut().unwrap().holds(mib << 20);
         requests.push(request);
     }
@@ -737,7 +738,7 @@ async fn the_youngest_steady_download_ends_for_a_client_that_has_waited_in_vain(
     // The last has only just begun.
     for (request, began) in requests.iter().zip([0, 500, 1000, BUSY / 2]) {
         let download = request.connection();
-        held.push(download.asker().has_guest());
+        held.push(download.asker().has_guest(&grant));
         download.state.guest_began.store(began, Ordering::Relaxed);
         // It waits and is not silent, however slowly this test runs.
         download.state.waits[1].store(BUSY / 2, Ordering::Relaxed);
@@ -760,10 +761,26 @@ async fn a_young_download_ends_only_if_its_client_is_back_for_more() {
         request
     };
     let (download, visitor) = (ask(1).await, ask(2).await);
-    let (state, _guest) = (&download.connection().state, download.connection().asker().has_guest());
+    let (state, _guest) = (&download.connection().state, download.connection().asker().has_guest(&grant));
     state.guest_began.store(all.now() - 1000, Ordering::Relaxed);
     state.waits[1].store(BUSY / 2, Ordering::Relaxed);
     assert!(!visitor.connection().asker().close_guest(&grant, false));
-    all.history().served(Visitor::of(state.client.id, &grant), 4500, 0);
+    all.history().served(history::Visitor::of(state.client.id, &grant), 4500, 0);
     assert!(visitor.connection().asker().close_guest(&grant, false));
+}
+
+#[tokio::test]
+async fn what_a_neighbour_holds_of_a_client_does_not_count_in_a_full_module() {
+    let (all, [slow, full], mut held) = (Connections::new(1000), [grant(), grant()], Vec::new());
+    for (host, grant, count) in [(1, &slow, 130), (1, &full, 3), (2, &full, 3), (3, &full, 3), (4, &full, 1)]
+    {
+        for _ in 0..count {
+            let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+            assert!(request.claim(grant, Duration::MAX).await);
+            held.push((request.connection().asker(), request));
+        }
+    }
+    let (proxy, visitor) = (&held[0].0, &held[139].0);
+    assert!(proxy.has_many_requests(&slow) && !proxy.has_many_requests(&full));
+    assert!(!visitor.close_connection(&full) && visitor.close_connection(&slow));
 }
