@@ -154,7 +154,9 @@ impl Backend for Node {
     }
 
     fn stored(&self) -> u64 {
-        numax_os::usage::of_folder(self.datastore()).map_or(0, |usage| usage.bytes)
+        // Not all of its folder, in which the operator may keep anything.
+        let parts = ["log", "rows"].map(|part| numax_os::usage::of_folder(&self.datastore().join(part)));
+        parts.iter().flatten().map(|usage| usage.bytes).sum()
     }
 
     fn bus(&self) -> &Bus {

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 /// Earlier versions of a module that requests may keep for long. One endless answer keeps all its code and folders, in no quota.
 const MAX_REPLACED: usize = 3;
 
-/// For how long any number may be kept, so that quick reloads fail no request.
+/// For how long three times as many may be kept, so that quick reloads fail no request.
 const JUST_REPLACED: Duration = Duration::from_secs(3);
 
 /// Which module answers on which path.
@@ -67,7 +67,11 @@ impl Served {
         let old = replaced.partition_point(|version| version.since.elapsed() >= JUST_REPLACED);
         let ending = match Diff::restricts(module.grant().policy(), next.grant().policy()) {
             true => replaced.len(),
-            false => replaced.len().saturating_sub(MAX_REPLACED).min(old),
+            false => replaced
+                .len()
+                .saturating_sub(MAX_REPLACED)
+                .min(old)
+                .max(replaced.len().saturating_sub(3 * MAX_REPLACED)),
         };
         (replaced.split_off(ending), replaced)
     }

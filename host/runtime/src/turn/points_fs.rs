@@ -2,14 +2,16 @@
 //! covered by wasi:io.
 
 use super::point::{Wraps, point};
-use crate::instance::Data;
 use crate::wasi::Growth;
+use crate::wasi::file_call::file_call;
 use crate::wasi::folders::{answer, counted, file_permit, may_grow, opened, room, sync_permit};
 use wasmtime::Result;
 use wasmtime::component::Resource;
-use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView};
+use wasmtime_wasi::filesystem::Descriptor;
 use wasmtime_wasi::p2::bindings::filesystem::types::{
-    DescriptorFlags, DescriptorType, ErrorCode, HostDescriptor, NewTimestamp, OpenFlags, PathFlags,
+    DescriptorFlags,
+    DescriptorType::{Directory, RegularFile, SymbolicLink},
+    ErrorCode, HostDescriptor, NewTimestamp, OpenFlags, PathFlags,
 };
 
 type Fd = Resource<Descriptor>;
@@ -21,12 +23,12 @@ macro_rules! change {
             d.session.wait_durable().await?;
             counted(d).await;
             // First, or all that wait for it would have found the same room.
-            let _permit = file_permit(d).await;
+            let permit = file_permit(d).await;
             $(if !may_grow(d, $growth).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
-            let _changing = d.session.grant().held().files.changing.clone().read_owned().await;
-            let r = HostDescriptor::$method(&mut d.filesystem(), $fd $(, $arg)*).await;
+            let changing = d.session.grant().held().files.changing.clone().read_owned().await;
+            let (r, _) = file_call!(d, (permit, changing), $method($fd $(, $arg)*));
             answer(d, r)
         })
     };
@@ -36,8 +38,7 @@ macro_rules! sync {
     ($l:ident, $name:literal, $method:ident) => {
         point!($l, "wasi:filesystem/types", $name, |d, fd: Fd| {
             d.session.wait_durable().await?;
-            let _permit = sync_permit(d).await;
-            let r = HostDescriptor::$method(&mut d.filesystem(), fd).await;
+            let (r, _) = file_call!(d, sync_permit(d).await, $method(fd));
             answer(d, r)
         })
     };
@@ -46,13 +47,6 @@ macro_rules! sync {
 /// Whether opening like this can change something.
 fn only_opens(flags: OpenFlags) -> bool {
     !flags.intersects(OpenFlags::CREATE | OpenFlags::TRUNCATE)
-}
-
-/// Whether something is at a path that is no file, folder or link.
-async fn is_special(data: &mut Data, folder: &Fd, flags: PathFlags, path: &str) -> bool {
-    use DescriptorType::{Directory, RegularFile, SymbolicLink};
-    let there = data.filesystem().stat_at(Resource::new_borrow(folder.rep()), flags, path.to_owned()).await;
-    there.is_ok_and(|there| !matches!(there.type_, RegularFile | Directory | SymbolicLink))
 }
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
@@ -92,19 +86,21 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 d.session.wait_durable().await?;
                 counted(d).await;
             }
-            let _permit = file_permit(d).await;
+            let permit = file_permit(d).await;
             if open.contains(OpenFlags::CREATE) && !may_grow(d, Growth::Name).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             }
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.
-            if is_special(d, &fd, flags, &path).await {
+            let (folder, name) = (Resource::new_borrow(fd.rep()), path.clone());
+            let (there, permit) = file_call!(d, permit, stat_at(folder, flags, name));
+            if there.is_ok_and(|there| !matches!(there.type_, RegularFile | Directory | SymbolicLink)) {
                 return Ok((Err(ErrorCode::NotPermitted),));
             }
             let room = match room(d, 0) {
                 Ok(room) => room,
                 Err(e) => return answer(d, Err(e)),
             };
-            let r = HostDescriptor::open_at(&mut d.filesystem(), fd, flags, path, open, mode).await;
+            let (r, (room, _)) = file_call!(d, (room, permit), open_at(fd, flags, path, open, mode));
             let r = r.map(|fd| opened(d, fd, room));
             answer(d, r)
         }

@@ -2,6 +2,7 @@
 //! them, wherever `..` and links lead. What a guest opens in them counts against its share of the node's open files.
 
 use super::Growth;
+use super::file_call::file_call;
 use crate::cpu::Size;
 use crate::error::LoadError;
 use crate::fair::ClientId;
@@ -176,17 +177,16 @@ async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>>
     let size = data.filesystem().stat(Resource::new_borrow(fd.rep())).await?.size;
     let room = room(data, size.saturating_mul(LISTING))?;
     // All of it is read at once, on another thread.
-    let _turn = data.cpu.clone().elsewhere(Size::Small).await;
-    let listing = data.filesystem().read_directory(fd).await?;
-    Ok(data.outputs.opened(listing, room))
+    let turn = data.cpu.clone().elsewhere(Size::Small).await;
+    let (listing, (room, _turn)) = file_call!(data, (room, turn), read_directory(fd));
+    Ok(data.outputs.opened(listing?, room))
 }
 
 /// A call that changes nothing. It takes a permit all the same: it blocks one of the threads that read the rows of all modules.
 macro_rules! look {
     ($l:ident, $name:literal, $method:ident $(, $arg:ident: $ty:ty)*) => {
         wrap!($l, TYPES, $name, |d, fd: Fd $(, $arg: $ty)*| {
-            let _permit = file_permit(d).await;
-            let found = HostDescriptor::$method(&mut d.filesystem(), fd $(, $arg)*).await;
+            let (found, _) = file_call!(d, file_permit(d).await, $method(fd $(, $arg)*));
             answer(d, found)
         })
     };

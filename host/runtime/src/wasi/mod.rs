@@ -14,6 +14,7 @@
 mod clocks;
 pub(crate) mod denials;
 mod disk;
+pub(crate) mod file_call;
 mod folder_share;
 pub(crate) mod folders;
 pub(crate) mod heads;
