@@ -36,12 +36,18 @@ const MAX_SCARCITY: u64 = 64;
 /// Spare bytes with which the largest batch is still taken.
 const LAST_ROOM: u64 = 16 << 20;
 
+/// What a checkpoint includes, and its log position; none if there is no checkpoint.
+type Includes = Result<Option<(VersionVector, u64)>, KvError>;
+type Found = Arc<Mutex<Option<Includes>>>;
+
 /// The checkpoint of the rows.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
     /// The log position that it includes; none while that is not known, or if the log does not continue from there.
     position: Option<u64>,
     looked: bool,
+    /// What the last job has left. To open a checkpoint can take seconds, for which the core would keep all writers waiting.
+    found: Found,
     saving: bool,
     /// The log position of the rows that are being copied, while they count.
     begun: Option<u64>,
@@ -121,6 +127,7 @@ pub struct SaveJob {
     checked: Option<Arc<Mutex<Checked>>>,
     /// The last checkpoint may make room for it.
     instead: bool,
+    found: Found,
 }
 
 impl SaveJob {
@@ -129,6 +136,15 @@ impl SaveJob {
     /// # Errors
     /// The engines', and when rows are lost: then the last checkpoint and the log still have them.
     pub fn run(self) -> Result<(), KvError> {
+        let saved = self.save();
+        if !matches!(saved, Err(KvError::Closed)) {
+            let includes = includes(&*self.generations);
+            *self.found.lock().unwrap_or_else(PoisonError::into_inner) = Some(includes);
+        }
+        saved
+    }
+
+    fn save(&self) -> Result<(), KvError> {
         let notes = Notes::load(&*self.rows)?;
         if notes.node.is_none() {
             // Restored rows that were not flushed yet: opening a copy of them would restart the log.
@@ -151,14 +167,20 @@ impl SaveJob {
     }
 }
 
-/// The log position that the checkpoint includes, if the log continues from there.
-fn saved(generations: &dyn Generations, unlogged: &VersionVector) -> Result<Option<u64>, KvError> {
+fn includes(generations: &dyn Generations) -> Includes {
     let Some(copy) = generations.saved()? else { return Ok(None) };
-    let leads_on = Known::load(&*copy)?.vector.covers_vector(unlogged);
-    Ok(if leads_on { Some(Notes::load(&*copy)?.position) } else { None })
+    Ok(Some((Known::load(&*copy)?.vector, Notes::load(&*copy)?.position)))
 }
 
 impl Core {
+    /// The log position that the checkpoint includes, if the log continues from there.
+    fn saved_position(&self) -> Result<Option<u64>, KvError> {
+        let found = self.saved.found.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let includes = found.unwrap_or_else(|| includes(&*self.generations))?;
+        Ok(includes
+            .and_then(|(vector, position)| vector.covers_vector(&self.now.unlogged).then_some(position)))
+    }
+
     /// Trims the log, and closes unused views; to be called regularly. Returns the checkpoint to make before more can
     /// be trimmed.
     pub fn tidy(&mut self, now_ms: u64) -> Option<SaveJob> {
@@ -197,7 +219,7 @@ impl Core {
         }
         if !self.saved.looked {
             self.saved.looked = true;
-            self.saved.position = saved(&*self.generations, &self.now.unlogged).unwrap_or_else(|error| {
+            self.saved.position = self.saved_position().unwrap_or_else(|error| {
                 tracing::warn!(%error, "the saved copy of the rows cannot be read; another one is made");
                 None
             });
@@ -225,7 +247,14 @@ impl Core {
         let rows = self.saved.until_closed(rows);
         let checked = (!self.config.has_bug(Planted::Unchecked)).then(|| self.giving.checked.clone());
         let instead = self.saved.is_overdue || self.saved.verified.is_some();
-        Some(SaveJob { generations: self.generations.clone(), rows, checked, instead })
+        self.saved.found = Found::default();
+        Some(SaveJob {
+            generations: self.generations.clone(),
+            rows,
+            checked,
+            instead,
+            found: self.saved.found.clone(),
+        })
     }
 
     /// Bytes that the disk has for the log, of which it keeps half: the rest is for what is written during a checkpoint. And whether a
@@ -269,7 +298,7 @@ impl Core {
             }
             Err(error) => {
                 // The last one may have made room for it.
-                self.saved.position = saved(&*self.generations, &self.now.unlogged).unwrap_or_default();
+                self.saved.position = self.saved_position().unwrap_or_default();
                 tracing::warn!(%error, "no checkpoint of the rows can be made now; the log is kept until the next try")
             }
         }

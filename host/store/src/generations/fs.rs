@@ -16,7 +16,7 @@ use crate::{
     kv::{KvBackend, KvError, KvRead, Table, footprint},
     mem::MemBackend,
     room::{Low, Room},
-    rows::{copy_rows, for_each_row},
+    rows::{Filler, for_each_row},
 };
 
 const CURRENT: &str = "CURRENT";
@@ -24,6 +24,9 @@ const CURRENT: &str = "CURRENT";
 const TEMPORARY: &str = "CURRENT.new";
 /// The first line of it.
 const MAGIC: &str = "numax rows 1";
+
+/// Spare bytes that a checkpoint leaves to new batches, at most.
+const FOR_WRITERS: u64 = 64 << 20;
 
 /// The rows of one datastore. Whoever opens them holds the datastore's lock.
 pub struct FsGenerations {
@@ -350,6 +353,29 @@ impl FsGenerations {
         Ok((number, made))
     }
 
+    /// What is spare beyond so many bytes; [`KvError::Low`] if not even those are.
+    fn spare_beyond(&self, kept: u64) -> Result<u64, KvError> {
+        let free = self.spare();
+        free.checked_sub(kept)
+            .ok_or_else(|| KvError::Low { low: Low { free, kept }, path: self.dir.display().to_string() })
+    }
+
+    /// Copies rows while a `margin` is spare. Log and rows grow meanwhile, and batches would be refused before the copy is.
+    fn copy_leaving(&self, margin: u64, from: &dyn KvRead, to: &dyn KvBackend) -> Result<(), KvError> {
+        let (mut filler, mut unchecked) = (Filler::new(to), 0);
+        for table in Table::ALL {
+            for_each_row(from, table, |key, value| {
+                unchecked += footprint(key.len(), value.len());
+                if unchecked >= 1 << 20 {
+                    unchecked = 0;
+                    self.spare_beyond(margin)?;
+                }
+                filler.put(table, key, value)
+            })?;
+        }
+        filler.finish()
+    }
+
     /// Changes what `CURRENT` says.
     fn name(&self, state: &mut State, change: impl FnOnce(&mut Named)) -> Result<(), KvError> {
         let mut named = state.named.clone();
@@ -466,11 +492,8 @@ impl Generations for FsGenerations {
         if kept > self.spare() {
             kept = kept.min(bytes_of_copy(view)?);
         }
-        let free = self.spare();
-        if kept > free {
-            return Err(KvError::Low { low: Low { free, kept }, path: self.dir.display().to_string() });
-        }
-        let (number, _copy) = self.fill(self.engine, &|engine| copy_rows(view, engine))?;
+        let margin = FOR_WRITERS.min(self.spare_beyond(kept)? / 4);
+        let (number, _copy) = self.fill(self.engine, &|engine| self.copy_leaving(margin, view, engine))?;
         self.name_saved(Some((number, self.engine)))
     }
 
