@@ -81,7 +81,7 @@ impl AuditLog {
             loop {
                 std::thread::sleep(INTERVAL);
                 let Some(log) = weak.upgrade() else { return };
-                log.flush();
+                log.write_waiting();
             }
         })?;
         Ok(log)
@@ -111,6 +111,11 @@ impl AuditLog {
 
     /// Writes the records that wait: to be called before the process ends. Blocking.
     pub fn flush(&self) {
+        self.write_waiting();
+        self.wait_for_keeper();
+    }
+
+    fn write_waiting(&self) {
         let path = lock(&self.path);
         let modules = std::mem::take(&mut *lock(&self.waiting));
         if !modules.is_empty()
@@ -122,10 +127,9 @@ impl AuditLog {
         }
     }
 
-    /// Begins to keep what it can of the file that is about to be replaced.
-    fn keep_older(&self, path: &Path) {
+    /// Begins to keep what it can of the file that has been replaced.
+    fn keep_older(&self, replaced: File, path: &Path) {
         self.wait_for_keeper();
-        let Ok(replaced) = File::open(path.with_added_extension("1")) else { return };
         let (path, max) = (path.to_owned(), MAX_KEPT.min(self.max_bytes / 2));
         let failed =
             |error: io::Error| tracing::warn!(%error, "older records of the audit log were not kept");
@@ -148,8 +152,11 @@ impl AuditLog {
             // A pipe or a device is not renamed.
             if about.is_file() && bytes + line.len() as u64 > self.max_bytes {
                 file.flush()?;
-                self.keep_older(path);
+                let replaced = File::open(path.with_added_extension("1"));
                 fs::rename(path, path.with_added_extension("1"))?;
+                if let Ok(replaced) = replaced {
+                    self.keep_older(replaced, path);
+                }
                 (file, bytes) = (append(path)?, 0);
             }
             file.write_all(line.as_bytes())?;
@@ -222,7 +229,6 @@ mod tests {
         log.record("flood", Capability::Env, "a\n\"", false);
         log.record("neighbour", Capability::Time, "", true);
         log.flush();
-        log.wait_for_keeper();
 
         let files = ["audit.1", "audit"].map(|name| fs::read_to_string(folder.path().join(name)).unwrap());
         assert!(files.iter().all(|text| text.len() <= 10_000));
@@ -243,7 +249,6 @@ mod tests {
         log.flush();
         (0..MAX_WAITING).for_each(|_| log.record("flood", Capability::Env, r#""module":"neighbour""#, true));
         log.flush();
-        log.wait_for_keeper();
         let kept = fs::read_to_string(folder.path().join("audit.2")).unwrap();
         assert!(kept.len() < 6000 && kept.contains("denied once") && kept.contains("long ago"), "{kept}");
     }
