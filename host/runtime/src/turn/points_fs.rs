@@ -28,7 +28,7 @@ macro_rules! change {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
             let changing = d.session.grant().held().files.changing.clone().read_owned().await;
-            let (r, _) = file_call!(d, (permit, changing), $method($fd $(, $arg)*));
+            let (r, ..) = file_call!(d, (permit, changing), $method($fd $(, $arg)*));
             answer(d, r)
         })
     };
@@ -38,7 +38,7 @@ macro_rules! sync {
     ($l:ident, $name:literal, $method:ident) => {
         point!($l, "wasi:filesystem/types", $name, |d, fd: Fd| {
             d.session.wait_durable().await?;
-            let (r, _) = file_call!(d, sync_permit(d).await, $method(fd));
+            let (r, ..) = file_call!(d, sync_permit(d).await, $method(fd));
             answer(d, r)
         })
     };
@@ -92,7 +92,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
             }
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.
             let (folder, name) = (Resource::new_borrow(fd.rep()), path.clone());
-            let (there, permit) = file_call!(d, permit, stat_at(folder, flags, name));
+            let (there, _, permit) = file_call!(d, permit, stat_at(folder, flags, name));
             if there.is_ok_and(|there| !matches!(there.type_, RegularFile | Directory | SymbolicLink)) {
                 return Ok((Err(ErrorCode::NotPermitted),));
             }
@@ -100,8 +100,8 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 Ok(room) => room,
                 Err(e) => return answer(d, Err(e)),
             };
-            let (r, (room, _)) = file_call!(d, (room, permit), open_at(fd, flags, path, open, mode));
-            let r = r.map(|fd| opened(d, fd, room));
+            let (r, mut table, (room, _)) = file_call!(d, (room, permit), open_at(fd, flags, path, open, mode));
+            let r = r.and_then(|fd| Ok(d.table.push(table.delete(fd)?)?)).map(|fd| opened(d, fd, room));
             answer(d, r)
         }
     );

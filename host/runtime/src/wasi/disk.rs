@@ -13,6 +13,7 @@ use numax_policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 /// The most that is kept free unless the operator says otherwise: room for a full log and for rewriting rows.
 const RESERVE: u64 = 4 << 30;
@@ -32,7 +33,7 @@ pub(crate) struct DiskReserve {
 }
 
 impl DiskReserve {
-    /// For a module that shares so much of the datastore's disk with the rows, which have `stored` bytes now at least.
+    /// For a module that shares so much of the datastore's disk with the rows, which have `stored` bytes now.
     fn of(&self, disk: Space, shared: u64, stored: u64) -> u64 {
         // The rows of modules are held to shares of that disk, which files must not have taken before.
         let for_rows = self.datastore.filter(|then| then.device == disk.device);
@@ -46,7 +47,7 @@ impl DiskReserve {
     fn shared(&self, folders: &[PathBuf]) -> u64 {
         let Some(datastore) = self.datastore.filter(|_| self.set.is_none()) else { return 0 };
         let Some((disk, there)) = by_disk(folders).remove(&datastore.device) else { return 0 };
-        disk.free.saturating_add(usage(&there).bytes).min(datastore.total)
+        disk.free.saturating_add(usage(&there).unwrap_or_default().bytes).min(datastore.total)
     }
 }
 
@@ -96,8 +97,19 @@ impl FolderDisks {
 pub(crate) struct DiskShare {
     /// [`DiskReserve::shared`].
     bytes: OnceLock<u64>,
+    /// Bytes of the datastore, and when.
+    stored: Mutex<Option<(u64, Instant)>>,
     /// By device.
     counts: Mutex<BTreeMap<u64, Count>>,
+}
+
+impl DiskShare {
+    /// Bytes of the datastore, at most a second ago. Blocking.
+    fn stored(&self, backend: &dyn Backend) -> u64 {
+        let mut known = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
+        known.take_if(|(_, when)| when.elapsed() > Duration::from_secs(1));
+        known.get_or_insert_with(|| (backend.stored(), Instant::now())).0
+    }
 }
 
 pub(super) fn writable(policy: &Policy) -> Vec<PathBuf> {
@@ -135,8 +147,8 @@ pub(super) async fn has_room(
     backend: Arc<dyn Backend>,
     reserve: DiskReserve,
 ) -> bool {
-    let (shared, of) = (shared(&grant, reserve).await, grant.clone());
-    let glance = move || look(&of, |disk| reserve.of(disk, shared, 0), false);
+    let (shared, of, node) = (shared(&grant, reserve).await, grant.clone(), backend.clone());
+    let glance = move || look(&of, |disk| reserve.of(disk, shared, of.disk_share().stored(&*node)), false);
     let count = move |of: &ModuleGrant| look(of, |disk| reserve.of(disk, shared, backend.stored()), true);
     let has_room = tokio::task::spawn_blocking(glance).await.unwrap_or(false)
         || counting(grant.clone(), count).await.unwrap_or(false);
@@ -159,15 +171,17 @@ fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) ->
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
         let is_alone = quota == u64::MAX && grant.folder_disks().writers(disk) < 2;
         let last = counts().get(&device).copied();
-        if is_alone || last.is_some_and(|last| last.fits(now)) {
+        if is_alone || last.is_some_and(|last| last.allows(now)) {
             return true;
         }
         if !may_count || last.is_some_and(|last| last.rests()) {
             return false;
         }
-        let count = Count::new(now, || own.with(&folders, device));
+        // A guest can make a count fail, by taking all descriptors for a moment.
+        let count =
+            Count::new(now, || own.count(&folders, device).unwrap_or(Usage { bytes: u64::MAX, files: 0 }));
         counts().insert(device, count);
-        count.fits(now)
+        count.allows(now)
     })
 }
 

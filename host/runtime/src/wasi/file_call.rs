@@ -1,26 +1,40 @@
 //! A call on a file keeps its permit and its room for as long as its thread works. That goes on when the guest is dropped, and clients
 //! that ask and leave at once would else take all threads, on which the rows of other modules are read too.
 
+use std::any::Any;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::runtime::Handle;
+use wasmtime::component::{Resource, ResourceTable, ResourceTableError};
+use wasmtime_wasi::filesystem::Descriptor;
 
-/// Calls a method of wasi:filesystem's descriptor, and gives its result with what it has `held`. The call has the guest's handles
-/// meanwhile, so that it needs nothing of the instance.
+/// Calls a method of wasi:filesystem's descriptor on a table of its own, so that it needs nothing of the instance. Gives its result, that
+/// table, and what it has `held`.
 macro_rules! file_call {
-    ($data:ident, $held:expr, $method:ident($($arg:expr),*)) => {{
+    ($data:ident, $held:expr, $method:ident($($arg:ident),*)) => {{
         use wasmtime_wasi::filesystem::{WasiFilesystemCtx, WasiFilesystemCtxView};
-        let (held, mut table) = ($held, std::mem::take(&mut $data.table));
+        let (held, mut table) = ($held, wasmtime::component::ResourceTable::new());
+        $(let $arg = $crate::wasi::file_call::pass($arg, &$data.table, &mut table)?;)*
         let call = async move {
             let mut view = WasiFilesystemCtxView { ctx: &mut WasiFilesystemCtx::default(), table: &mut table };
             (HostDescriptor::$method(&mut view $(, $arg)*).await, table, held)
         };
-        let (result, table, held) = $crate::wasi::file_call::ToItsEnd(Some(Box::pin(call))).await;
-        $data.table = table;
-        (result, held)
+        $crate::wasi::file_call::ToItsEnd(Some(Box::pin(call))).await
     }};
 }
 pub(crate) use file_call;
+
+/// An argument as it is; but a descriptor is copied to the other table.
+pub(crate) fn pass<T: Any>(
+    mut argument: T,
+    from: &ResourceTable,
+    to: &mut ResourceTable,
+) -> Result<T, ResourceTableError> {
+    if let Some(fd) = (&mut argument as &mut dyn Any).downcast_mut::<Resource<Descriptor>>() {
+        *fd = to.push(from.get(fd)?.clone())?;
+    }
+    Ok(argument)
+}
 
 /// A future that becomes a task if it is dropped before its end.
 pub(crate) struct ToItsEnd<T: Send + 'static>(pub(crate) Option<Pin<Box<dyn Future<Output = T> + Send>>>);

@@ -6,6 +6,7 @@ use crate::grant::REST;
 use crate::shares::largest_share;
 use numax_os::usage::{Usage, of_folder, of_removed};
 use std::fs::File;
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Instant;
@@ -14,11 +15,16 @@ use tokio::sync::RwLock;
 /// Bytes that a call can add beside those that it writes: a block at each end, or one for a new folder and one for its name.
 const BLOCKS: u64 = 8 << 10;
 
+/// After a count within its share a module may add a part of what it has, and at least so much, without another. Near the limit each
+/// write would wait for one.
+const PARTS_FOR_GRACE: u64 = 32;
+const GRACE: Usage = Usage { bytes: 1 << 20, files: 32 };
+
 /// What a call adds to a folder.
 #[derive(Clone, Copy)]
 pub(crate) enum Growth {
     Bytes(u64),
-    /// A folder that gets one grows, and may never shrink.
+    /// A folder grows with each new name, and may never shrink.
     Name,
 }
 
@@ -58,20 +64,25 @@ impl FilesInUse {
     }
 
     /// What these folders take of their disk, with the files that were removed and are still open. Blocking.
-    pub(super) fn with(&self, folders: &[PathBuf], device: u64) -> Usage {
+    pub(super) fn count(&self, folders: &[PathBuf], device: u64) -> Option<Usage> {
         let open = self.open.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        of_removed(open.iter().filter_map(|file| file.upgrade()?.metadata().ok()), device) + usage(folders)
+        Some(
+            of_removed(open.iter().filter_map(|file| file.upgrade()?.metadata().ok()), device)
+                + usage(folders)?,
+        )
     }
 }
 
-/// What these folders hold. Blocking.
-pub(super) fn usage(folders: &[PathBuf]) -> Usage {
-    let taken = folders.iter().filter_map(|folder| {
-        let failed =
-            |error: &_| tracing::warn!(%error, folder = %folder.display(), "its files cannot be counted");
-        of_folder(folder).inspect_err(failed).ok()
-    });
-    taken.fold(Usage::default(), |all, more| all + more)
+/// What these folders hold; none if that cannot be told now. Blocking.
+pub(super) fn usage(folders: &[PathBuf]) -> Option<Usage> {
+    folders.iter().try_fold(Usage::default(), |all, folder| match of_folder(folder) {
+        Ok(more) => Some(all + more),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => Some(all),
+        Err(error) => {
+            tracing::warn!(%error, folder = %folder.display(), "its files cannot be counted");
+            None
+        }
+    })
 }
 
 /// How a module stands on one disk.
@@ -101,8 +112,17 @@ impl Count {
         Count { rests_until: (!new.fits(now)).then(|| Instant::now() + REST * began.elapsed()), ..new }
     }
 
-    /// Whether the module is sure to be within its share.
-    pub(super) fn fits(&self, now: Standing) -> bool {
+    /// Whether the module may write without another count.
+    pub(super) fn allows(&self, now: Standing) -> bool {
+        let is_little = |of: fn(Usage) -> u64| {
+            of(now.booked).saturating_sub(of(self.booked)) < of(GRACE).max(of(self.has) / PARTS_FOR_GRACE)
+        };
+        self.fits(now)
+            || self.rests_until.is_none() && is_little(|usage| usage.bytes) && is_little(|usage| usage.files)
+    }
+
+    /// Whether it is sure to be within its share.
+    fn fits(&self, now: Standing) -> bool {
         let fits = |of: fn(Usage) -> u64, quota| {
             let has = of(self.has).saturating_add(of(now.booked).saturating_sub(of(self.booked)));
             has < largest_share(has.saturating_add(of(now.left))).min(quota)
@@ -132,6 +152,7 @@ mod tests {
             [after(699, 69), after(700, 0), after(0, 70)].map(|now| count.fits(now)),
             [true, false, false]
         );
+        assert_eq!([after(700, 0), after(700, 32)].map(|now| count.allows(now)), [true, false]);
         // Whatever others have freed.
         let with_quota = |bytes| Standing { left: usage(5000, 90), quota: 300, ..after(bytes, 0) };
         assert_eq!([199, 200].map(|bytes| count.fits(with_quota(bytes))), [true, false]);
@@ -141,7 +162,7 @@ mod tests {
     fn a_removed_file_counts_once_until_it_is_closed() {
         let (folder, files) = (tempfile::tempdir().unwrap(), FilesInUse::default());
         let (path, disk) = (folder.path().join("file"), numax_os::files::Space::of(folder.path()).unwrap());
-        let count = || files.with(&[folder.path().to_owned()], disk.device).files;
+        let count = || files.count(&[folder.path().to_owned()], disk.device).unwrap().files;
         let open = [(); 2].map(|()| Arc::new(File::create(&path).unwrap()));
         open.iter().for_each(|file| files.add(file));
         assert_eq!(count(), 1);

@@ -174,19 +174,21 @@ fn stream<S: 'static>(
 }
 
 async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>> {
-    let size = data.filesystem().stat(Resource::new_borrow(fd.rep())).await?.size;
+    let folder = Fd::new_borrow(fd.rep());
+    let size = file_call!(data, file_permit(data).await, stat(folder)).0?.size;
     let room = room(data, size.saturating_mul(LISTING))?;
     // All of it is read at once, on another thread.
     let turn = data.cpu.clone().elsewhere(Size::Small).await;
-    let (listing, (room, _turn)) = file_call!(data, (room, turn), read_directory(fd));
-    Ok(data.outputs.opened(listing?, room))
+    let (listing, mut table, (room, _turn)) = file_call!(data, (room, turn), read_directory(fd));
+    let listing = data.table.push(table.delete(listing?)?)?;
+    Ok(data.outputs.opened(listing, room))
 }
 
 /// A call that changes nothing. It takes a permit all the same: it blocks one of the threads that read the rows of all modules.
 macro_rules! look {
     ($l:ident, $name:literal, $method:ident $(, $arg:ident: $ty:ty)*) => {
         wrap!($l, TYPES, $name, |d, fd: Fd $(, $arg: $ty)*| {
-            let (found, _) = file_call!(d, file_permit(d).await, $method(fd $(, $arg)*));
+            let (found, ..) = file_call!(d, file_permit(d).await, $method(fd $(, $arg)*));
             answer(d, found)
         })
     };
@@ -219,8 +221,7 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     look!(l, "[method]descriptor.metadata-hash-at", metadata_hash_at, flags: PathFlags, path: String);
     look!(l, "[method]descriptor.readlink-at", readlink_at, path: String);
     wrap!(l, TYPES, "[method]descriptor.is-same-object", |d, one: Fd, other: Fd| {
-        let _permit = file_permit(d).await;
-        Ok((d.filesystem().is_same_object(one, other).await?,))
+        Ok((file_call!(d, file_permit(d).await, is_same_object(one, other)).0?,))
     });
     // Advice may be ignored, and this would have the system read, or forget, as much as a guest likes.
     wrap!(l, TYPES, "[method]descriptor.advise", |d, fd: Fd, _offset: u64, _length: u64, _advice: Advice| {

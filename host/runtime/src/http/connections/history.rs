@@ -14,7 +14,7 @@ const MOST: usize = 1 << 14;
 /// How long a client's requests wait in vain before that counts: a visitor tries twice.
 const TRIES: u64 = 5000;
 
-/// Half of a request's patience. More would be a refusal for as long as anybody else waits.
+/// Half of a request's patience. All of it, which only a client with a past and many instances gets, is a refusal while anybody else waits.
 pub(super) const MAX_HANDICAP: u64 = 1250;
 
 /// A client of one module.
