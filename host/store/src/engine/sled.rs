@@ -13,9 +13,12 @@
 
 use std::{
     collections::BTreeMap,
+    fs::{File, TryLockError},
     ops::Bound,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    thread,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
@@ -35,6 +38,8 @@ const STEP_BYTES: usize = 1 << 20;
 const BLOB_GROWTH: u64 = 8 << 20;
 /// A value that is small enough for sled's log, and how many of them fill two of its segments.
 const FILLER: (usize, usize) = (100_000, 11);
+/// How long the end of a database waits for sled's threads, which a full disk can stop for good.
+const CLOSING: Duration = Duration::from_secs(5);
 
 /// Whoever holds this may apply a batch, flush, open or close a database. A flush and the end of a database hold sled's
 /// process-wide lock shared while they wait for that database's own flusher, which wants it shared, too; a batch wants it
@@ -139,9 +144,21 @@ impl Sled {
 
 impl Drop for Sled {
     fn drop(&mut self) {
-        let _turn = lock(&TURN);
+        let turn = lock(&TURN);
         // With a broken disk it panics.
-        let _ = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| drop(self.db.take())));
+        let closed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| drop(self.db.take())));
+        drop(turn);
+        if closed.is_ok() && lock(&self.views).iter().all(|view| view.strong_count() == 0) {
+            wait_for_threads(&self.dir);
+        }
+    }
+}
+
+/// sled's threads go on removing files after its last flush, while a snapshot would list them. They have its lock until they are done.
+fn wait_for_threads(dir: &Path) {
+    let (Ok(file), began) = (File::open(dir.join("db")), Instant::now()) else { return };
+    while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)) && began.elapsed() < CLOSING {
+        thread::sleep(Duration::from_millis(1));
     }
 }
 
@@ -251,5 +268,26 @@ impl Map for Sled {
 
     fn disk_bytes(&self) -> u64 {
         self.db.as_ref().and_then(|db| db.size_on_disk().ok()).unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc;
+
+    #[test]
+    fn closing_waits_for_a_thread_that_still_has_the_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let sled = Sled::open(dir.path()).unwrap();
+        let (rows, (done, is_done)) = (sled.rows().unwrap().clone(), mpsc::channel());
+        thread::spawn(move || {
+            thread::sleep(Duration::from_millis(200));
+            done.send(()).unwrap();
+            let _turn = lock(&TURN);
+            drop(rows);
+        });
+        drop(sled);
+        is_done.try_recv().unwrap();
     }
 }
