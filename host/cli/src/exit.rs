@@ -69,7 +69,7 @@ impl Failure {
         match error {
             PolicyError::Missing { .. } => Self::new(DENIED, error),
             PolicyError::Invalid(error) => Self::toml(FAILED, error),
-            PolicyError::Folder { .. } => Self::usage(error),
+            PolicyError::Folder { .. } | PolicyError::Source { .. } => Self::usage(error),
             PolicyError::Read { .. } => Self::failed(error),
         }
     }

@@ -9,6 +9,9 @@ use crate::toml_report::TomlError;
 /// Bytes of a module's policy.
 const MAX_POLICY: u64 = 1 << 20;
 
+/// How the names of guests' source files end.
+const SOURCES: [&str; 5] = ["rs", "go", "js", "ts", "py"];
+
 /// Why there is no policy.
 #[derive(Debug, thiserror::Error)]
 pub enum PolicyError {
@@ -27,6 +30,14 @@ pub enum PolicyError {
     #[error("{path} is a folder, not a component: `numax build {path}` makes one and prints its name")]
     Folder {
         /// The folder.
+        path: String,
+    },
+    /// A file of a project was named, not a module.
+    #[error(
+        "{path} is source code, not a component: `numax build` in its project makes one and prints its name"
+    )]
+    Source {
+        /// The file.
         path: String,
     },
     /// The file cannot be read.
@@ -97,6 +108,9 @@ impl Policy {
         let path = path_for(module);
         match Self::load_regular(&path) {
             _ if module.is_dir() => Err(PolicyError::Folder { path: module.display().to_string() }),
+            Err(_) if module.extension().is_some_and(|end| SOURCES.iter().any(|source| end == *source)) => {
+                Err(PolicyError::Source { path: module.display().to_string() })
+            }
             Err(PolicyError::Read { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
                 Err(PolicyError::Missing {
                     module: module.display().to_string(),

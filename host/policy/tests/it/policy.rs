@@ -96,6 +96,7 @@ fn a_module_without_a_policy_is_told_the_command() {
     assert_eq!(path_for(Path::new("shop.wasm")), Path::new("shop.policy.toml"));
     let error = Policy::load_beside(&module).unwrap_err();
     assert!(matches!(error, PolicyError::Missing { .. }));
+    assert!(Policy::load_beside("app.py".as_ref()).unwrap_err().to_string().contains("numax build"));
     assert!(error.to_string().contains(&format!("numax policy init {}", module.display())), "{error}");
 
     let error = Policy::load_beside(folder.path()).unwrap_err().to_string();
