@@ -1,6 +1,7 @@
 //! What differs between operating systems, in one place: no other crate names one. Where a system lacks something, the
 //! function here says what stands in.
 //!
+//! - [`depth`]: how deep folders lie;
 //! - [`files`]: positions in files, room on disks, names that survive a power cut;
 //! - [`memory`]: how much there is, and what the kernel knows of it;
 //! - [`owner`]: files that are their owner's alone;
@@ -11,6 +12,7 @@
 
 #![deny(unsafe_code)]
 
+pub mod depth;
 pub mod files;
 pub mod memory;
 pub mod owner;

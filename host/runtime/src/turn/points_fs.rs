@@ -5,6 +5,7 @@ use super::point::{Wraps, point};
 use crate::wasi::Growth;
 use crate::wasi::file_call::file_call;
 use crate::wasi::folders::{answer, counted, file_permit, may_grow, opened, room, sync_permit};
+use crate::wasi::nesting::may_nest;
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::Descriptor;
@@ -16,9 +17,10 @@ use wasmtime_wasi::p2::bindings::filesystem::types::{
 
 type Fd = Resource<Descriptor>;
 
-/// In brackets stands what a change can add to the disk. A greater size alone takes nothing.
+/// In brackets stands what a change can add to the disk. A greater size alone takes nothing. Behind `nests` stands from where
+/// and to where it can bring a folder.
 macro_rules! change {
-    ($l:ident, $name:literal, $method:ident, $([$growth:expr],)? |$fd:ident $(, $arg:ident : $ty:ty)*|) => {
+    ($l:ident, $name:literal, $method:ident, $([$growth:expr],)? |$fd:ident $(, $arg:ident : $ty:ty)*| $(nests($from:expr, $to:expr))?) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.wait_durable().await?;
             counted(d).await;
@@ -27,6 +29,10 @@ macro_rules! change {
             $(if !may_grow(d, $growth).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
+            $(let permit = match may_nest(d, permit, $from, $to).await {
+                Ok(held) => held,
+                Err(e) => return answer(d, Err(e)),
+            };)?
             let changing = d.session.grant().held().files.changing.clone().read_owned().await;
             let (r, ..) = file_call!(d, (permit, changing), $method($fd $(, $arg)*));
             answer(d, r)
@@ -55,7 +61,13 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     change!(l, "[method]descriptor.set-times", set_times, |fd, accessed: NewTimestamp, modified: NewTimestamp|);
     sync!(l, "[method]descriptor.sync", sync);
     sync!(l, "[method]descriptor.sync-data", sync_data);
-    change!(l, "[method]descriptor.create-directory-at", create_directory_at, [Growth::Name], |fd, path: String|);
+    change!(
+        l,
+        "[method]descriptor.create-directory-at",
+        create_directory_at,
+        [Growth::Name],
+        |fd, path: String| nests(None, (&fd, &path))
+    );
     change!(
         l,
         "[method]descriptor.set-times-at",
@@ -64,7 +76,13 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     );
     change!(l, "[method]descriptor.link-at", link_at, [Growth::Name], |fd, flags: PathFlags, from: String, new: Fd, to: String|);
     change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
-    change!(l, "[method]descriptor.rename-at", rename_at, [Growth::Name], |fd, from: String, new: Fd, to: String|);
+    change!(
+        l,
+        "[method]descriptor.rename-at",
+        rename_at,
+        [Growth::Name],
+        |fd, from: String, new: Fd, to: String| nests(Some((&fd, &from)), (&new, &to))
+    );
     // No guest gets out through a link, but other programs that read the folder would.
     point!(
         l,

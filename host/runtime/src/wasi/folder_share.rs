@@ -33,6 +33,8 @@ pub(crate) enum Growth {
 pub(crate) struct FilesInUse {
     /// Read by the calls that change its folders, written by the count.
     pub(crate) changing: Arc<RwLock<()>>,
+    /// Held while one of its folders is made or moved; see [`nesting`](super::nesting).
+    pub(super) nesting: Arc<tokio::sync::Mutex<()>>,
     open: Mutex<Vec<Weak<File>>>,
     booked: Mutex<Usage>,
 }

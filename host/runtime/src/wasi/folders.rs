@@ -54,7 +54,7 @@ pub(crate) fn open(
         };
         shown.map_err(|error| LoadError::Folder {
             module: module.to_owned(),
-            folder: folder.path(),
+            folder: std::path::absolute(folder.path()).unwrap_or_else(|_| folder.path()),
             detail: error.to_string(),
         })?;
     }

@@ -19,6 +19,7 @@ mod folder_share;
 pub(crate) mod folders;
 pub(crate) mod heads;
 mod hooks;
+pub(crate) mod nesting;
 mod pipe;
 mod stdio;
 mod throttle;

@@ -57,6 +57,26 @@ async fn files_are_read_and_written_inside_of_their_folders_only() {
 }
 
 #[tokio::test]
+async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
+    let (node, (root, grants)) = (Node::new(), folders());
+    let server = outside(&node, "folders-deep", &grants).await;
+    let above = root.path().canonicalize().unwrap().join("rw").components().count() - 1;
+    let deep = |levels: usize| "/d".repeat(levels - above);
+    fs::create_dir_all(format!("{}/rw{}", root.path().display(), deep(95))).unwrap();
+    let (last, beyond) = (deep(96), deep(97));
+    for (steps, result) in [
+        (format!("folder /rw{last}\nrename /rw/file /rw{last}/file\nread /rw{last}/file"), "content"),
+        (format!("folder /rw{beyond}"), "InvalidFilename"),
+        ("folder /rw/new\nrename /rw/d /rw/new/d".to_owned(), "InvalidFilename"),
+        (format!("rename /rw/new /rw{beyond}"), "InvalidFilename"),
+        ("rename /rw/d/d /rw/new/d\nrename /rw/d /rw/new/flat\nlist /rw/new".to_owned(), "2"),
+    ] {
+        assert_eq!(does(&server, &steps).await, result, "{steps}");
+    }
+    assert!(crate::logs::of("folders-deep").concat().contains("nests folders too deeply"));
+}
+
+#[tokio::test]
 async fn a_lock_that_ends_by_reading_is_told_of() {
     let (node, (_root, grants)) = (Node::new(), folders());
     let server = outside(&node, "folders-lock", &grants).await;

@@ -1,0 +1,92 @@
+//! Guests do not nest folders without end. For one open file the system keeps every folder above it in memory that it cannot free, about
+//! 2 KiB each, and on the disk even after they were removed.
+
+use super::file_call::file_call;
+use crate::instance::Data;
+use numax_os::depth::{ends_within, levels_above};
+use std::fs::File;
+use std::path::Path;
+use std::sync::Arc;
+use tokio::sync::OwnedMutexGuard;
+use wasmtime::component::Resource;
+use wasmtime_wasi::filesystem::Descriptor;
+use wasmtime_wasi::p2::FsResult;
+use wasmtime_wasi::p2::bindings::filesystem::types::{
+    DescriptorFlags, ErrorCode, HostDescriptor, OpenFlags, PathFlags,
+};
+
+/// Levels from the root of the system. So many take less than the [memory](crate::shares::BUFFERS) that an open file counts as.
+const MAX_LEVELS: usize = 96;
+
+/// Entries that are looked through before a folder moves deeper: some tens of milliseconds.
+const MAX_ENTRIES: usize = 100_000;
+
+type Fd = Resource<Descriptor>;
+
+/// A path, with the folder from which it counts.
+pub(crate) type At<'a> = (&'a Fd, &'a str);
+
+/// Checks that a folder may come `to` a path: a new one, or what is moved `from` another. Its module makes and moves no other while the
+/// result is held, which includes what was `held` before.
+pub(crate) async fn may_nest<H: Send + 'static>(
+    data: &mut Data,
+    held: H,
+    from: Option<At<'_>>,
+    to: At<'_>,
+) -> FsResult<(H, OwnedMutexGuard<()>)> {
+    let held = (held, data.session.grant().held().files.nesting.clone().lock_owned().await);
+    let (moved, held) = match from {
+        None => (None, held),
+        Some((fd, path)) => match open(data, held, fd, Path::new(path)).await? {
+            (Ok(moved), held) => (Some(moved), held),
+            // A file or a link may go wherever there is a folder.
+            (
+                Err(ErrorCode::NotDirectory | ErrorCode::NoEntry | ErrorCode::NotPermitted | ErrorCode::Loop),
+                held,
+            ) => {
+                return Ok(held);
+            }
+            (Err(error), _) => return Err(error.into()),
+        },
+    };
+    let (parent, held) = open(data, held, to.0, Path::new(to.1).parent().unwrap_or(Path::new(""))).await?;
+    let parent = parent?;
+    let checked = tokio::task::spawn_blocking(move || check(moved.as_deref(), &parent).map(|()| held)).await;
+    let checked = checked.map_err(|_| ErrorCode::Io)?;
+    if checked.as_ref().is_err_and(|error| error.downcast_ref() == Some(&ErrorCode::NameTooLong)) {
+        data.session.grant().refuse("nests folders too deeply, which no policy can allow");
+    }
+    checked
+}
+
+/// Opens the folder at a path, by the rules that hold for the guest.
+async fn open<H: Send + 'static>(
+    data: &mut Data,
+    held: H,
+    fd: &Fd,
+    path: &Path,
+) -> FsResult<(Result<Arc<File>, ErrorCode>, H)> {
+    // With the dot nothing but a folder is opened, and no pipe that would hold the thread.
+    let (fd, path) = (Fd::new_borrow(fd.rep()), path.join(".").to_string_lossy().into_owned());
+    let (links, kind, mode) = (PathFlags::empty(), OpenFlags::DIRECTORY, DescriptorFlags::READ);
+    let (opened, mut table, held) = file_call!(data, held, open_at(fd, links, path, kind, mode));
+    let folder = match opened.map(|fd| table.delete(fd)) {
+        Ok(Ok(Descriptor::Dir(folder))) => Ok(folder.dir),
+        Ok(_) => Err(ErrorCode::NotDirectory),
+        Err(error) => Err(error.downcast_ref().copied().ok_or(error)?),
+    };
+    Ok((folder, held))
+}
+
+/// Blocking.
+fn check(moved: Option<&File>, parent: &File) -> FsResult<()> {
+    let level = levels_above(parent, MAX_LEVELS)? + 1;
+    let left = MAX_LEVELS.checked_sub(level).ok_or(ErrorCode::NameTooLong)?;
+    let Some(moved) = moved else { return Ok(()) };
+    let mut entries = MAX_ENTRIES;
+    if level <= levels_above(moved, level)? || ends_within(moved, left, &mut entries)? {
+        return Ok(());
+    }
+    // Programs that move trees answer the first by copying.
+    Err(if entries == 0 { ErrorCode::CrossDevice } else { ErrorCode::NameTooLong }.into())
+}
