@@ -5,10 +5,12 @@ use super::history::{MAX_HANDICAP, Visitor};
 use super::place::Place;
 use super::searches::{Need, Search};
 use super::tally::Tally;
+use super::victims::{By, Victims};
 use super::{BUSY, Connection, Connections, Kind, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::shares::{Requests, Shares, WHOLE};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -140,7 +142,9 @@ impl Asker {
         let (starving, has_waited) = (self.is_starving(grant), self.has_waited());
         let need = Need::Instance { memory, wants: wants.checked_ilog2(), starving, has_waited };
         self.search(need, grant, || {
-            let leftovers = memory && self.close_slow(|state| state.is_of(grant), State::leftovers_since);
+            let victims = self.within(grant);
+            let leftovers = memory
+                && victims.close_slow(&self.client, |state| state.is_of(grant), State::leftovers_since);
             // A page whose many parts wait for instances does not lose its few to those who have the rest.
             let (now, places, own) = (self.all.now(), places(grant), self.client.tally(grant));
             let is_spared = |state: &State| {
@@ -152,14 +156,14 @@ impl Asker {
             };
             self.close_request(grant, may, is_spared)
                 || leftovers
-                || has_waited && self.shed(|state| may(state) && state.is_of(grant))
+                || has_waited && self.shed(victims, |state| may(state) && state.is_of(grant))
         })
     }
 
     /// Ends a guest that has long gone at its client's pace: a dozen steady downloads from an interpreter would keep a small machine for
     /// good. One whose client pauses, else the youngest of those whose clients have lately had most. One at a time, and only while they are
     /// more than a third of those `among` which they are, or in a crowd no download would get to its end.
-    fn shed(&self, among: impl Fn(&State) -> bool) -> bool {
+    fn shed(&self, victims: Victims<'_>, among: impl Fn(&State) -> bool) -> bool {
         let now = self.all.now();
         let all: Vec<Arc<State>> = self.all.open().values().filter(|state| among(state)).cloned().collect();
         if all.iter().any(|state| state.closing.load(Ordering::Relaxed)) {
@@ -182,12 +186,11 @@ impl Asker {
         };
         let may =
             |state: &State| lasts(state) && guests(&self.state) <= guests(state) + FEW_GUESTS && among(state);
-        // Times are far from 2⁴⁰ ms.
-        let rank = |state: &State| match pauses(state) {
-            true => 0,
-            false => (7 - (served(state) / TRANSFER).min(7)) << 60 | age(state).min(1 << 19) << 40,
+        let rank = |state: &State| {
+            (!pauses(state)).then(|| (Reverse((served(state) / TRANSFER).min(7)), age(state)))
         };
-        3 * all.iter().filter(|state| lasts(state)).count() > all.len() && self.all.evict(may, rank).is_some()
+        3 * all.iter().filter(|state| lasts(state)).count() > all.len()
+            && victims.evict_by(may, rank).is_some()
     }
 
     /// Ends the youngest of the largest guests of the client with most memory among those that [have far more](Tally::has_far_more_than) than this
@@ -221,15 +224,22 @@ impl Asker {
                 return false;
             };
             drop(open);
-            // Or a few dozen small ones would use up the asker's time. Times are far from 2⁴⁸ ms.
-            let rank = |state: &State| u64::from(state.memory.load(Ordering::Relaxed).leading_zeros()) << 48;
-            self.all.evict(|state| Arc::ptr_eq(&state.client, &largest) && may(state), rank).is_some()
+            // Or a few dozen small ones would use up the asker's time.
+            let rank = |state: &State| state.memory.load(Ordering::Relaxed).leading_zeros();
+            self.within(grant)
+                .evict_by(|state| Arc::ptr_eq(&state.client, &largest) && may(state), rank)
+                .is_some()
         })
     }
 
-    /// [`Connections::close_slow`] among the requests of modules.
-    fn close_slow(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
-        self.all.close_slow(&self.client, Client::requests, may, since)
+    /// The requests that can give way where a module lacks room.
+    fn within<'a>(&'a self, grant: &'a ModuleGrant) -> Victims<'a> {
+        Victims { all: &self.all, by: By::RequestsTo(grant) }
+    }
+
+    /// The same where the node does, of whose room the module of each has a `part`.
+    fn across<'a>(&'a self, part: &'a dyn Fn(&State) -> u64) -> Victims<'a> {
+        Victims { all: &self.all, by: By::Requests { part } }
     }
 
     /// Closes the youngest request of a client that has far more of a module's sockets and files, and lets it end. False if there is
@@ -242,7 +252,7 @@ impl Asker {
             let may = |state: &State| {
                 state.has_guest() && state.is_of(grant) && is_far_more(has(&state.client), own)
             };
-            self.all.evict(may, |_| 0).is_some()
+            self.within(grant).evict(may).is_some()
         });
         if closes {
             tokio::time::sleep(RETRY).await;
@@ -275,35 +285,35 @@ impl Asker {
         may: impl Fn(&State) -> bool,
         is_spared: impl Fn(&State) -> bool,
     ) -> bool {
-        let (all, its) = (&self.all, |state: &State| may(state) && state.is_of(grant));
+        let (victims, its) = (self.within(grant), |state: &State| may(state) && state.is_of(grant));
         let (own, has) = (self.client.tally(grant), |state: &State| state.client.tally(grant));
         let its_peers = |state: &State| !own.crowds(has(state), 0) && its(state);
         let requests =
             usize::try_from(grant.held().connections.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
         let evict = |is_large: &dyn Fn(Tally) -> bool| {
-            let evicted = all.evict(|state| its(state) && is_large(has(state)) && !is_spared(state), |_| 0);
+            let evicted = victims.evict(|state| its(state) && is_large(has(state)) && !is_spared(state));
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
         let most_upload = || {
-            let open = all.open();
+            let open = self.all.open();
             open.values()
                 .filter(|state| its(state))
                 .map(|state| if state.uploads() { 1 } else { -1 })
                 .sum::<i64>()
                 > 0
         };
-        self.close_slow(its, State::idle_since)
+        victims.close_slow(&self.client, its, State::idle_since)
             // Many may be behind that address, and only this costs none of them a request.
-            || all.close(|state| has(state).crowds(own, 0) && its(state), State::endless_since)
+            || victims.close(|state| has(state).crowds(own, 0) && its(state), State::endless_since)
             || evict(&|has| has.crowds(own, burst(grant)))
-            || all.close(
+            || victims.close(
                 |state| !own.crowds(has(state), burst(grant)) && its(state),
                 State::endless_since,
             )
             || evict(&|has| has.fills(own, requests))
-            || all.close(its_peers, State::stalled_since)
-            || most_upload() && all.close(its_peers, State::uploads_for)
+            || victims.close(its_peers, State::stalled_since)
+            || most_upload() && victims.close(its_peers, State::uploads_for)
     }
 
     /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
@@ -312,11 +322,13 @@ impl Asker {
         let is_large = |state: &State| state.module(part) >= Some(LARGE_PART);
         let urgent = !shares.has_room(grant);
         let closes = self.search(Need::Relief { urgent }, grant, || {
-            let leftovers = shares.is_short_of_memory() && self.close_slow(is_large, State::leftovers_since);
+            let victims = self.across(&|_| 0);
+            let leftovers = shares.is_short_of_memory()
+                && victims.close_slow(&self.client, is_large, State::leftovers_since);
             let is_far_larger = |state: &State| state.module(part) > Some(LARGE_PART.max(2 * part(grant)));
             self.relieve(grant, part, State::has_guest, urgent)
                 || leftovers
-                || urgent && self.shed(|state| state.has_guest() && is_far_larger(state))
+                || urgent && self.shed(victims, |state| state.has_guest() && is_far_larger(state))
         });
         if closes {
             tokio::time::sleep(RETRY).await;
@@ -357,18 +369,16 @@ impl Asker {
         for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
             parts.insert(state.module(ModuleGrant::identity), part(state));
         }
-        // Parts are small, and times far from 2⁴⁸ ms.
-        let rank = |state: &State| WHOLE.saturating_sub(part(state)) << 48;
-        let waits = |state: &State, now| rank(state) | state.idle_since(now).min(state.stalled_since(now));
+        let victims = self.across(&part);
+        let waits = |state: &State, now| state.idle_since(now).min(state.stalled_since(now));
         let crowds = |state: &State| {
             holds(state)
                 && state.client.crowds(&self.client, slack(state))
                 && part(state) > large.max(2 * own)
         };
-        self.close_slow(|state| holds(state) && part(state) >= large, waits)
-            || parts.into_values().sum::<u64>() > WHOLE / 2
-                && self.all.close(may, |state, now| rank(state) | state.endless_since(now))
-            || urgent && self.all.evict(crowds, rank).is_some()
+        victims.close_slow(&self.client, |state| holds(state) && part(state) >= large, waits)
+            || parts.into_values().sum::<u64>() > WHOLE / 2 && victims.close(may, State::endless_since)
+            || urgent && victims.evict(crowds).is_some()
     }
 
     /// As [`Asker::close_guest`], and lets it end.

@@ -12,12 +12,13 @@ mod searches;
 mod silence;
 mod state;
 mod tally;
+mod victims;
 
 use super::spare::Spare;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
-use client::{Client, Clients, is_far_more};
+use client::{Client, Clients};
 use debts::{Blame, Debts};
 use history::History;
 pub(super) use lobby::Lobby;
@@ -25,13 +26,13 @@ pub(super) use request::Request;
 use searches::{Need, Search, Searches};
 pub(super) use silence::{Side, Silence};
 use state::{BUSY, EXCUSED, Kind, SILENCE, State};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use victims::{By, Victims};
 
 /// How often a connection that waits to be let in looks for one that has become idle.
 pub(super) const RETRY: Duration = Duration::from_millis(20);
@@ -101,6 +102,11 @@ impl Connections {
 
     fn open(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<State>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Those that can give way to a new connection or stream.
+    fn victims(&self) -> Victims<'_> {
+        Victims { all: self, by: By::Connections }
     }
 
     fn debts(&self) -> MutexGuard<'_, Debts> {
@@ -181,12 +187,12 @@ impl Connections {
         let mut closing =
             self.open().values().filter(|state| has(state) && state.closing.load(Ordering::Relaxed)).count();
         while closing < self.ahead
-            && (self.close_slow(client, Client::open, has, State::stale_since)
+            && (self.victims().close_slow(client, has, State::stale_since)
                 || self.evict_for(client, has)
                 || self.close_stream(peer)
-                || self.close(peer, State::idle_since)
+                || self.victims().close(peer, State::idle_since)
                 || !self.open().values().any(is_new)
-                    && self.evict(|state| state.gives_way_to(client) && has(state), |_| 0).is_some())
+                    && self.victims().evict(|state| state.gives_way_to(client) && has(state)).is_some())
         {
             closing += 1;
         }
@@ -208,37 +214,14 @@ impl Connections {
 
     /// Closes the connection that has been idle longest, if one is.
     pub(super) fn close_idle(&self) {
-        if !self.close(|_| true, State::stale_since) && !self.close_stream(|_| true) {
-            self.close(|_| true, State::idle_since);
+        if !self.victims().close(|_| true, State::stale_since) && !self.close_stream(|_| true) {
+            self.victims().close(|_| true, State::idle_since);
         }
-    }
-
-    /// Closes what has been slow longest `among` all that hold what lacks. But no request while the asker, or another client that is there,
-    /// `has` far more than its own: on a mobile link a download is silent for seconds, behind its siblings or in the system's buffer.
-    /// Unless such requests have a quarter of the room, as only a crowd does.
-    fn close_slow(
-        &self,
-        asker: &Client,
-        has: fn(&Client) -> usize,
-        among: impl Fn(&State) -> bool,
-        since: impl Fn(&State, u64) -> u64,
-    ) -> bool {
-        let (now, mut most, mut all, mut slow) = (self.now(), has(asker), 0, Vec::new());
-        for state in self.open().values().filter(|state| among(state)) {
-            most = most.max(has(&state.client));
-            all += 1;
-            if since(state, now) != BUSY && !state.closing.load(Ordering::Relaxed) {
-                slow.push(state.clone());
-            }
-        }
-        let is_small = |state: &State| state.has_request() && is_far_more(most, has(&state.client));
-        let is_crowd = 4 * slow.iter().filter(|state| is_small(state)).count() > all;
-        !slow.is_empty() && self.close(|state| among(state) && (is_crowd || !is_small(state)), &since)
     }
 
     /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
     fn close_stream(&self, may: impl Fn(&State) -> bool) -> bool {
-        self.close(|state| may(state) && state.kind.carrier().is_some(), State::idle_since)
+        self.victims().close(|state| may(state) && state.kind.carrier().is_some(), State::idle_since)
     }
 
     /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
@@ -246,39 +229,13 @@ impl Connections {
         let now = self.now();
         let may = |state: &State| state.gives_way_to(client) && !state.is_in_grace(now) && may(state);
         if self.quiet.is_mostly_taken() {
-            return self.evict(may, |_| 0).is_some();
+            return self.victims().evict(may).is_some();
         }
         let youngest_idle = |state: &State, now| match state.idle_since(now) {
             BUSY => BUSY,
             _ => now.saturating_sub(state.opened),
         };
-        self.close(may, youngest_idle)
-    }
-
-    /// Closes the youngest of these with the least `rank`, whatever it is doing.
-    fn evict(&self, may: impl Fn(&State) -> bool, rank: impl Fn(&State) -> u64) -> Option<Arc<State>> {
-        self.choose(may, |state, now| rank(state) | now.saturating_sub(state.opened)).inspect(|state| {
-            state.evicted.store(true, Ordering::Relaxed);
-            state.client.was_evicted.store(true, Ordering::Relaxed);
-            state.close.notify_one();
-        })
-    }
-
-    fn close(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> bool {
-        self.choose(may, since).inspect(|state| state.close.notify_one()).is_some()
-    }
-
-    /// The one with the least `since` among those of the largest clients that have any; it counts as closing.
-    fn choose(&self, may: impl Fn(&State) -> bool, since: impl Fn(&State, u64) -> u64) -> Option<Arc<State>> {
-        let (now, open) = (self.now(), self.open());
-        let (_, state) = open
-            .values()
-            .filter(|state| !state.closing.load(Ordering::Relaxed))
-            .map(|state| (since(state, now), state))
-            .filter(|(since, state)| *since != BUSY && may(state))
-            .min_by_key(|(since, state)| (Reverse(state.client.size()), *since))?;
-        state.closing.store(true, Ordering::Relaxed);
-        Some(state.clone())
+        self.victims().close(may, youngest_idle)
     }
 }
 
@@ -372,7 +329,7 @@ impl Connection {
         let search = |need, find: &dyn Fn() -> bool| {
             all.search(Search::new(need, None, client.size()), client.open(), find)
         };
-        search(Need::StaleForStream, &|| all.close_slow(client, Client::open, has_room, State::stale_since))
+        search(Need::StaleForStream, &|| all.victims().close_slow(client, has_room, State::stale_since))
             || search(Need::Stream, &|| {
                 // A client can be large by streams that only wait, and its socket would take all of them with it.
                 let may =

@@ -491,9 +491,9 @@ async fn a_connection_is_not_idle_before_its_streams_answers_are_flushed() {
     let all = Connections::new(10);
     let carrier = all.admit(HERE).await;
     assert!(Arc::new(carrier.room_for_stream().unwrap()).begin().claim(&grant(), Duration::MAX).await);
-    assert!(!all.close(|_| true, State::idle_since) && carrier.state.has_request());
+    assert!(!all.victims().close(|_| true, State::idle_since) && carrier.state.has_request());
     carrier.silence(Side::Answer).sent();
-    assert!(all.close(|_| true, State::idle_since));
+    assert!(all.victims().close(|_| true, State::idle_since));
 }
 
 #[tokio::test]
@@ -783,4 +783,11 @@ async fn what_a_neighbour_holds_of_a_client_does_not_count_in_a_full_module() {
     let (proxy, visitor) = (&held[0].0, &held[139].0);
     assert!(proxy.has_many_requests(&slow) && !proxy.has_many_requests(&full));
     assert!(!visitor.close_connection(&full) && visitor.close_connection(&slow));
+    // The oldest stream of events goes first, though the proxy has far more open.
+    let [of_proxy, oldest] = [130, 133].map(|at| &held[at].1.connection().state);
+    tokio::time::sleep(Duration::from_millis(2)).await;
+    of_proxy.endless.store(1, Ordering::Relaxed);
+    oldest.endless.store(0, Ordering::Relaxed);
+    assert!(visitor.close_request(&full, |_| true, |_| false));
+    assert_eq!([of_proxy, oldest].map(|state| state.closing.load(Ordering::Relaxed)), [false, true]);
 }
