@@ -5,13 +5,14 @@ use super::buffers::Growth;
 use super::connections::{Connection, Side};
 use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
-use super::slow::TimedStream;
+use super::slow::{Hangup, TimedStream};
 use super::{http1, http2};
 use crate::sips::Sips;
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::io::{Interest, Join, copy, join, sink};
 use tokio::net::TcpStream;
@@ -30,6 +31,17 @@ const LINGER: Duration = Duration::from_secs(2);
 type Socket<'a, R> = Join<R, PacedOutput<'a>>;
 
 type Transport<'a> = Either<Socket<'a, Paced<'a>>, Box<TlsStream<Socket<'a, Sips<Paced<'a>>>>>>;
+
+impl Hangup for Transport<'_> {
+    fn has_hung_up(&self) -> bool {
+        let socket = match self {
+            Either::Left(plain) => plain.writer(),
+            Either::Right(tls) => tls.get_ref().0.writer(),
+        };
+        let ready = std::pin::pin!(socket.output.ready(Interest::READABLE));
+        matches!(ready.poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(Ok(ready)) if ready.is_read_closed())
+    }
+}
 
 /// Serves a connection until it ends, or another one needs its room.
 pub(super) async fn serve(

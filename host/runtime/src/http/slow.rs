@@ -105,6 +105,14 @@ impl<B: Body<Data = bytes::Bytes, Error = HttpError> + Unpin> Body for TimedBody
     }
 }
 
+/// A connection that can tell whether its client has closed or reset it, without reading.
+pub(super) trait Hangup {
+    fn has_hung_up(&self) -> bool;
+}
+
+/// The shortest time between two looks for a [`Hangup`].
+const LOOK: Duration = Duration::from_millis(100);
+
 /// A connection that fails when its client takes its answer too slowly.
 ///
 /// A client that has closed only its sending side looks like one that has left, until something is written to it. So the end
@@ -115,6 +123,8 @@ pub(super) struct TimedStream<S> {
     linger: Duration,
     /// Its input has ended; when it is taken for gone.
     gone: Option<Pin<Box<Sleep>>>,
+    /// Nothing moves while it is owed an answer; when to look for a [`Hangup`].
+    look: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S> TimedStream<S> {
@@ -124,6 +134,7 @@ impl<S> TimedStream<S> {
             clock: Clock::new(config.slow_timeout, silence),
             linger: config.linger,
             gone: None,
+            look: None,
         }
     }
 
@@ -137,11 +148,12 @@ impl<S> TimedStream<S> {
             Poll::Ready(done) => Some(done.as_ref().map_or(0, bytes)),
             Poll::Pending => None,
         };
-        if (moved.is_some_and(|bytes| bytes > 0) || !self.clock.silence.is_asked())
-            && self.gone.take().is_some()
-        {
-            // The server waits for input, and has to ask for it again.
-            cx.waker().wake_by_ref();
+        if moved.is_some_and(|bytes| bytes > 0) || !self.clock.silence.is_asked() {
+            self.look = None;
+            if self.gone.take().is_some() {
+                // The server waits for input, and has to ask for it again.
+                cx.waker().wake_by_ref();
+            }
         }
         if self.clock.expired(cx, moved) {
             return Poll::Ready(Err(Error::new(
@@ -153,11 +165,27 @@ impl<S> TimedStream<S> {
     }
 }
 
+impl<S: Hangup> TimedStream<S> {
+    /// hyper reads no more while it holds the beginning of a next request, so one byte would hide the end of the input from it.
+    fn has_left(&mut self, cx: &mut Context<'_>) -> bool {
+        let linger = self.linger.max(LOOK);
+        while self.look.get_or_insert_with(|| Box::pin(sleep(linger))).as_mut().poll(cx).is_ready() {
+            if self.stream.has_hung_up() {
+                return true;
+            }
+            self.look = None;
+        }
+        false
+    }
+}
+
 impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
         let (me, before) = (self.get_mut(), buf.filled().len());
         ready!(Pin::new(&mut me.stream).poll_read(cx, buf))?;
-        if buf.filled().len() == before && me.clock.silence.is_asked() {
+        if buf.filled().len() > before {
+            me.look = None;
+        } else if me.clock.silence.is_asked() {
             ready!(me.gone.get_or_insert_with(|| Box::pin(sleep(me.linger))).as_mut().poll(cx));
             // While a write waits for the client, its clock decides.
             if me.clock.waits.is_some() {
@@ -168,7 +196,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimedStream<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
+impl<S: AsyncWrite + Hangup + Unpin> AsyncWrite for TimedStream<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<Result<usize>> {
         let me = self.get_mut();
         let polled = Pin::new(&mut me.stream).poll_write(cx, buf);
@@ -195,6 +223,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TimedStream<S> {
         let polled = Pin::new(&mut me.stream).poll_flush(cx);
         if polled.is_ready() {
             me.clock.silence.sent();
+            if me.clock.silence.is_asked() && me.gone.is_none() && me.has_left(cx) {
+                return Poll::Ready(Err(Error::new(ErrorKind::ConnectionAborted, "the client has left")));
+            }
         }
         me.judge(cx, polled, |()| 0)
     }

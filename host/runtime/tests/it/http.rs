@@ -541,6 +541,19 @@ async fn a_client_that_closes_its_sending_side_gets_its_answers_and_then_the_end
 }
 
 #[tokio::test]
+async fn a_client_that_leaves_behind_the_beginning_of_a_next_request_ends_its_guest() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Web, "http-left-behind", OPEN)).await;
+    for more in [1, 10_000] {
+        let mut client = Client::connect(server.addr()).await;
+        client.send(format!("GET /stall HTTP/1.1\r\nhost: test\r\n\r\n{}", "G".repeat(more))).await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        client.half_close().await;
+        server.idle().await;
+    }
+}
+
+#[tokio::test]
 async fn a_500_has_the_id_under_which_the_log_has_the_stack() {
     let node = Node::new();
     for shown in [false, true] {
