@@ -77,6 +77,12 @@ impl Bucket {
         self.refilled(now).take(tokens, now);
     }
 
+    /// Puts back tokens that were not used after all.
+    pub(crate) fn refund(&self, tokens: u64) {
+        // The next refill takes off what is more than a full bucket.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).nano += i128::from(tokens) * NANO;
+    }
+
     fn refilled(&self, now: Instant) -> MutexGuard<'_, State> {
         let mut s = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let full = i128::from(self.per_second) * NANO;

@@ -37,7 +37,7 @@ use quota::Held;
 use rate::Rate;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use storage::Storage;
@@ -105,6 +105,7 @@ pub struct ModuleGrant {
 /// What all versions of a module share that follow each other on a node: requests under way end on an old one.
 #[derive(Debug)]
 struct Lasting {
+    identity: usize,
     log: Bucket,
     messages: Rate,
     lagging_messages: Rate,
@@ -157,7 +158,9 @@ impl ModuleGrant {
         let bucket = |n: Option<u64>| n.map(|n| Bucket::new(n, now));
         let (ops, bytes) = (bucket(quotas.ops_per_sec), bucket(quotas.bytes_written_per_sec));
         let processors = Arc::<Processors>::default();
+        static NEXT: AtomicUsize = AtomicUsize::new(1);
         let module = Lasting {
+            identity: NEXT.fetch_add(1, Ordering::Relaxed),
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
             lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
@@ -222,9 +225,9 @@ impl ModuleGrant {
         Arc::ptr_eq(&self.module, &other.module)
     }
 
-    /// A number that its versions have, and no other module while it lives.
+    /// A number that its versions have, and no other module of this process.
     pub(crate) fn identity(&self) -> usize {
-        Arc::as_ptr(&self.module).addr()
+        self.module.identity
     }
 
     fn now(&self) -> Instant {
@@ -430,6 +433,13 @@ impl ModuleGrant {
             bucket.take(bytes, now).map_err(|wait| over(Quota::Bytes, bucket, wait))?;
         }
         Ok(())
+    }
+
+    /// Gives back what writes have been charged that were rolled back. Else a turn that is refused and tried again soon would use up each
+    /// token as it comes, and never pass.
+    pub(crate) fn refund(&self, ops: usize, bytes: usize) {
+        self.ops.iter().for_each(|bucket| bucket.refund(ops as u64));
+        self.bytes.iter().for_each(|bucket| bucket.refund(bytes as u64));
     }
 
     /// Charges bytes that have been written already: its next writes wait for them.

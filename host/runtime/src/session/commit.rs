@@ -40,6 +40,7 @@ impl Session {
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
         let charged = std::mem::take(self.charged.get_mut());
+        *self.writes.get_mut() = 0;
         self.answer.0.resize(0);
         let Some(open) = &mut self.open else {
             self.keep_outbox_memory();

@@ -104,6 +104,8 @@ pub struct Session {
     lost: Option<Lost>,
     /// Bytes that the turn's writes have been charged. What they take in the log is known only at its commit.
     charged: AtomicUsize,
+    /// How many writes those are.
+    writes: AtomicUsize,
 }
 
 /// Memory that the host holds for a call.
@@ -147,6 +149,7 @@ impl Session {
             was_unavailable: false,
             lost: None,
             charged: 0.into(),
+            writes: 0.into(),
         }
     }
 
@@ -182,12 +185,17 @@ impl Session {
     /// Forgets what the turn has written. It goes on, with its locks.
     pub fn rollback(&mut self) {
         self.outbox.clear();
-        *self.charged.get_mut() = 0;
+        self.refund();
         // The guest has given up what was lost.
         self.lost.take_if(|why| *why == Lost::NoMemory);
         if let Some(open) = &mut self.open {
             open.draft.rollback();
         }
+    }
+
+    fn refund(&mut self) {
+        let [writes, bytes] = [&mut self.writes, &mut self.charged].map(|it| std::mem::take(it.get_mut()));
+        self.grant.refund(writes, bytes);
     }
 
     /// Whether what the turn had written is gone.
@@ -591,6 +599,7 @@ impl Session {
             && capability != Capability::Publish
         {
             self.charged.fetch_add(bytes, Ordering::Relaxed);
+            self.writes.fetch_add(1, Ordering::Relaxed);
         }
         Ok(())
     }
@@ -601,6 +610,12 @@ impl Session {
             SessionError::Denied(line) => RunError::Denied(line),
             other => RunError::Unavailable(other.to_string()),
         })
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.refund();
     }
 }
 

@@ -305,6 +305,9 @@ async fn writes_over_the_quota_are_told_to_wait() {
     let node = Node::new();
     let policy = format!("{OPEN}\n[quotas]\nops_per_sec = 1\n");
     let server = serve(&node, load(Guest::Web, "limits-ops", &policy)).await;
+    // What is rolled back costs nothing.
+    assert_eq!(get(server.addr(), "/write?1").await.status(), 500);
+    assert_eq!(get(server.addr(), "/visit").await.status(), 200);
     // The guest treats an error as a fault of its own: the first writes pass, and one of the next does not.
     let refused = async { while get(server.addr(), "/visit").await.status() == 200 {} };
     soon("a refusal", refused).await;
