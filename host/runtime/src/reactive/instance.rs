@@ -164,7 +164,7 @@ impl Instance {
             tracing::warn!(
                 module = self.module.name(),
                 error,
-                "{handler} failed; what it wrote is taken back"
+                "{handler} failed; what it wrote since it last waited or sent is taken back"
             );
         }
     }
