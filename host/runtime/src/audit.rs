@@ -68,6 +68,14 @@ fn append(path: &Path) -> io::Result<BufWriter<File>> {
     numax_os::owner::private_file().create(true).append(true).open(path).map(BufWriter::new)
 }
 
+/// Any other failure must not pass for a file without records, which would be replaced.
+fn open_if_there(path: &Path) -> io::Result<Option<File>> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        opened => opened.map(Some),
+    }
+}
+
 impl AuditLog {
     /// Appends to this file, which grows to at most so many bytes. Blocking.
     ///
@@ -152,9 +160,9 @@ impl AuditLog {
             // A pipe or a device is not renamed.
             if about.is_file() && bytes + line.len() as u64 > self.max_bytes {
                 file.flush()?;
-                let replaced = File::open(path.with_added_extension("1"));
+                let replaced = open_if_there(&path.with_added_extension("1"))?;
                 fs::rename(path, path.with_added_extension("1"))?;
-                if let Ok(replaced) = replaced {
+                if let Some(replaced) = replaced {
                     self.keep_older(replaced, path);
                 }
                 (file, bytes) = (append(path)?, 0);
@@ -171,7 +179,7 @@ impl AuditLog {
 fn keep_latest(newer: File, path: &Path, max: u64) -> io::Result<()> {
     let [older, temporary] = ["2", "tmp"].map(|end| path.with_added_extension(end));
     let (mut kept, mut all) = (BTreeMap::<_, (u64, VecDeque<(usize, Vec<u8>)>)>::new(), 0);
-    let files = File::open(&older).into_iter().chain([newer]);
+    let files = open_if_there(&older)?.into_iter().chain([newer]);
     for (number, line) in files.flat_map(|file| BufReader::new(file).split(b'\n')).enumerate() {
         let line = line?;
         let (bytes, lines) = kept.entry(origin(&line)).or_default();

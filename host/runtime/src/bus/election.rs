@@ -55,8 +55,7 @@ pub(crate) struct Candidacy {
 impl Candidacy {
     pub(crate) fn new(bus: &Bus, node: NodeId, module: &str) -> Self {
         let candidacy = Self { bus: bus.clone(), node, module: module.to_owned() };
-        candidacy.change(|modules| modules.push(module.to_owned()));
-        if !candidacy.is_in(&bus.0.facts.borrow()) {
+        if candidacy.change(|modules| modules.push(module.to_owned())) > MAX_MARKS {
             tracing::warn!(
                 module,
                 "more than {MAX_MARKS} modules have timers for one node; those of some go off on every node"
@@ -89,18 +88,20 @@ impl Candidacy {
         marks.as_chunks().0.iter().take(usize::from(*count)).any(|mark| *mark == own)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Vec<String>)) {
+    /// Gives the number of candidates, of which [`MAX_MARKS`] are told to other nodes.
+    fn change(&self, change: impl FnOnce(&mut Vec<String>)) -> usize {
         let mut candidates = self.bus.0.candidates.lock().unwrap_or_else(PoisonError::into_inner);
         let Candidates { salt, modules } = &mut *candidates;
         change(modules);
         // Two versions of a module overlap when one replaces the other.
         let distinct: BTreeSet<Mark> = modules.iter().map(|module| mark(salt, module)).collect();
         let count = distinct.len().min(MAX_MARKS);
-        let marks = distinct.into_iter().take(count).flatten();
+        let marks = distinct.iter().take(count).flatten().copied();
         self.bus
             .0
             .facts
             .send_replace(salt.iter().copied().chain([count as u8]).chain(marks).collect::<Bytes>());
+        distinct.len()
     }
 }
 

@@ -11,14 +11,18 @@ pub(crate) const REST: u32 = 10;
 const QUICK: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Default)]
-pub(crate) struct AllRows(Mutex<Known>);
+pub(crate) struct AllRows {
+    known: Mutex<Known>,
+    /// Held during a count: when the last one began, and what it found.
+    last: Mutex<Option<(Instant, u64)>>,
+}
 
 #[derive(Debug, Default)]
 struct Known {
     counted: Option<u64>,
     /// What modules have found added to their own rows, less what was removed.
     added: i64,
-    /// The last count has begun when that was so much.
+    /// The part of `added` that the last count has found too.
     included: i64,
     counting: bool,
     rests_until: Option<Instant>,
@@ -26,7 +30,7 @@ struct Known {
 
 impl AllRows {
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A module has counted its own rows, which were so many bytes `before`.
@@ -57,13 +61,47 @@ impl AllRows {
         })
     }
 
-    /// Counts until it has found `enough`. Blocking.
+    /// Counts until it has found `enough`. All who ask during one count share the next. Blocking.
     pub(super) fn count(&self, reader: &Reader, enough: u64) -> Result<u64, String> {
+        self.count_with(|| reader.stored_in_all(enough).map_err(|error| error.to_string()))
+    }
+
+    fn count_with(&self, count: impl FnOnce() -> Result<u64, String>) -> Result<u64, String> {
+        let asked = Instant::now();
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, counted)) = last.filter(|(began, _)| *began > asked) {
+            return Ok(counted);
+        }
         let (began, before) = (Instant::now(), self.known().added);
-        let counted = reader.stored_in_all(enough).map_err(|error| error.to_string())?;
+        let counted = count()?;
+        *last = Some((began, counted));
         let mut known = self.known();
         (known.counted, known.included) = (Some(counted), before);
         known.rests_until = (began.elapsed() > QUICK).then(|| Instant::now() + REST * began.elapsed());
         Ok(counted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Barrier;
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    #[test]
+    fn modules_that_ask_at_once_share_a_count_and_a_later_one_gets_its_own() {
+        let (all, counts, ready) = (AllRows::default(), AtomicU64::new(0), Barrier::new(10));
+        let count = || {
+            std::thread::sleep(QUICK);
+            Ok(counts.fetch_add(1, Ordering::Relaxed) + 1)
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..10 {
+                scope.spawn(|| (ready.wait(), all.count_with(count).unwrap()));
+            }
+        });
+        let shared = counts.load(Ordering::Relaxed);
+        assert!(shared < 10);
+        assert_eq!(all.count_with(count), Ok(shared + 1));
     }
 }

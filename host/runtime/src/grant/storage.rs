@@ -158,9 +158,10 @@ impl Storage {
         let rows = all.filter(|_| is_far).map_or_else(|| reader.stored(&self.keys, most), Ok);
         let rows = rows.map_err(|error| unavailable(&error))?;
         let stored = rows.saturating_add(committing);
-        if !is_far {
-            let [before, _] = *self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-            all_rows.changed(before.unwrap_or(0), rows);
+        if let ([Some(before), _], false) =
+            (*self.seen.lock().unwrap_or_else(PoisonError::into_inner), is_far)
+        {
+            all_rows.changed(before, rows);
         }
         // What every module without a quota may have. It writes no more between two counts, as all may do so at once.
         let assured = disk.filter(|_| all.is_some()).map_or(u64::MAX, |disk| disk / PARTS_FOR_ASSURED);

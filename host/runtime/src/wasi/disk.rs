@@ -5,7 +5,7 @@
 
 use super::folder_share::{Count, Standing, usage};
 use crate::backend::Backend;
-use crate::grant::{ModuleGrant, Quota};
+use crate::grant::{ModuleGrant, Quota, REST};
 use crate::shares::quota_of;
 use numax_os::files::{Space, files_left};
 use numax_os::usage::Usage;
@@ -13,7 +13,7 @@ use numax_policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// The most that is kept free unless the operator says otherwise: room for a full log and for rewriting rows.
 const RESERVE: u64 = 4 << 30;
@@ -43,11 +43,11 @@ impl DiskReserve {
         self.set.unwrap_or(RESERVE.min(disk.total / 8).max(for_rows))
     }
 
-    /// What is free of the datastore's disk, with what these folders hold there. Blocking.
-    fn shared(&self, folders: &[PathBuf]) -> u64 {
-        let Some(datastore) = self.datastore.filter(|_| self.set.is_none()) else { return 0 };
-        let Some((disk, there)) = by_disk(folders).remove(&datastore.device) else { return 0 };
-        disk.free.saturating_add(usage(&there).unwrap_or_default().bytes).min(datastore.total)
+    /// What is free of the datastore's disk, with what these folders hold there; none if they cannot be counted now. Blocking.
+    fn shared(&self, folders: &[PathBuf]) -> Option<u64> {
+        let Some(datastore) = self.datastore.filter(|_| self.set.is_none()) else { return Some(0) };
+        let Some((disk, there)) = by_disk(folders).remove(&datastore.device) else { return Some(0) };
+        Some(disk.free.saturating_add(usage(&there)?.bytes).min(datastore.total))
     }
 }
 
@@ -97,18 +97,19 @@ impl FolderDisks {
 pub(crate) struct DiskShare {
     /// [`DiskReserve::shared`].
     bytes: OnceLock<u64>,
-    /// Bytes of the datastore, and when.
+    /// Bytes of the datastore, and until when they are not counted again.
     stored: Mutex<Option<(u64, Instant)>>,
     /// By device.
     counts: Mutex<BTreeMap<u64, Count>>,
 }
 
 impl DiskShare {
-    /// Bytes of the datastore, at most a second ago. Blocking.
+    /// Bytes of the datastore, as fresh as they can be without most of a thread's time going into the count. Blocking.
     fn stored(&self, backend: &dyn Backend) -> u64 {
         let mut known = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
-        known.take_if(|(_, when)| when.elapsed() > Duration::from_secs(1));
-        known.get_or_insert_with(|| (backend.stored(), Instant::now())).0
+        let began = Instant::now();
+        known.take_if(|(_, until)| *until <= began);
+        known.get_or_insert_with(|| (backend.stored(), Instant::now() + REST * began.elapsed())).0
     }
 }
 
@@ -116,15 +117,17 @@ pub(super) fn writable(policy: &Policy) -> Vec<PathBuf> {
     policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
 }
 
-/// [`DiskReserve::shared`] for a module, counted when that is first asked.
+/// [`DiskReserve::shared`] for a module, counted when that is first asked. Until a count succeeds it leaves no room.
 pub(super) async fn shared(grant: &Arc<ModuleGrant>, reserve: DiskReserve) -> u64 {
     if let Some(bytes) = grant.disk_share().bytes.get() {
         return *bytes;
     }
     let count = move |grant: &ModuleGrant| {
-        *grant.disk_share().bytes.get_or_init(|| reserve.shared(&writable(grant.policy())))
+        let known = &grant.disk_share().bytes;
+        let bytes = known.get().copied().or_else(|| reserve.shared(&writable(grant.policy())))?;
+        Some(*known.get_or_init(|| bytes))
     };
-    counting(grant.clone(), count).await.unwrap_or(u64::MAX)
+    counting(grant.clone(), count).await.flatten().unwrap_or(u64::MAX)
 }
 
 /// Counts a module's files while it moves none. Its calls wait for the lock, and not on threads; the count holds that, since it goes on
@@ -147,42 +150,58 @@ pub(super) async fn has_room(
     backend: Arc<dyn Backend>,
     reserve: DiskReserve,
 ) -> bool {
-    let (shared, of, node) = (shared(&grant, reserve).await, grant.clone(), backend.clone());
-    let glance = move || look(&of, |disk| reserve.of(disk, shared, of.disk_share().stored(&*node)), false);
-    let count = move |of: &ModuleGrant| look(of, |disk| reserve.of(disk, shared, backend.stored()), true);
-    let has_room = tokio::task::spawn_blocking(glance).await.unwrap_or(false)
-        || counting(grant.clone(), count).await.unwrap_or(false);
+    let shared = shared(&grant, reserve).await;
+    let look = move |of: &ModuleGrant, may_count| {
+        look(of, |disk| reserve.of(disk, shared, of.disk_share().stored(&*backend)), may_count)
+    };
+    let (glance, of) = (look.clone(), grant.clone());
+    let has_room = match tokio::task::spawn_blocking(move || glance(&of, false)).await {
+        Ok(Err(Lack::Uncounted)) => counting(grant.clone(), move |of| look(of, true)).await == Some(Ok(())),
+        seen => matches!(seen, Ok(Ok(()))),
+    };
     if !has_room {
         grant.exceeded(Quota::Disk);
     }
     has_room
 }
 
+/// Why a module may not add to its folders.
+#[derive(Debug, PartialEq, Eq)]
+enum Lack {
+    Room,
+    /// Only a count can tell, which stops all changes of its files.
+    Uncounted,
+}
+
 /// Whether all its folders are sure to have room. Blocking.
-fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) -> bool {
+fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) -> Result<(), Lack> {
     let counts = || grant.disk_share().counts.lock().unwrap_or_else(PoisonError::into_inner);
-    by_disk(&writable(grant.policy())).into_iter().all(|(device, (disk, folders))| {
+    for (device, (disk, folders)) in by_disk(&writable(grant.policy())) {
         let files = folders.iter().find_map(|folder| files_left(folder)).unwrap_or(u64::MAX);
-        let (Some(bytes), Some(files)) = (disk.free.checked_sub(reserve(disk)), files.checked_sub(FILES))
-        else {
-            return false;
-        };
+        let bytes = disk.free.checked_sub(reserve(disk)).ok_or(Lack::Room)?;
+        let files = files.checked_sub(FILES).ok_or(Lack::Room)?;
         let (own, quota) = (&grant.held().files, quota_of(grant, disk.total));
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
         let is_alone = quota == u64::MAX && grant.folder_disks().writers(disk) < 2;
         let last = counts().get(&device).copied();
         if is_alone || last.is_some_and(|last| last.allows(now)) {
-            return true;
+            continue;
         }
-        if !may_count || last.is_some_and(|last| last.rests()) {
-            return false;
+        if last.is_some_and(|last| last.rests()) {
+            return Err(Lack::Room);
+        }
+        if !may_count {
+            return Err(Lack::Uncounted);
         }
         // A guest can make a count fail, by taking all descriptors for a moment.
         let count =
             Count::new(now, || own.count(&folders, device).unwrap_or(Usage { bytes: u64::MAX, files: 0 }));
         counts().insert(device, count);
-        count.allows(now)
-    })
+        if !count.allows(now) {
+            return Err(Lack::Room);
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -231,10 +250,14 @@ mod tests {
             disks.add(name, &policy);
             (ModuleGrant::new(name.to_owned(), policy, None).beside(disks.clone()), folder)
         };
-        let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true);
+        let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true).is_ok();
         let large = module("large", 100_000);
         assert!(has_room(&large), "it is alone");
         let small = module("small", 1000);
         assert_eq!([&large, &small].map(has_room), [false, true]);
+        // No count would make room on a full disk.
+        let (new, _folder) = module("new", 0);
+        assert_eq!(look(&new, |_| u64::MAX, false), Err(Lack::Room));
+        assert_eq!(look(&new, |_| 0, false), Err(Lack::Uncounted));
     }
 }
