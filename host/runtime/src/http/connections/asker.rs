@@ -11,7 +11,7 @@ use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::shares::{Requests, Shares, WHOLE};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -263,8 +263,32 @@ impl Asker {
     /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
     pub(super) fn close_connection(&self, grant: &Arc<ModuleGrant>) -> bool {
         self.search(Need::Connection, grant, || {
-            self.relieve_connections(grant) || self.close_request(grant, State::is_claimed, |_| false)
+            self.relieve_connections(grant)
+                || self.close_request(grant, State::is_claimed, |_| false)
+                || self.end_transfer(self.within(grant), |state| state.is_of(grant))
         })
+    }
+
+    /// Ends the youngest download or upload of the client that has most, while those are more than a third of the requests `among` which
+    /// they are. They go at their clients' pace, so a crowd of small, steady readers would keep all connections for good. Clients are
+    /// compared by these alone, since the many parts of a page are over in a moment; and two of them do not change places.
+    fn end_transfer(&self, victims: Victims<'_>, among: impl Fn(&State) -> bool) -> bool {
+        let (now, mut all, mut transfers) = (self.all.now(), 0, HashMap::new());
+        for state in self.all.open().values().filter(|state| state.is_claimed() && among(state)) {
+            all += 1;
+            *transfers.entry(state.client.id).or_default() += usize::from(state.is_transfer(now));
+        }
+        let has = |client: &Client| transfers.get(&client.id).copied().unwrap_or(0);
+        let own = has(&self.client);
+        let may =
+            |state: &State| state.is_transfer(now) && has(&state.client) > own + own.min(1) && among(state);
+        // A file can be asked for again, but a guest may have committed.
+        let rank = |state: &State| {
+            let (had_guest, claimed) =
+                (state.had_guest.load(Ordering::Relaxed), state.claimed.load(Ordering::Relaxed));
+            (Reverse(has(&state.client)), had_guest, Reverse(claimed))
+        };
+        3 * transfers.values().sum::<usize>() > all && victims.evict_by(may, rank).is_some()
     }
 
     fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
@@ -344,7 +368,8 @@ impl Asker {
         let wanted = grant.held().connections.load(Ordering::Relaxed) + self.state.kind.weight();
         quiet.is_short()
             && quiet.allows(grant, wanted)
-            && self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
+            && (self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
+                || self.end_transfer(self.across(&|state| state.module(part).unwrap_or(0)), is_larger))
     }
 
     /// Closes a request that `holds` what lacks, of a module with a large `part` of that; false if there is none. First one that waits for

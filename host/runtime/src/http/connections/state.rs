@@ -254,7 +254,12 @@ impl State {
         self.waits.iter().any(|since| since.load(Ordering::Relaxed) != BUSY)
     }
 
-    /// Whether it has done that for so long at a stretch.
+    /// Whether a module has had its request for more than a moment, and that goes at its client's pace.
+    pub(super) fn is_transfer(&self, now: u64) -> bool {
+        long(&self.claimed, STALL, now) != BUSY && self.waits_for_client()
+    }
+
+    /// Whether it has waited for its client for so long at a stretch.
     pub(super) fn has_waited_for_client(&self, time: u64, now: u64) -> bool {
         self.waits.iter().any(|since| long(since, time, now) != BUSY)
     }

@@ -791,3 +791,23 @@ async fn what_a_neighbour_holds_of_a_client_does_not_count_in_a_full_module() {
     assert!(visitor.close_request(&full, |_| true, |_| false));
     assert_eq!([of_proxy, oldest].map(|state| state.closing.load(Ordering::Relaxed)), [false, true]);
 }
+
+#[tokio::test]
+async fn steady_readers_give_way_to_a_client_with_fewer_transfers() {
+    let (all, grant, mut held) = (Connections::new(1000), grant(), Vec::new());
+    for host in [1, 1, 2, 2, 2].into_iter().chain(10..41) {
+        let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+        assert!(request.claim(&grant, Duration::MAX).await);
+        held.push((request.connection().silence(Side::Answer), request));
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+    let visitor = all.admit([127, 0, 0, 4].into()).await.asker();
+    tokio::time::sleep(Duration::from_millis(STALL)).await;
+    held[..12].iter().for_each(|(reader, _)| reader.begins(Duration::ZERO));
+    assert!(!visitor.close_connection(&grant), "they are few");
+    held.iter().for_each(|(reader, _)| reader.begins(Duration::ZERO));
+    assert!(!held[0].1.connection().asker().close_connection(&grant), "the two would change places");
+    assert!(visitor.close_connection(&grant));
+    let closing = held.iter().position(|(_, it)| it.connection().state.closing.load(Ordering::Relaxed));
+    assert_eq!(closing, Some(4));
+}
