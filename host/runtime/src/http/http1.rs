@@ -87,7 +87,7 @@ pub(super) async fn serve(
     worker.scheduler.share(client, reads_large_head, polling).await
 }
 
-/// A request's body that tells when it has been read to its end, unless it is empty.
+/// A request's body that tells when it has been read to its end, unless it is empty. One with trailers never does, so its connection ends.
 struct Upload {
     body: Incoming,
     ended: Option<Arc<AtomicBool>>,
@@ -104,8 +104,10 @@ impl Body for Upload {
         cx: &mut Context<'_>,
     ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)).transpose()?;
+        // Behind a bare line feed hyper takes the next head for trailers, and would take that one's body for a request.
+        self.ended.take_if(|_| frame.as_ref().is_some_and(Frame::is_trailers));
         if let Some(ended) = &self.ended
-            && (self.body.is_end_stream() || frame.as_ref().is_none_or(Frame::is_trailers))
+            && (self.body.is_end_stream() || frame.is_none())
         {
             ended.store(true, Relaxed);
         }

@@ -14,7 +14,7 @@ use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use std::convert::Infallible;
 use std::future::poll_fn;
-use std::io::{IoSlice, Result};
+use std::io::{ErrorKind, IoSlice, Result};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -229,6 +229,13 @@ impl AsyncRead for Paced<'_> {
             return Poll::Pending;
         }
         let left = pace.left.load(Relaxed);
+        // The system still gives out what came before a reset, which can be a minute of work.
+        if left == 0
+            && let Some(error) =
+                input.as_ref().take_error()?.filter(|error| error.kind() == ErrorKind::ConnectionReset)
+        {
+            return Poll::Ready(Err(error));
+        }
         let mut limited = input.take(left as u64);
         let polled = match left {
             0 => limited.get_ref().as_ref().poll_read_ready(cx),

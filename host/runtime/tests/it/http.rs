@@ -554,6 +554,19 @@ async fn a_client_that_leaves_behind_the_beginning_of_a_next_request_ends_its_gu
 }
 
 #[tokio::test]
+async fn nothing_behind_trailers_is_taken_for_a_request() {
+    let node = Node::new();
+    let module = load(Guest::Web, "http-smuggled", OPEN);
+    let server = serve_with(&node, vec![module], |c| c.first_body = 1000).await;
+    let hidden = "GET /visit HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n";
+    let first = "POST /body HTTP/1.1\r\nhost: test\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\n";
+    let mut client = Client::connect(server.addr()).await;
+    client.send(format!("{first}POST / HTTP/1.1\r\ncontent-length: {}\r\n\r\n{hidden}", hidden.len())).await;
+    soon("the end", client.rest()).await;
+    assert_eq!(node.counter("visits"), 0);
+}
+
+#[tokio::test]
 async fn a_500_has_the_id_under_which_the_log_has_the_stack() {
     let node = Node::new();
     for shown in [false, true] {

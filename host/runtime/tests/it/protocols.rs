@@ -258,8 +258,8 @@ async fn a_request_that_is_answered_before_its_body_is_read_is_the_last_of_its_c
         ("1.1", "transfer-encoding: chunked\r\n\r\n0\r\n\r\n"),
         ("1.1", "transfer-encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nlast: 1\r\n\r\n"),
     ] {
-        // The node refuses the second by itself.
-        for (host, answers) in [("test", 2), ("no@host", 1)] {
+        // The node refuses the second by itself. Trailers end a connection too.
+        for (host, answers) in [("test", if body.contains("last") { 1 } else { 2 }), ("no@host", 1)] {
             let mut client = Client::connect(server.addr()).await;
             let first =
                 format!("HEAD /instance HTTP/{version}\r\nhost: {host}\r\nconnection: keep-alive\r\n{body}");
