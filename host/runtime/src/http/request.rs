@@ -39,8 +39,9 @@ use wasmtime_wasi_http::WasiBody;
 /// The header of a 500 that names its line in the log.
 const ERROR_ID: &str = "numax-error-id";
 
-/// When a request looks once more for a place among its module's connections.
-const SECOND_TRY: Duration = Duration::from_millis(250);
+/// How often a request looks again for a place among its module's connections: for a second, in which a dozen parts of a page get
+/// through one place.
+const TRIES: usize = 16;
 
 /// Everything that one worker needs to answer requests.
 pub(super) struct Worker {
@@ -146,10 +147,13 @@ impl Worker {
     /// Takes a place among a module's connections. Those that found none, if told so at once, would ask again at once and keep the
     /// worker from the rest.
     async fn claim(&self, grant: &Arc<ModuleGrant>, connection: &connections::Request) -> bool {
-        connection.claim(grant, self.config.timeout).await || {
-            Box::pin(sleep(SECOND_TRY)).await;
-            connection.claim(grant, self.config.timeout).await
+        for _ in 0..TRIES {
+            if connection.claim(grant, self.config.timeout).await {
+                return true;
+            }
+            Box::pin(sleep(Duration::from_millis(connections::NEXT_TRY))).await;
         }
+        false
     }
 
     /// The module has all connections that it may have.

@@ -6,12 +6,12 @@ use super::place::Place;
 use super::searches::{Need, Search};
 use super::tally::Tally;
 use super::victims::{By, Victims};
-use super::{BUSY, Connection, Connections, Kind, RETRY, State};
+use super::{BUSY, Connection, Connections, Kind, NEXT_TRY, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::shares::{Requests, Shares, WHOLE};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -262,33 +262,52 @@ impl Asker {
 
     /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
     pub(super) fn close_connection(&self, grant: &Arc<ModuleGrant>) -> bool {
+        let part = |of: &ModuleGrant| self.all.quiet.part(&of.held().connections);
+        let is_larger = |state: &State| state.is_claimed() && state.module(part) > Some(2 * part(grant));
+        let wanted = grant.held().connections.load(Ordering::Relaxed) + self.state.kind.weight();
+        let node_lacks = self.all.quiet.is_short() && self.all.quiet.allows(grant, wanted);
+        // In a rush room comes by itself, and nobody need lose a request for it.
+        let has_waited = self.state.idle.load(Ordering::Relaxed).saturating_add(NEXT_TRY) <= self.all.now();
         self.search(Need::Connection, grant, || {
-            self.relieve_connections(grant)
+            node_lacks && self.relieve(grant, part, is_larger, true)
                 || self.close_request(grant, State::is_claimed, |_| false)
-                || self.end_transfer(self.within(grant), |state| state.is_of(grant))
-        })
+        }) || has_waited
+            && self.client.tally(grant).requests == 0
+            && self.search(Need::FirstConnection, grant, || {
+                let across = |state: &State| state.module(part).unwrap_or(0);
+                node_lacks && self.take_first_place(self.across(&across), is_larger)
+                    || self.take_first_place(self.within(grant), |state| {
+                        state.is_claimed() && state.is_of(grant)
+                    })
+            })
     }
 
-    /// Ends the youngest download or upload of the client that has most, while those are more than a third of the requests `among` which
-    /// they are. They go at their clients' pace, so a crowd of small, steady readers would keep all connections for good. Clients are
-    /// compared by these alone, since the many parts of a page are over in a moment; and two of them do not change places.
-    fn end_transfer(&self, victims: Victims<'_>, among: impl Fn(&State) -> bool) -> bool {
-        let (now, mut all, mut transfers) = (self.all.now(), 0, HashMap::new());
-        for state in self.all.open().values().filter(|state| state.is_claimed() && among(state)) {
-            all += 1;
-            *transfers.entry(state.client.id).or_default() += usize::from(state.is_transfer(now));
-        }
-        let has = |client: &Client| transfers.get(&client.id).copied().unwrap_or(0);
-        let own = has(&self.client);
-        let may =
-            |state: &State| state.is_transfer(now) && has(&state.client) > own + own.min(1) && among(state);
-        // A file can be asked for again, but a guest may have committed.
-        let rank = |state: &State| {
-            let (had_guest, claimed) =
-                (state.had_guest.load(Ordering::Relaxed), state.claimed.load(Ordering::Relaxed));
-            (Reverse(has(&state.client)), had_guest, Reverse(claimed))
+    /// Gives a client that has nothing one place, which a crowd of small clients would else keep, with slow reads or with requests that
+    /// queue. It is that of a client with several; or that of any transfer, if those are more than a third `among` these requests. The
+    /// youngest goes: in a rush, to take from all in turn would leave no page whole.
+    fn take_first_place(&self, victims: Victims<'_>, among: impl Fn(&State) -> bool) -> bool {
+        let now = self.all.now();
+        let is_only = |state: &State| state.module(|of| state.client.tally(of).requests) < Some(2);
+        let weight = |state: &Arc<State>| if state.is_transfer(now) { 2 } else { -1 };
+        let are_transfers =
+            self.all.open().values().filter(|state| among(state)).map(weight).sum::<i64>() > 0;
+        let has_run = |state: &State| state.had_guest.load(Ordering::Relaxed);
+        // Not one that is about to be answered, perhaps behind its commit.
+        let lasts = |state: &State| match has_run(state) {
+            true => state.has_guest() && state.guest_began.load(Ordering::Relaxed) + BRIEF <= now,
+            false => !state.over.load(Ordering::Relaxed),
         };
-        3 * transfers.values().sum::<usize>() > all && victims.evict_by(may, rank).is_some()
+        let may = |state: &State| {
+            among(state)
+                && if is_only(state) {
+                    are_transfers && state.is_transfer(now)
+                } else {
+                    state.is_transfer(now) || lasts(state)
+                }
+        };
+        let rank =
+            |state: &State| (is_only(state), has_run(state), Reverse(state.claimed.load(Ordering::Relaxed)));
+        victims.evict_by(may, rank).is_some()
     }
 
     fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
@@ -358,18 +377,6 @@ impl Asker {
             tokio::time::sleep(RETRY).await;
         }
         closes
-    }
-
-    /// The same for connections, if the node is short of them and other modules have them.
-    fn relieve_connections(&self, grant: &ModuleGrant) -> bool {
-        let quiet = &self.all.quiet;
-        let part = |of: &ModuleGrant| quiet.part(&of.held().connections);
-        let is_larger = |state: &State| state.module(part) > Some(2 * part(grant));
-        let wanted = grant.held().connections.load(Ordering::Relaxed) + self.state.kind.weight();
-        quiet.is_short()
-            && quiet.allows(grant, wanted)
-            && (self.relieve(grant, part, |state| state.is_claimed() && is_larger(state), true)
-                || self.end_transfer(self.across(&|state| state.module(part).unwrap_or(0)), is_larger))
     }
 
     /// Closes a request that `holds` what lacks, of a module with a large `part` of that; false if there is none. First one that waits for

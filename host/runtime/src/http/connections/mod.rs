@@ -37,6 +37,9 @@ use victims::{By, Victims};
 /// How often a connection that waits to be let in looks for one that has become idle.
 pub(super) const RETRY: Duration = Duration::from_millis(20);
 
+/// Milliseconds after which a request that has found no place among its module's connections looks again.
+pub(super) const NEXT_TRY: u64 = 60;
+
 /// How often a stream closes another before it is refused, and how long it waits for each. Unlike a connection it holds memory meanwhile.
 const ATTEMPTS: usize = 5;
 const LEAVING: Duration = Duration::from_millis(100);

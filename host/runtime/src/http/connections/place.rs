@@ -46,3 +46,23 @@ impl Drop for Place {
         self.client.count(self.grant.identity(), |has| has.requests -= 1);
     }
 }
+
+/// The place of a request that is ending, which counts as its heir's already. Else a hundred requests at once would each end another, as
+/// those of a client that has nothing.
+pub(super) struct Promised<'a> {
+    client: &'a Client,
+    module: usize,
+}
+
+impl<'a> Promised<'a> {
+    pub(super) fn to(client: &'a Client, grant: &ModuleGrant) -> Self {
+        client.count(grant.identity(), |has| has.requests += 1);
+        Promised { client, module: grant.identity() }
+    }
+}
+
+impl Drop for Promised<'_> {
+    fn drop(&mut self) {
+        self.client.count(self.module, |has| has.requests -= 1);
+    }
+}

@@ -1,6 +1,6 @@
 //! A request, from when it comes until its answer is over.
 
-use super::place::Place;
+use super::place::{Place, Promised};
 use super::state::{BUSY, SILENCE};
 use super::{Connection, RETRY};
 use crate::grant::ModuleGrant;
@@ -56,6 +56,7 @@ impl Request {
             if !self.connection.asker().close_connection(grant) {
                 return false;
             }
+            let _promised = Promised::to(&state.client, grant);
             held.connection_heirs.wait(RETRY).await;
         };
         let (now, time) = (all.now(), u64::try_from(time.as_millis()).unwrap_or(BUSY));

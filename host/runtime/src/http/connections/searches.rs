@@ -24,6 +24,8 @@ pub(super) enum Need {
     /// The same from what has long been idle, of which there is only so much. A busy site lives on that.
     StaleForStream,
     Connection,
+    /// The same for a client that has none, from one that is not far larger.
+    FirstConnection,
     Files,
     /// With the order of magnitude of the memory that the asker would have.
     Displacement {

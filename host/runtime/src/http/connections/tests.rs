@@ -792,22 +792,59 @@ async fn what_a_neighbour_holds_of_a_client_does_not_count_in_a_full_module() {
     assert_eq!([of_proxy, oldest].map(|state| state.closing.load(Ordering::Relaxed)), [false, true]);
 }
 
-#[tokio::test]
-async fn steady_readers_give_way_to_a_client_with_fewer_transfers() {
-    let (all, grant, mut held) = (Connections::new(1000), grant(), Vec::new());
-    for host in [1, 1, 2, 2, 2].into_iter().chain(10..41) {
+/// One request for each of these hosts, each later than the one before.
+async fn requests_of(
+    all: &Arc<Connections>,
+    grant: &Arc<ModuleGrant>,
+    hosts: impl IntoIterator<Item = u8>,
+) -> Vec<Request> {
+    let mut held = Vec::new();
+    for host in hosts {
         let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
-        assert!(request.claim(&grant, Duration::MAX).await);
-        held.push((request.connection().silence(Side::Answer), request));
+        assert!(request.claim(grant, Duration::MAX).await);
+        held.push(request);
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-    let visitor = all.admit([127, 0, 0, 4].into()).await.asker();
+    held
+}
+
+fn closing(requests: &[Request]) -> Vec<usize> {
+    Vec::from_iter(
+        (0..requests.len()).filter(|at| requests[*at].connection().state.closing.load(Ordering::Relaxed)),
+    )
+}
+
+#[tokio::test]
+async fn a_client_that_has_waited_with_nothing_takes_a_place_of_one_with_several() {
+    let (all, grant) = (Connections::new(1000), grant());
+    let held = requests_of(&all, &grant, [1, 1, 2, 2, 2].into_iter().chain(10..41)).await;
+    let _about_to_answer = held[4].connection().asker().has_guest(&grant);
+    held[4].connection().state.guest_began.store(BUSY / 2, Ordering::Relaxed);
+    let [served, visitor] = [all.admit([127, 0, 0, 10].into()).await, all.admit([127, 0, 0, 4].into()).await];
+    visitor.state.idle.store(BUSY / 2, Ordering::Relaxed);
+    assert!(!visitor.asker().close_connection(&grant), "it has just come");
+    [&served, &visitor].iter().for_each(|it| it.state.idle.store(0, Ordering::Relaxed));
+    assert!(!served.asker().close_connection(&grant), "it has one");
+    assert!(visitor.asker().close_connection(&grant));
+    assert_eq!(closing(&held), [3]);
+}
+
+#[tokio::test]
+async fn a_burst_of_one_client_ends_one_transfer_of_a_crowd() {
+    let (all, grant, mut burst) = (Connections::new(1000), grant(), Vec::new());
+    let held = requests_of(&all, &grant, 10..46).await;
+    let quiet = &grant.held().connections;
+    while all.quiet.take(&grant, quiet, 1) {}
+    for _ in 0..10 {
+        burst.push(Arc::new(all.admit(HERE).await).begin());
+    }
     tokio::time::sleep(Duration::from_millis(STALL)).await;
-    held[..12].iter().for_each(|(reader, _)| reader.begins(Duration::ZERO));
-    assert!(!visitor.close_connection(&grant), "they are few");
-    held.iter().for_each(|(reader, _)| reader.begins(Duration::ZERO));
-    assert!(!held[0].1.connection().asker().close_connection(&grant), "the two would change places");
-    assert!(visitor.close_connection(&grant));
-    let closing = held.iter().position(|(_, it)| it.connection().state.closing.load(Ordering::Relaxed));
-    assert_eq!(closing, Some(4));
+    let readers = Vec::from_iter(held.iter().map(|it| it.connection().silence(Side::Answer)));
+    readers[..12].iter().for_each(|reader| reader.begins(Duration::ZERO));
+    assert!(!burst[0].claim(&grant, Duration::MAX).await, "transfers are few");
+    readers.iter().for_each(|reader| reader.begins(Duration::ZERO));
+    let mut claims = Vec::from_iter(burst.iter().map(|it| Box::pin(it.claim(&grant, Duration::MAX))));
+    let mut cx = Context::from_waker(std::task::Waker::noop());
+    claims.iter_mut().for_each(|claim| _ = claim.as_mut().poll(&mut cx));
+    assert_eq!(closing(&held), [35]);
 }
