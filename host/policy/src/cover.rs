@@ -32,13 +32,14 @@ pub(crate) fn host(scope: &str, host: &Host) -> KeyPattern {
             IpAddr::V6(address) => (6, format!("{:0128b}", address.to_bits())),
         };
         let specials: Vec<_> = specials_around(range).collect();
-        format!("{scope} v{family} {specials:?} {}", &bits[..range.prefix_len().into()])
+        format!("{scope} {specials:?} v{family} {}", &bits[..range.prefix_len().into()])
     };
     match host {
-        Host::Name(name) => KeyPattern::exactly(format!("{scope} name {}", backwards(name))),
-        Host::Below(domain) => KeyPattern::below(&format!("{scope} name {}.", backwards(domain))),
+        Host::Name(name) => KeyPattern::exactly(format!("{scope} [] name {}", backwards(name))),
+        Host::Below(domain) => KeyPattern::below(&format!("{scope} [] name {}.", backwards(domain))),
         Host::Address(address) => KeyPattern::exactly(bits(destination(*address).into())),
         Host::Range(range) => KeyPattern::below(&bits(*range)),
+        Host::Public => KeyPattern::below(&format!("{scope} [] ")),
     }
 }
 
@@ -107,7 +108,7 @@ mod tests {
 
     #[test]
     fn hosts_are_covered_as_they_say() {
-        let all = "org *.org a.org *.a.org ba.org b.a.org a.org. *.org. *.0.0.1 0.0.0.0/0 1.0.0.0/8 1.1.1.1 1.1.1.1/32 \
+        let all = "* org *.org a.org *.a.org ba.org b.a.org a.org. *.org. *.0.0.1 0.0.0.0/0 1.0.0.0/8 1.1.1.1 1.1.1.1/32 \
                    8.0.0.0/6 10.0.0.0/8 10.0.0.0/24 10.0.0.1 169.254.0.0/16 169.254.1.1 169.254.169.254 \
                    169.254.169.254/32 ::/0 ::/3 ::1 ::ffff:10.0.0.1 64:ff9b::1.1.1.1 64:ff9b::/96 2606::/16 2606::1 \
                    100::/8 fd00::/8 fd00::1 fd00:ec2::254";

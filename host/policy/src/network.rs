@@ -88,6 +88,8 @@ pub enum Host {
     Address(IpAddr),
     /// A range of addresses: `10.0.0.0/8`, `[fd00::/8]`.
     Range(IpNet),
+    /// Every name, and every public address: `*`.
+    Public,
 }
 
 impl Host {
@@ -96,6 +98,9 @@ impl Host {
     /// # Errors
     /// What is wrong with it, in words.
     pub fn parse(text: &str) -> Result<Self, String> {
+        if text == "*" {
+            return Ok(Self::Public);
+        }
         let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
         if let Ok(address) = bare.parse::<IpAddr>() {
             return Ok(Self::Address(address.to_canonical()));
@@ -106,7 +111,10 @@ impl Host {
         let below = text.strip_prefix("*.");
         let name = below.unwrap_or(text);
         if name.contains('*') {
-            return Err("a `*` stands for names below a domain, as in *.example.org".to_owned());
+            return Err(
+                "a `*` stands for names below a domain, as in *.example.org, or alone for every public host"
+                    .to_owned(),
+            );
         }
         let letter = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
         let mut labels = name.strip_suffix('.').unwrap_or(name).split('.');
@@ -135,6 +143,9 @@ impl Host {
             (Self::Range(own), Self::Range(range)) => {
                 own.contains(range) && specials_around(*range).all(|special| special.contains(own))
             }
+            (Self::Public, Self::Name(_) | Self::Below(_)) => true,
+            (Self::Public, Self::Address(address)) => is_public(*address),
+            (Self::Public, Self::Range(range)) => specials_around(*range).next().is_none(),
             _ => false,
         }
     }
@@ -149,6 +160,7 @@ impl fmt::Display for Host {
             Self::Address(address) => address.fmt(f),
             Self::Range(IpNet::V6(range)) => write!(f, "[{range}]"),
             Self::Range(range) => range.fmt(f),
+            Self::Public => f.write_str("*"),
         }
     }
 }
@@ -251,11 +263,11 @@ mod tests {
     #[test]
     fn origins() {
         let good = "https://api.example.com http://*.example.org:8443 https://[::1]:9 http://10.0.0.1 \
-                    http://10.0.0.0/8:81 https://[fd00::/8]";
+                    http://10.0.0.0/8:81 https://[fd00::/8] https://* http://*:81";
         for text in good.split(' ') {
             assert_eq!(Outbound::parse(text).unwrap().to_string(), text);
         }
-        let bad = "api.example.com ftp://x https:// https://* https://a.*.b https://x/y https://x:0 https://a@b \
+        let bad = "api.example.com ftp://x https:// https://*. https://*:* https://a.*.b https://x/y https://x:0 https://a@b \
                    https://::1 https://a..b https://[x] http://10.0.0.0/33 https://bücher.example";
         for text in bad.split(' ') {
             Outbound::parse(text).unwrap_err();
@@ -284,6 +296,10 @@ mod tests {
             ("*.example.org", "example.org", false),
             ("*.example.org", "badexample.org", false),
             ("*.example.org", "*.example.org", false),
+            ("*", "example.org", true),
+            ("*", "[2606:4700::1]", true),
+            ("*", "[::ffff:10.0.0.1]", false),
+            ("*", "168.63.129.16", false),
             ("*.0.0.1", "127.0.0.1", false),
             ("127.0.0.1", "[::ffff:127.0.0.1]", true),
             ("10.0.0.0/8", "10.1.2.3", true),

@@ -227,7 +227,7 @@ fn parse_string<T, E: ToString>(
 
 fn name(text: &str) -> Result<Host, String> {
     match Host::parse(text) {
-        Ok(name @ (Host::Name(_) | Host::Below(_))) => Ok(name),
+        Ok(name @ (Host::Name(_) | Host::Below(_) | Host::Public)) => Ok(name),
         _ => Err("write a host name alone".to_owned()),
     }
 }

@@ -47,7 +47,10 @@ fn capabilities() -> Value {
     ];
     let network = [
         ("serve", typed("boolean", "Answer HTTP")),
-        ("outbound", list("Origins to call, such as https://*.example.org:8443")),
+        (
+            "outbound",
+            list("Origins to call, such as https://*.example.org:8443; https://* is every public one"),
+        ),
         ("tcp", list("host:port to connect to")),
         ("udp", list("host:port to exchange datagrams with")),
         ("resolve", list("Names to look up")),

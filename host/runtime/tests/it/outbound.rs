@@ -85,6 +85,26 @@ async fn neither_a_name_nor_the_whole_internet_opens_a_special_address() {
 }
 
 #[tokio::test]
+async fn a_grant_of_every_public_host_takes_any_name_and_opens_no_special_address() {
+    let (node, port) = (Node::new(), upstream(false, None).await.port());
+    let grants = format!("network.outbound = ['http://*:{port}']\nnetwork.tcp = ['*:{port}']");
+    let server = outside(&node, "outbound-public", &grants).await;
+    for (hosts, error) in [
+        ("localhost api.test metadata.test mapped.test", PROHIBITED),
+        ("127.0.0.1 169.254.169.254 [::ffff:127.0.0.1]", DENIED),
+    ] {
+        for host in hosts.split(' ') {
+            assert_eq!(does(&server, format!("http http://{host}:{port}")).await, error, "{host}");
+        }
+    }
+    assert_eq!(does(&server, format!("tcp api.test:{port}")).await, "PermissionDenied");
+    assert_eq!(does(&server, "http http://api.test").await, DENIED, "another port");
+    let grants = format!("network.outbound = ['http://*:{port}', 'http://127.0.0.1:{port}']");
+    let server = outside(&node, "outbound-public-and-one", &grants).await;
+    assert!(does(&server, format!("http http://api.test:{port}")).await.starts_with("200"));
+}
+
+#[tokio::test]
 async fn the_address_that_was_checked_is_connected_and_a_redirect_is_not_followed() {
     let moved = "HTTP/1.1 307 x\r\nlocation: http://169.254.169.254/\r\ncontent-length: 0\r\n\r\n";
     let (node, at) = (Node::new(), upstream(false, Some(moved)).await);
