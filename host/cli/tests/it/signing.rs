@@ -84,9 +84,14 @@ fn an_older_signed_policy_cannot_be_put_back() {
     folder.verdict(0, &[]);
 
     folder.write("app.policy.toml", POLICY);
-    folder.write(SIGNATURE, old);
+    folder.write(SIGNATURE, &old);
     folder.verdict(3, &["serial 1", "another one with 2"]);
-    folder.numax("policy sign app.wasm --serial 2").expect(0, &[]);
+    folder.numax("policy sign app.wasm --serial 2").expect(1, &["has accepted serial 2"]);
+    assert_eq!(folder.read(SIGNATURE), old);
+    // Where nothing is known of the node's serials.
+    folder
+        .numax("policy sign app.wasm --serial 2 --data other --key .numax/data/identity/key.pem")
+        .expect(0, &[]);
     folder.verdict(3, &["greater serial"]);
     folder.numax("policy sign app.wasm").expect(0, &[]);
     folder.verdict(0, &[]);

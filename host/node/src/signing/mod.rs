@@ -126,6 +126,15 @@ impl Verifier {
         self.check(subject, &file).map_err(|reason| SignatureError { file, reason: Box::new(reason) })
     }
 
+    /// The serial that this node has accepted for the module, if it would refuse this signature for that.
+    #[must_use]
+    pub fn superseded_by(&self, signed: &Signed) -> Option<u64> {
+        match self.serials.is_new(&signed.statement) {
+            Err(Reason::Superseded { accepted, .. }) => Some(accepted),
+            _ => None,
+        }
+    }
+
     /// Records that the module was loaded: earlier signatures for its name are refused from now on.
     ///
     /// # Errors

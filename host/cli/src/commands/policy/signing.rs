@@ -100,6 +100,13 @@ pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
         let serial = args.serial.map_or_else(|| u64::try_from(now), Ok).map_err(Failure::failed)?;
         let signed = subject.sign(&key, serial).map_err(Failure::failed)?;
+        if let Some(accepted) = Verifier::new(node).superseded_by(&signed) {
+            return Err(Failure::failed(format!(
+                "nothing was signed: the node of {} has accepted serial {accepted} for {}, and would refuse {serial}; give a greater --serial",
+                node.datastore.value.display(),
+                subject.name
+            )));
+        }
         let path = path_for(subject.policy_path);
         replace(&path, &signed.to_string())
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
