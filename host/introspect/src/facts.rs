@@ -96,6 +96,8 @@ pub struct ModuleFacts {
     pub since_ms: u64,
     /// Why it failed last.
     pub trouble: Option<String>,
+    /// Why its last reload has left the old version in place.
+    pub refused: Option<String>,
     /// Only in the answer to a reload: that its project's policy has edits which do not count yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

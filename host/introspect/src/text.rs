@@ -130,6 +130,9 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
                 module.name, quota.name, quota.exceeded
             ));
         }
+        if let Some(why) = &module.refused {
+            text.push_str(&format!("! {} was not reloaded: {why}\n", module.name));
+        }
         if let Some(trouble) = &module.trouble {
             text.push_str(&format!("! {} failed last: {trouble}\n", module.name));
         }

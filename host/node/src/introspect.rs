@@ -105,6 +105,13 @@ impl RuntimeIntrospection for Modules {
                 let next = "its log may say what it waits for".to_owned();
                 troubles.push(Trouble { what: format!("{name} is still in its `init`"), next });
             }
+            if let (true, Some(why)) = (status.state.has_run(), &status.refused) {
+                let next = format!(
+                    "mend that and run `numax reload {name}`: a restart would not find the old version"
+                );
+                let why = why.strip_prefix(&format!("{name}: ")).unwrap_or(why);
+                troubles.push(Trouble { what: format!("{name} was not reloaded: {why}"), next });
+            }
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
                 let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
@@ -162,7 +169,7 @@ impl RuntimeIntrospection for Modules {
         let command = |status: Status| Some((status.module.as_ref()?.name().to_owned(), status));
         let all = self.list().into_iter().chain(self.commands().into_iter().filter_map(command));
         let mut facts: Vec<_> = all.map(|(name, status)| facts(name, &status)).collect();
-        facts.sort_by_key(|module| module.trouble.is_none());
+        facts.sort_by_key(|module| module.trouble.is_none() && module.refused.is_none());
         facts
     }
 
@@ -258,6 +265,7 @@ fn facts(name: String, status: &Status) -> ModuleFacts {
         state: status.state.name(),
         since_ms: ms(status.since),
         trouble: status.trouble.clone(),
+        refused: status.refused.clone(),
         warning: None,
         restarts: status.restarts,
         reloads: status.reloads,

@@ -131,8 +131,11 @@ fn a_running_node_verifies_reloads_and_commands() {
     folder.numax("run app.wasm").expect(3, &["there is none"]);
     folder.write("web.policy.toml", folder.read("web.policy.toml") + "time = true");
     folder.numax("reload web").expect(3, &["the policy has changed"]);
+    let shows_refusal = |command| folder.numax(command).out.contains("the policy has changed");
+    assert_eq!(["status", "modules"].map(shows_refusal), [true; 2]);
     folder.numax("policy sign web.wasm --serial 2").expect(0, &[]);
     folder.numax("reload web").expect(0, &[]);
+    assert_eq!(["status", "modules"].map(shows_refusal), [false; 2]);
 }
 
 #[test]

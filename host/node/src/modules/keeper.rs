@@ -1,7 +1,7 @@
 //! The task that keeps one module running, one version after the other.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
 
 use numax_policy::Diff;
@@ -75,6 +75,8 @@ pub struct Status {
     pub since: SystemTime,
     /// Why it failed last.
     pub trouble: Option<String>,
+    /// Why its last reload has left the old version in place.
+    pub refused: Option<String>,
     /// How often it was started again.
     pub restarts: u64,
     /// How often another version took its place.
@@ -88,7 +90,16 @@ pub struct Status {
 impl Status {
     pub(crate) fn new(state: State) -> Self {
         let (trouble, module, config) = (None, None, None);
-        Self { state, since: SystemTime::now(), trouble, restarts: 0, reloads: 0, module, config }
+        Self {
+            state,
+            since: SystemTime::now(),
+            trouble,
+            refused: None,
+            restarts: 0,
+            reloads: 0,
+            module,
+            config,
+        }
     }
 
     fn turn(&mut self, state: State) {
@@ -107,6 +118,8 @@ pub(super) struct Kept {
     next: mpsc::Sender<Next>,
     /// Closed when the task has ended.
     status: watch::Receiver<Status>,
+    /// For files that cannot be loaded, of which the task never hears.
+    reports: Weak<watch::Sender<Status>>,
 }
 
 impl Kept {
@@ -140,7 +153,11 @@ impl Kept {
         let place = self.next.reserve().await.map_err(|_| stopped())?;
         let now = self.status();
         let config = config.or(now.config).ok_or_else(stopped)?;
-        let module = self.loader.load(&config, now.module).await?;
+        let module = self.loader.load(&config, now.module).await.inspect_err(|error| {
+            if let Some(status) = self.reports.upgrade() {
+                status.send_modify(|status| status.refused = Some(error.to_string()));
+            }
+        })?;
         let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
         let waits = stop.clone().drop_guard();
         place.send(Next { config: Box::new(config), module, stop, tell });
@@ -172,8 +189,10 @@ pub(super) fn keep(
 ) -> (Kept, impl Future<Output = ()>) {
     let (status, seen) =
         watch::channel(Status { config: Some(config.clone()), ..Status::new(State::Loading) });
-    let (next, versions) = mpsc::channel(1);
-    let kept = Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen };
+    let (status, (next, versions)) = (Arc::new(status), mpsc::channel(1));
+    let reports = Arc::downgrade(&status);
+    let kept =
+        Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen, reports };
     let (first, reactive, running, backoff) = (Some(first), None, None, Backoff::new());
     let announced = http.announce(config.name(), Some(config.policy_path()));
     let keeper = Keeper { loader, http, config, first, stop, status, reactive, running, backoff };
@@ -189,7 +208,7 @@ struct Keeper {
     config: ModuleConfig,
     first: Option<First>,
     stop: CancellationToken,
-    status: watch::Sender<Status>,
+    status: Arc<watch::Sender<Status>>,
     /// Made for the first version.
     reactive: Option<Reactive>,
     /// What answers requests, and has an instance unless that has failed. It is the claim to its routes.
@@ -367,6 +386,8 @@ impl Keeper {
             });
             self.started(&module);
         }
+        let refused = entered.as_ref().err().filter(|error| !matches!(error, ModuleError::Revoked { .. }));
+        self.status.send_modify(|status| status.refused = refused.map(ToString::to_string));
         // Whoever asked may have gone.
         let _ = tell.send(entered.map(|()| module));
         later
