@@ -3,9 +3,10 @@
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
-use hyper::Request;
 use hyper::client::conn::http1;
 use hyper::header::HeaderValue;
+use hyper::http::response::Parts;
+use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -65,15 +66,23 @@ impl Client {
         path: &str,
         after: Option<&HeaderValue>,
     ) -> Result<(Bytes, Option<HeaderValue>)> {
+        let (mut head, body) = self.ask(path, after).await?;
+        ensure!(head.status == 200, "the server answered {}", head.status);
+        ensure!(!body.is_empty(), "the body is empty");
+        Ok((body, head.headers.remove(BATCH)))
+    }
+
+    pub async fn status(&mut self, path: &str) -> Result<StatusCode> {
+        Ok(self.ask(path, None).await?.0.status)
+    }
+
+    async fn ask(&mut self, path: &str, after: Option<&HeaderValue>) -> Result<(Parts, Bytes)> {
         let mut request = Request::get(path).header("host", "bench");
         if let Some(batch) = after {
             request = request.header(BATCH, batch);
         }
         self.0.ready().await?;
-        let (mut head, body) = self.0.send_request(request.body(Empty::new())?).await?.into_parts();
-        ensure!(head.status == 200, "the server answered {}", head.status);
-        let body = body.collect().await?.to_bytes();
-        ensure!(!body.is_empty(), "the body is empty");
-        Ok((body, head.headers.remove(BATCH)))
+        let (head, body) = self.0.send_request(request.body(Empty::new())?).await?.into_parts();
+        Ok((head, body.collect().await?.to_bytes()))
     }
 }

@@ -5,6 +5,7 @@ mod guest;
 mod http;
 mod load;
 mod mesh;
+mod neighbours;
 mod nodes;
 mod product;
 mod quic;
@@ -45,6 +46,7 @@ enum Group {
     Cluster,
     Guest,
     Http,
+    Neighbours,
     Nodes,
     Runtime,
     Start,
@@ -66,6 +68,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Runtime) {
         figures.extend(runtime::run(&product, cli.rounds, cli.seconds).context("group runtime")?);
+    }
+    if wanted(Group::Neighbours) {
+        figures.extend(neighbours::run(&product, cli.rounds, cli.seconds).context("group neighbours")?);
     }
     if wanted(Group::Start) {
         figures.extend(start::run(&product, cli.rounds).context("group start")?);
