@@ -271,3 +271,17 @@ async fn a_call_is_excused_the_load_of_a_document_and_no_other_work_on_it() {
     docs::Host::insert(&mut session, "t".to_owned(), "text".to_owned(), 0, "y".to_owned()).await.unwrap();
     assert!(!for_load.is_zero() && session.cpu().excused() == for_load);
 }
+
+#[tokio::test]
+async fn a_rollback_gives_nothing_back_of_what_a_swap_has_committed() {
+    let [mut session] = sessions(empty_replica(), "maps = ['*']\n[quotas]\nbytes_written_per_sec = 100", [1]);
+    let write = numax_policy::Capability::Write(numax_policy::Values::Of(Kind::Map));
+    let charge = |session: &Session| session.authorise(write, "0000", crate::session::Cost::Write(100_000));
+    charge(&session).unwrap();
+    let swapped = session.compare_and_set(&key(0), "field".into(), None, vec![0; 100_000].into(), ()).await;
+    assert!(swapped.unwrap().unwrap());
+    session.rollback();
+    // Time to pay for the head of its batch, and not for the value.
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    charge(&session).unwrap_err();
+}

@@ -39,8 +39,7 @@ impl Session {
 
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
         let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
-        let charged = std::mem::take(self.charged.get_mut());
-        *self.writes.get_mut() = 0;
+        let charged = self.settle();
         self.answer.0.resize(0);
         let Some(open) = &mut self.open else {
             self.keep_outbox_memory();
@@ -62,6 +61,12 @@ impl Session {
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
         Box::pin(self.append(holder, charged, (locks, held))).await
+    }
+
+    /// Makes final what the turn has been charged, so that no rollback gives it back. Says how many bytes that is.
+    pub(super) fn settle(&mut self) -> usize {
+        *self.writes.get_mut() = 0;
+        std::mem::take(self.charged.get_mut())
     }
 
     async fn append(
@@ -184,6 +189,7 @@ impl Session {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };
+        self.settle();
         self.grant.owe(Op::bound(map.as_bytes().len(), 0, 1, 0));
         let Some(open) = &mut self.open else { return Ok(Ok(false)) };
         // Rows that were loaded for the turn are out of date after this.

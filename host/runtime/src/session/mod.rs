@@ -194,8 +194,10 @@ impl Session {
     }
 
     fn refund(&mut self) {
-        let [writes, bytes] = [&mut self.writes, &mut self.charged].map(|it| std::mem::take(it.get_mut()));
-        self.grant.refund(writes, bytes);
+        if let writes @ 1.. = *self.writes.get_mut() {
+            let bytes = self.settle();
+            self.grant.refund(writes, bytes);
+        }
     }
 
     /// Whether what the turn had written is gone.
