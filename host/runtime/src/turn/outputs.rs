@@ -4,12 +4,14 @@
 use super::body::{GateBody, TagStream, Tags};
 use super::point::{Wraps, point};
 use super::points::http;
-use crate::instance::Data;
+use crate::instance::{Data, Direct};
 use crate::wasi::WAITING;
 use crate::wrap::{WASI, must_exist, wrap_sync};
 use http::HeaderMap;
 use http::header::CONTENT_LENGTH;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
 use wasmtime::component::{Resource, ResourceType};
 use wasmtime::{Result, StoreContextMut, format_err};
 use wasmtime_wasi::cli::WasiCliView;
@@ -147,13 +149,26 @@ fn standard_streams(l: &mut Wraps<'_>) -> Result<()> {
         "output-stream",
         ResourceType::host::<DynOutputStream>(),
         |mut cx: StoreContextMut<'_, Data>, handle| {
-            Box::new(async move {
-                let d = cx.data_mut();
-                let dropped = Out::drop(&mut d.table, Resource::new_own(handle)).await;
-                d.outputs.closed(handle);
-                dropped
-            })
+            Box::new(async move { close(cx.data_mut(), handle).await })
         },
     )?;
     Ok(())
+}
+
+/// How long a turn with locks or documents waits for a server to take the last bytes of a stream that it closes.
+const LAST_BYTES: Duration = Duration::from_secs(1);
+
+/// Drops a stream, which waits for its last write. That is no commit point, since a guest drops its streams on the way out with an
+/// error too.
+async fn close(data: &mut Data, stream: u32) -> Result<()> {
+    let holds_others_up = data.cpu.is_holder() && data.outputs.direct.get(&stream) == Some(&Direct::Socket);
+    let dropped = Out::drop(&mut data.table, Resource::new_own(stream));
+    let dropped = match holds_others_up {
+        true => Box::pin(timeout(LAST_BYTES, dropped)).await.unwrap_or_else(|_| {
+            Err(format_err!("it holds a lock or a document, and closes a socket whose server does not read; flush it before locking"))
+        }),
+        false => dropped.await,
+    };
+    data.outputs.closed(stream);
+    dropped
 }

@@ -295,3 +295,13 @@ async fn a_request_takes_some_interim_answers_and_no_flood_of_them() {
         assert_eq!(does(&server, format!("http http://{at}")).await, want);
     }
 }
+
+#[tokio::test]
+async fn a_server_that_does_not_read_keeps_no_lock() {
+    let (node, deaf) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let at = deaf.local_addr().unwrap();
+    let server = outside(&node, "outbound-clogged", &format!("network.tcp = ['{at}']")).await;
+    does(&server, format!("clog {}", at.port())).await;
+    logged("outbound-clogged", "flush it before locking");
+    assert_eq!(does(&server, "lock").await, "ok");
+}

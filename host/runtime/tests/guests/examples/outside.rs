@@ -56,6 +56,21 @@ fn step(words: &[&str]) -> io::Result<String> {
             stream.shutdown(Shutdown::Write)?;
             return io::read_to_string(stream);
         }
+        // Takes a lock, and closes a connection that takes no more bytes.
+        ["clog", port] => {
+            let to = Ipv4SocketAddress { port: port.parse().expect("a port"), address: (127, 0, 0, 1) };
+            let tcp = create_tcp_socket(IpAddressFamily::Ipv4).expect("tcp");
+            tcp.start_connect(&instance_network(), IpSocketAddress::Ipv4(to)).expect("connect");
+            tcp.subscribe().block();
+            let (_input, output) = tcp.finish_connect().expect("streams");
+            while output.check_write().expect("check") > 0 {
+                while let room @ 1.. = output.check_write().expect("check") {
+                    output.write(&vec![0; room.min(1 << 20) as usize]).expect("write");
+                }
+                std::thread::sleep(std::time::Duration::from_millis(500));
+            }
+            step(&["lock"])?;
+        }
         ["udp", to] => {
             let (socket, mut bytes) = (UdpSocket::bind("0.0.0.0:0")?, [0; 100]);
             socket.send_to(b"ping", to)?;
