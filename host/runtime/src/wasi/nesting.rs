@@ -1,9 +1,9 @@
 //! Guests do not nest folders without end. For one open file the system keeps every folder above it in memory that it cannot free, about
-//! 2 KiB each, and on the disk even after they were removed.
+//! 2 KiB each, and on the disk even after they were removed. Nothing shows what is kept so below a folder, so none moves deeper.
 
 use super::file_call::file_call;
 use crate::instance::Data;
-use numax_os::depth::{ends_within, levels_above};
+use numax_os::depth::levels_above;
 use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
@@ -17,9 +17,6 @@ use wasmtime_wasi::p2::bindings::filesystem::types::{
 
 /// Levels from the root of the system. So many take less than the [memory](crate::shares::BUFFERS) that an open file counts as.
 const MAX_LEVELS: usize = 96;
-
-/// Entries that are looked through before a folder moves deeper: some tens of milliseconds.
-const MAX_ENTRIES: usize = 100_000;
 
 type Fd = Resource<Descriptor>;
 
@@ -53,8 +50,12 @@ pub(crate) async fn may_nest<H: Send + 'static>(
     let parent = parent?;
     let checked = tokio::task::spawn_blocking(move || check(moved.as_deref(), &parent).map(|()| held)).await;
     let checked = checked.map_err(|_| ErrorCode::Io)?;
-    if checked.as_ref().is_err_and(|error| error.downcast_ref() == Some(&ErrorCode::NameTooLong)) {
-        data.session.grant().refuse("nests folders too deeply, which no policy can allow");
+    match checked.as_ref().err().and_then(|error| error.downcast_ref()) {
+        Some(ErrorCode::NameTooLong) => data.session.grant().refuse("nests folders too deeply, which no policy can allow"),
+        Some(ErrorCode::CrossDevice) => data.session.grant().refuse(
+            "moves a folder to a deeper level, which no policy can allow; make it on that level, or move its files",
+        ),
+        _ => {}
     }
     checked
 }
@@ -81,12 +82,10 @@ async fn open<H: Send + 'static>(
 /// Blocking.
 fn check(moved: Option<&File>, parent: &File) -> FsResult<()> {
     let level = levels_above(parent, MAX_LEVELS)? + 1;
-    let left = MAX_LEVELS.checked_sub(level).ok_or(ErrorCode::NameTooLong)?;
-    let Some(moved) = moved else { return Ok(()) };
-    let mut entries = MAX_ENTRIES;
-    if level <= levels_above(moved, level)? || ends_within(moved, left, &mut entries)? {
-        return Ok(());
+    match moved {
+        // Programs that move trees answer that by copying. Where levels cannot be told, all folders are on the first.
+        Some(moved) if level > levels_above(moved, MAX_LEVELS)?.max(1) => Err(ErrorCode::CrossDevice.into()),
+        None if level > MAX_LEVELS => Err(ErrorCode::NameTooLong.into()),
+        _ => Ok(()),
     }
-    // Programs that move trees answer the first by copying.
-    Err(if entries == 0 { ErrorCode::CrossDevice } else { ErrorCode::NameTooLong }.into())
 }

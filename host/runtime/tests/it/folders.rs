@@ -67,9 +67,10 @@ async fn folders_are_nested_only_so_deep_by_making_or_by_moving() {
     for (steps, result) in [
         (format!("folder /rw{last}\nrename /rw/file /rw{last}/file\nread /rw{last}/file"), "content"),
         (format!("folder /rw{beyond}"), "InvalidFilename"),
-        ("folder /rw/new\nrename /rw/d /rw/new/d".to_owned(), "InvalidFilename"),
-        (format!("rename /rw/new /rw{beyond}"), "InvalidFilename"),
-        ("rename /rw/d/d /rw/new/d\nrename /rw/d /rw/new/flat\nlist /rw/new".to_owned(), "2"),
+        ("folder /rw/new\nrename /rw/d /rw/new/d".to_owned(), "CrossesDevices"),
+        // It looks empty, but may have removed folders below it that a handle keeps.
+        ("rename /rw/new /rw/d/new".to_owned(), "CrossesDevices"),
+        ("rename /rw/d/d /rw/new/d\nrename /rw/new/d/d /rw/new/up\nlist /rw/new".to_owned(), "2"),
     ] {
         assert_eq!(does(&server, &steps).await, result, "{steps}");
     }
