@@ -4,7 +4,7 @@ use super::batch;
 use super::body::{Incoming, Running, Watched, begun};
 use super::buffers::Buffers;
 use super::config::HttpConfig;
-use super::connections::{self, Side};
+use super::connections::{self, Reserved, Side};
 use super::files;
 use super::heavy::{HeavyThreads, schedule};
 use super::paced::{Readers, Rounds};
@@ -103,13 +103,14 @@ impl Worker {
         if let Some(refusal) = forbidden(grant).or_else(|| self.refuse(&request)) {
             return refusal;
         }
+        let reserved = connection.reserve(grant);
         if let Some(folder) = site.module.files()
             && let client = connection.connection().asker().client()
             && let rounds = self.rounds.get(client, Rounds::default)
             && let Some(file) =
                 files::answer(folder, &request, Readers { rounds, client, grant: grant.clone() }).await
         {
-            return if self.claim(grant, connection).await { file } else { self.full(grant) };
+            return if self.claim(grant, connection, reserved).await { file } else { self.full(grant) };
         }
         if climbs(request.uri().path()) {
             return plain(StatusCode::BAD_REQUEST, "the path must have no segment `..`");
@@ -126,7 +127,7 @@ impl Worker {
             Some(named) => !batch::arrives(&**site.runtime.backend(), named).await,
             None => false,
         };
-        if !self.claim(grant, connection).await {
+        if !self.claim(grant, connection, reserved).await {
             return self.full(grant);
         }
         if site.withdrawn.is_cancelled() {
@@ -146,7 +147,16 @@ impl Worker {
 
     /// Takes a place among a module's connections. Those that found none, if told so at once, would ask again at once and keep the
     /// worker from the rest.
-    async fn claim(&self, grant: &Arc<ModuleGrant>, connection: &connections::Request) -> bool {
+    async fn claim(
+        &self,
+        grant: &Arc<ModuleGrant>,
+        connection: &connections::Request,
+        reserved: Option<Reserved>,
+    ) -> bool {
+        if reserved.is_some() {
+            connection.has_arrived(self.config.timeout);
+            return true;
+        }
         for _ in 0..TRIES {
             if connection.claim(grant, self.config.timeout).await {
                 return true;

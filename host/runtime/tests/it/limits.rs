@@ -93,6 +93,29 @@ async fn posts_without_a_body(connections: usize) {
 }
 
 #[tokio::test]
+async fn a_rush_on_one_module_cuts_no_upload_to_its_neighbour() {
+    let node = Node::new();
+    let modules = neighbours(&crate::node::engine(), "limits-rush", "\"/stall\"");
+    let server = serve_with(&node, modules, |c| (c.first_body, c.max_connections) = (1 << 20, 32)).await;
+    let mut upload = Client::connect(server.addr()).await;
+    upload
+        .send(
+            "POST /request HTTP/1.1\r\nhost: test\r\ncontent-length: 200000\r\nexpect: 100-continue\r\n\r\n",
+        )
+        .await;
+    assert_eq!(upload.head().await.unwrap().status, 100);
+    let mut rush = Vec::new();
+    for host in 2..202 {
+        let mut client = Client::connect_from(host, server.addr()).await;
+        client.try_send("GET /stall HTTP/1.1\r\nhost: test\r\n\r\n").await;
+        rush.push(client);
+        upload.try_send([b'x'; 1000]).await;
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    assert!(upload.answer().await.unwrap().text().ends_with("200000 bytes\n"));
+}
+
+#[tokio::test]
 async fn a_thousand_silent_connections_keep_nobody_out() {
     let node = Node::new();
     let modules = neighbours(&crate::node::engine(), "limits-silent", "\"/keep\"");

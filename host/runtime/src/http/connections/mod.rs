@@ -22,7 +22,7 @@ use client::{Client, Clients};
 use debts::{Blame, Debts};
 use history::History;
 pub(super) use lobby::Lobby;
-pub(super) use request::Request;
+pub(super) use request::{Request, Reserved};
 use searches::{Need, Search, Searches};
 pub(super) use silence::{Side, Silence};
 use state::{BUSY, EXCUSED, Kind, SILENCE, State};

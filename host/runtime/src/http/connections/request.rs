@@ -13,11 +13,15 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use wasmtime_wasi_http::{Error, WasiBody};
 
-/// A request. Its connection is idle until it is there as far as a module needs it: one that only begins costs nobody his
-/// room.
+/// A request. Its connection is idle until it has a place with its module. One that only begins costs nobody his room.
 pub(in crate::http) struct Request {
     pub(super) connection: Arc<Connection>,
     number: u64,
+}
+
+/// A request that has [reserved](Request::reserve) its place, and still arrives.
+pub(in crate::http) struct Reserved {
+    _counted: Arc<()>,
 }
 
 impl Request {
@@ -25,6 +29,44 @@ impl Request {
         Request {
             connection: connection.clone(),
             number: connection.state.latest.fetch_add(1, Ordering::Relaxed) + 1,
+        }
+    }
+
+    /// Takes its place before it waits for its body, a batch or a file: as an idle connection it would be lost to a rush on another module.
+    /// Such requests cost their clients nothing, so they get only half of the room that their module's others leave.
+    pub(in crate::http) fn reserve(&self, grant: &Arc<ModuleGrant>) -> Option<Reserved> {
+        let (Connection { all, state, .. }, held) = (&*self.connection, grant.held());
+        let reserved = Reserved { _counted: held.arriving.clone() };
+        let as_many = Arc::strong_count(&held.arriving) as u64 * state.kind.weight();
+        if state.client.is_held_back(grant) || !self.has_room(grant, as_many) {
+            return None;
+        }
+        self.hold(Place::take(&all.quiet, grant, state)?);
+        Some(reserved)
+    }
+
+    /// It is there as far as its module needs it, and safe in its place for so long.
+    pub(in crate::http) fn has_arrived(&self, time: Duration) {
+        let Connection { all, state, .. } = &*self.connection;
+        let (now, time) = (all.now(), u64::try_from(time.as_millis()).unwrap_or(BUSY));
+        state.claimed.store(now, Ordering::Relaxed);
+        state.endless.store(now.saturating_add(time), Ordering::Relaxed);
+    }
+
+    /// Whether its module may have so many connections `more`. Room that other requests have made is theirs, at a stream's weight each.
+    fn has_room(&self, grant: &ModuleGrant, more: u64) -> bool {
+        let held = grant.held();
+        let more = more + 2 * held.connection_heirs.count();
+        self.connection.all.quiet.has_room(grant, held.connections.load(Ordering::Relaxed), more)
+    }
+
+    fn hold(&self, place: Place) {
+        let Connection { all, state, .. } = &*self.connection;
+        let now = all.now();
+        state.hold(place, now);
+        if let Some(carrier) = state.kind.carrier() {
+            carrier.carried.fetch_add(1, Ordering::Relaxed);
+            carrier.release(now);
         }
     }
 
@@ -36,19 +78,9 @@ impl Request {
         if state.client.is_held_back(grant) {
             return false;
         }
-        // Room that other requests have made is theirs, at a stream's weight each.
-        let held = grant.held();
-        let mut kept = 2 * held.connection_heirs.count();
+        let mut is_heir = false;
         let place = loop {
-            let kept = std::mem::take(&mut kept);
-            let has_room = || {
-                all.quiet.has_room(
-                    grant,
-                    held.connections.load(Ordering::Relaxed),
-                    kept + state.kind.weight(),
-                )
-            };
-            if (kept == 0 || has_room())
+            if (is_heir || self.has_room(grant, state.kind.weight()))
                 && let Some(place) = Place::take(&all.quiet, grant, state)
             {
                 break place;
@@ -57,15 +89,11 @@ impl Request {
                 return false;
             }
             let _promised = Promised::to(&state.client, grant);
-            held.connection_heirs.wait(RETRY).await;
+            grant.held().connection_heirs.wait(RETRY).await;
+            is_heir = true;
         };
-        let (now, time) = (all.now(), u64::try_from(time.as_millis()).unwrap_or(BUSY));
-        state.hold(place, now);
-        state.endless.store(now.saturating_add(time), Ordering::Relaxed);
-        if let Some(carrier) = state.kind.carrier() {
-            carrier.carried.fetch_add(1, Ordering::Relaxed);
-            carrier.release(now);
-        }
+        self.hold(place);
+        self.has_arrived(time);
         true
     }
 

@@ -848,3 +848,17 @@ async fn a_burst_of_one_client_ends_one_transfer_of_a_crowd() {
     claims.iter_mut().for_each(|claim| _ = claim.as_mut().poll(&mut cx));
     assert_eq!(closing(&held), [35]);
 }
+
+#[tokio::test]
+async fn requests_that_still_arrive_leave_their_module_as_many_places_as_they_have() {
+    let (all, grant, mut requests) = (Connections::new(64), grant(), Vec::new());
+    for _ in 0..60 {
+        requests.push(Arc::new(all.admit(HERE).await).begin());
+    }
+    let reserved = Vec::from_iter(requests.iter().map_while(|request| request.reserve(&grant)));
+    assert_eq!(reserved.len(), 24);
+    for request in &requests[24..48] {
+        assert!(request.claim(&grant, Duration::MAX).await);
+    }
+    assert!(closing(&requests).is_empty());
+}
