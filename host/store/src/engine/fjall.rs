@@ -8,11 +8,13 @@
 use std::{
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
 use bytes::Bytes;
 use fjall::{
-    Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Snapshot, config::PartitioningPolicy,
+    AbstractTree, Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable, Snapshot,
+    config::PartitioningPolicy,
 };
 
 use super::map::{Map, Read, Visit, Writes, dir_bytes, io_failed};
@@ -25,6 +27,8 @@ use crate::{
 const CACHE_BYTES: u64 = 64 << 20;
 /// Memory for rows that are not in tables yet. The journal is as long, and read at open.
 const MEMTABLE_BYTES: u64 = 16 << 20;
+/// Full ones at which a write waits. fjall itself would at four, and for ever if its thread fails meanwhile.
+const MAX_SEALED: usize = 3;
 const JOURNAL_BYTES: u64 = 64 << 20;
 
 /// An open fjall database.
@@ -75,6 +79,20 @@ impl Read for View {
 }
 
 impl Fjall {
+    /// Waits until the rows in memory are few enough. fjall leaves it to its thread to seal a full memtable, and counts only sealed ones:
+    /// during a long compaction the open one would take all that is written.
+    fn make_room(&self) -> fjall::Result<()> {
+        if self.rows.tree.active_memtable().size() > numax_os::memory::for_storage(MEMTABLE_BYTES) {
+            self.rows.rotate_memtable()?;
+        }
+        while self.rows.sealed_memtable_count() >= MAX_SEALED {
+            // It fails once the thread has.
+            self.db.persist(PersistMode::Buffer)?;
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        Ok(())
+    }
+
     fn before(&self) -> MutexGuard<'_, Option<Snapshot>> {
         self.before.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -110,6 +128,7 @@ impl Map for Fjall {
     }
 
     fn apply(&self, writes: Writes) -> Result<(), KvError> {
+        self.make_room().map_err(|error| failed(&self.dir, error))?;
         // Otherwise a part of the journal would wait in this process.
         let mut batch = self.db.batch().durability(Some(PersistMode::Buffer));
         for (key, value) in writes {
@@ -136,6 +155,19 @@ impl Map for Fjall {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_full_memtable_takes_no_more_though_the_thread_does_not_get_to_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let db = Database::builder(dir.path()).worker_threads_unchecked(0).open().unwrap();
+        let rows = db.keyspace("rows", KeyspaceCreateOptions::default).unwrap();
+        let map = Fjall { before: Mutex::default(), db, rows, dir: dir.path().into() };
+        let full = vec![0; usize::try_from(MEMTABLE_BYTES).unwrap()];
+        for (key, value) in [(1, full), (2, Vec::new())] {
+            map.apply(vec![(vec![key], Some(value.into()))]).unwrap();
+        }
+        assert_eq!((map.rows.sealed_memtable_count(), map.rows.tree.active_memtable().len()), (1, 1));
+    }
 
     #[test]
     fn work_in_the_background_shows_no_part_of_a_batch() {
