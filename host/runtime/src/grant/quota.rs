@@ -133,8 +133,8 @@ pub(crate) struct Held {
     /// Requests that wait for an instance or its memory, and those that wait for their part of the connections.
     pub(crate) heirs: Heirs,
     pub(crate) connection_heirs: Heirs,
-    /// Each request holds one that has a place among those connections while it still arrives.
-    pub(crate) arriving: Arc<()>,
+    /// Those of its connections whose requests still arrive.
+    pub(crate) arriving: AtomicU64,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.

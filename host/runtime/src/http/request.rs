@@ -151,7 +151,7 @@ impl Worker {
         &self,
         grant: &Arc<ModuleGrant>,
         connection: &connections::Request,
-        reserved: Option<Reserved>,
+        reserved: Option<Reserved<'_>>,
     ) -> bool {
         if reserved.is_some() {
             connection.has_arrived(self.config.timeout);

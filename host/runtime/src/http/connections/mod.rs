@@ -75,6 +75,8 @@ pub(super) struct Connections {
     history: Mutex<History>,
     /// Those that are not busy, for modules to share. Some sockets are not among them, or a few full modules would stop the lobby.
     quiet: Arc<Supply>,
+    /// The part of those that requests may [reserve](Request::reserve).
+    arriving: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
     next: AtomicU64,
@@ -85,6 +87,7 @@ impl Connections {
     pub(super) fn new(limit: usize) -> Arc<Connections> {
         let limit = limit.clamp(1, Semaphore::MAX_PERMITS);
         let sockets = limit - limit / 32;
+        let quiet = u64::try_from(sockets - limit / 32).unwrap_or(u64::MAX);
         Arc::new(Connections {
             room: Arc::new(Semaphore::new(limit)),
             sockets: Arc::new(Semaphore::new(sockets)),
@@ -94,7 +97,8 @@ impl Connections {
             clients: Clients::new(limit.div_ceil(32)),
             debts: Mutex::default(),
             history: Mutex::default(),
-            quiet: Arc::new(Supply::new(u64::try_from(sockets - limit / 32).unwrap_or(u64::MAX))),
+            quiet: Arc::new(Supply::new(quiet)),
+            arriving: Supply::new(quiet / 2),
             open: Mutex::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),

@@ -20,8 +20,16 @@ pub(in crate::http) struct Request {
 }
 
 /// A request that has [reserved](Request::reserve) its place, and still arrives.
-pub(in crate::http) struct Reserved {
-    _counted: Arc<()>,
+pub(in crate::http) struct Reserved<'a> {
+    connection: &'a Connection,
+    grant: &'a ModuleGrant,
+}
+
+impl Drop for Reserved<'_> {
+    fn drop(&mut self) {
+        let Connection { all, state, .. } = self.connection;
+        all.arriving.give_back(&self.grant.held().arriving, state.kind.weight());
+    }
 }
 
 impl Request {
@@ -33,11 +41,14 @@ impl Request {
     }
 
     /// Takes its place before it waits for its body, a batch or a file: as an idle connection it would be lost to a rush on another module.
-    /// Such requests cost their clients nothing, so they get only half of the room that their module's others leave.
-    pub(in crate::http) fn reserve(&self, grant: &Arc<ModuleGrant>) -> Option<Reserved> {
+    /// Such requests cost their clients nothing, so they get only half of the room that their module's others leave, and of the node's.
+    pub(in crate::http) fn reserve<'a>(&'a self, grant: &'a Arc<ModuleGrant>) -> Option<Reserved<'a>> {
         let (Connection { all, state, .. }, held) = (&*self.connection, grant.held());
-        let reserved = Reserved { _counted: held.arriving.clone() };
-        let as_many = Arc::strong_count(&held.arriving) as u64 * state.kind.weight();
+        if !all.arriving.take(grant, &held.arriving, state.kind.weight()) {
+            return None;
+        }
+        let reserved = Reserved { connection: &self.connection, grant };
+        let as_many = held.arriving.load(Ordering::Relaxed) + state.kind.weight();
         if state.client.is_held_back(grant) || !self.has_room(grant, as_many) {
             return None;
         }
@@ -49,7 +60,7 @@ impl Request {
     pub(in crate::http) fn has_arrived(&self, time: Duration) {
         let Connection { all, state, .. } = &*self.connection;
         let (now, time) = (all.now(), u64::try_from(time.as_millis()).unwrap_or(BUSY));
-        state.claimed.store(now, Ordering::Relaxed);
+        state.has_arrived(now);
         state.endless.store(now.saturating_add(time), Ordering::Relaxed);
     }
 

@@ -76,9 +76,9 @@ pub(super) struct State {
     pub(super) waits: [AtomicU64; 2],
     /// The same for when its answer counts as endless: a stream of events at once, any other after its time.
     pub(super) endless: AtomicU64,
-    /// The same for when a module took its request.
+    /// The same for when a module took its request; until then, when that got its place.
     pub(super) claimed: AtomicU64,
-    /// The same for the first time that one did, or that of one of its streams.
+    /// The same for the first time that one took it, or that of one of its streams.
     pub(super) first_claimed: AtomicU64,
     /// While it is new it does not give way to a smaller client.
     pub(super) has_grace: AtomicBool,
@@ -158,13 +158,18 @@ impl State {
     pub(super) fn hold(&self, place: Place, now: u64) {
         self.claimed.store(if matches!(self.kind, Kind::Guest) { BUSY } else { now }, Ordering::Relaxed);
         self.idle.store(BUSY, Ordering::Relaxed);
+        *self.kind.carrier().unwrap_or(self).last() = Some(place.grant().clone());
+        *self.place() = Some(place);
+    }
+
+    /// Its module takes the request for which it has a place. A head alone does not bring that about.
+    pub(super) fn has_arrived(&self, now: u64) {
+        self.claimed.store(now, Ordering::Relaxed);
         let socket = self.kind.carrier().unwrap_or(self);
         if socket.first_claimed.fetch_min(now, Ordering::Relaxed) == BUSY {
             self.client.has_asked.store(true, Ordering::Relaxed);
         }
         self.first_claimed.fetch_min(now, Ordering::Relaxed);
-        *socket.last() = Some(place.grant().clone());
-        *self.place() = Some(place);
     }
 
     /// Gives up its place, if it has one; it is idle then.
@@ -232,7 +237,7 @@ impl State {
         self.claimed.load(Ordering::Relaxed) != BUSY
     }
 
-    /// Whether a guest has its request, and waits for more of the body.
+    /// Whether its request has a place, and waits for more of the body.
     pub(super) fn uploads(&self) -> bool {
         let [request, _] = &self.waits;
         request.load(Ordering::Relaxed) != BUSY && self.is_claimed()

@@ -862,3 +862,20 @@ async fn requests_that_still_arrive_leave_their_module_as_many_places_as_they_ha
     }
     assert!(closing(&requests).is_empty());
 }
+
+#[tokio::test]
+async fn heads_alone_get_half_of_the_node_in_any_number_of_modules_and_have_not_asked() {
+    let (all, grants) = (Connections::new(64), [(); 10].map(|()| grant()));
+    let socket = all.admit(HERE).await;
+    let streams = [(); 40].map(|()| Arc::new(socket.room_for_stream().unwrap()).begin());
+    let reserved = streams.iter().zip(grants.iter().cycle()).filter_map(|(it, grant)| it.reserve(grant));
+    let reserved = Vec::from_iter(reserved);
+    assert_eq!(all.quiet.free(), 30);
+    let have_asked = || [&socket, streams[0].connection()].map(Connection::was_claimed);
+    assert_eq!(have_asked(), [false; 2]);
+    streams[0].has_arrived(Duration::MAX);
+    assert_eq!(have_asked(), [true; 2]);
+    drop(reserved);
+    drop((streams, socket));
+    assert_eq!([all.quiet.free(), all.arriving.free()], [60, 30]);
+}
