@@ -153,11 +153,11 @@ impl Kept {
         let place = self.next.reserve().await.map_err(|_| stopped())?;
         let now = self.status();
         let config = config.or(now.config).ok_or_else(stopped)?;
-        let module = self.loader.load(&config, now.module).await.inspect_err(|error| {
-            if let Some(status) = self.reports.upgrade() {
-                status.send_modify(|status| status.refused = Some(error.to_string()));
-            }
-        })?;
+        let module = self.loader.load(&config, now.module).await;
+        if let Some(status) = self.reports.upgrade() {
+            status.send_modify(|status| status.refused = module.as_ref().err().map(ToString::to_string));
+        }
+        let module = module?;
         let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
         let waits = stop.clone().drop_guard();
         place.send(Next { config: Box::new(config), module, stop, tell });
@@ -313,7 +313,8 @@ impl Keeper {
                     self.http.announce(self.config.name(), None).await;
                 }
                 let module = module?;
-                self.status.send_modify(|status| status.module = Some(module.clone()));
+                self.status
+                    .send_modify(|status| (status.module, status.refused) = (Some(module.clone()), None));
                 module
             }
         };
@@ -382,12 +383,20 @@ impl Keeper {
                 let reloads = status.reloads + 1;
                 let (module, config) = (Some(module.clone()), Some(self.config.clone()));
                 let new = Status { module, config, ..Status::new(State::Running) };
-                *status = Status { restarts: status.restarts, reloads, ..new };
+                *status =
+                    Status { restarts: status.restarts, reloads, refused: status.refused.take(), ..new };
             });
             self.started(&module);
         }
-        let refused = entered.as_ref().err().filter(|error| !matches!(error, ModuleError::Revoked { .. }));
-        self.status.send_modify(|status| status.refused = refused.map(ToString::to_string));
+        match &entered {
+            Ok(_)
+            | Err(
+                ModuleError::Revoked { .. } | ModuleError::Overtaken { .. } | ModuleError::Stopped { .. },
+            ) => {}
+            // A later version, which is loaded already, has the last word.
+            Err(_) if !versions.is_empty() => {}
+            Err(error) => self.status.send_modify(|status| status.refused = Some(error.to_string())),
+        }
         // Whoever asked may have gone.
         let _ = tell.send(entered.map(|()| module));
         later
