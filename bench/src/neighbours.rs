@@ -28,6 +28,9 @@ const ATTACKS: [(&str, Option<&str>); 9] = [
 
 const NEIGHBOURS: usize = 9;
 
+/// Connections that trickle: what fits into the usual limit of open files.
+const TRICKLING: usize = 900;
+
 /// Between two requests to neighbours. Without a pause nearly all would be made in the moments when nothing is in their way.
 const PAUSE: Duration = Duration::from_millis(1);
 
@@ -44,8 +47,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
         for _ in 0..rounds {
             before.push(visitor.block_on(visit(node.address, time))?);
             let mut attacks = JoinSet::new();
-            // Enough to leave no processor idle.
-            for _ in 0..2 * std::thread::available_parallelism()?.get() {
+            for _ in 0..attackers() {
                 attacks.spawn_on(attack(node.address, path), attacker.handle());
             }
             during.push(visitor.block_on(visit(node.address, time))?);
@@ -103,17 +105,33 @@ async fn visit(address: SocketAddr, time: Duration) -> Result<f64> {
 }
 
 async fn attack(address: SocketAddr, path: Option<&str>) -> Result<Infallible> {
-    let Some(path) = path else {
-        let mut stream = TcpStream::connect(address).await?;
-        stream.write_all(b"POST / HTTP/1.1\r\nhost: bench\r\ncontent-length: 1000000\r\n\r\n").await?;
-        loop {
-            stream.write_all(b"x").await?;
-            sleep(PAUSE).await;
-        }
-    };
+    let Some(path) = path else { return trickle(address).await };
     let mut client = Client::connect(address).await?;
     loop {
         let status = client.status(path).await?;
         ensure!(status == 500, "{path} was not stopped by a limit, but answered {status}");
     }
+}
+
+/// Sends a byte now and then on each of many connections, and begins again when the node ends one.
+async fn trickle(address: SocketAddr) -> Result<Infallible> {
+    loop {
+        let mut streams = Vec::new();
+        for _ in 0..TRICKLING / attackers() {
+            let mut stream = TcpStream::connect(address).await?;
+            stream.write_all(b"POST / HTTP/1.1\r\nhost: bench\r\ncontent-length: 1000000\r\n\r\n").await?;
+            streams.push(stream);
+        }
+        for stream in streams.iter().cycle() {
+            sleep(PAUSE).await;
+            if stream.try_write(b"x").is_err() {
+                break;
+            }
+        }
+    }
+}
+
+/// Enough to leave no processor idle.
+fn attackers() -> usize {
+    (2 * std::thread::available_parallelism().map_or(1, usize::from)).min(TRICKLING)
 }
