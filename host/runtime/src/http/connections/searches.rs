@@ -1,6 +1,6 @@
 //! Searches for somebody who gives way. Each walks all connections several times under their lock, and clients choose how often.
 //! So one that has found nobody answers for a moment for those like it whose clients have no less,
-//! and those of large clients have a ration of time. So have all for streams: one packet brings a hundred, from any address.
+//! and those of large clients have a ration of time.
 
 use crate::grant::ModuleGrant;
 use std::collections::HashMap;
@@ -57,6 +57,15 @@ impl Search {
     pub(super) fn new(need: Need, grant: Option<&ModuleGrant>, size: u32) -> Search {
         Search { need, module: grant.map(ModuleGrant::identity), size }
     }
+
+    /// One packet brings a hundred streams, from any address, and each can search for its room and for its place in a module.
+    fn is_rationed(self) -> bool {
+        match self.need {
+            Need::Stream => true,
+            Need::Connection => self.size > 0,
+            _ => self.size >= LARGE,
+        }
+    }
 }
 
 /// Those of the last moments.
@@ -91,7 +100,7 @@ impl Searches {
         if !found {
             (last.fruitless, last.least) = (now + REST, has);
         }
-        if search.size >= LARGE || search.need == Need::Stream {
+        if search.is_rationed() {
             // No more than a rest: the system may have run something else meanwhile.
             last.spent = last.spent.max(now) + PARTS * REST.min(now - began);
         }
@@ -120,8 +129,8 @@ mod tests {
         };
         assert_eq!([run(LARGE, false), run(LARGE, true), run(0, true)], [false, false, true]);
         now.set(now.get() + REST);
-        let found = [LARGE, 0].map(|size| (0..1000).filter(|_| run(size, true)).count());
-        assert!(matches!(found, [50..60, 1000]), "{found:?}");
+        let found = [LARGE, 1, 0].map(|size| (0..1000).filter(|_| run(size, true)).count());
+        assert!(matches!(found, [50..60, 50..60, 1000]), "{found:?}");
         assert!(run(LARGE, true));
     }
 
