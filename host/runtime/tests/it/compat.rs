@@ -102,8 +102,13 @@ async fn grants_quotas_settings_and_the_log() {
     let (node, policy) = (Node::new(), format!("{POLICY}maps = ['*']\n[quotas]\nbytes_written_per_sec = 1"));
     assert!(succeeds(&node, load("compat-denied", &policy, "denied, settings, over-quota")).await);
     let log = logs::of("compat-denied").join("\n");
-    for words in ["keyvalue = [\"three\"]", "env = [\"secret\"]", "WARN message=second", "ERROR message=€"]
-    {
+    for words in [
+        "keyvalue = [\"three\"]",
+        "env = [\"secret\"]",
+        "WARN message=second",
+        "WARN message=third",
+        "ERROR message=€",
+    ] {
         assert!(log.contains(words), "{words} is not in {log}");
     }
     assert!(log.len() < 20_000 && !log.contains("default/x"));

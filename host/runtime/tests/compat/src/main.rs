@@ -140,7 +140,7 @@ fn settings() {
     assert!(matches!(variables::get("secret"), Err(variables::Error::Undefined(_))));
 
     use wasi::{logging::logging as plain, logging0_1_0_draft::logging as versioned};
-    plain::log(plain::Level::Warn, "till", "first\nsecond");
+    plain::log(plain::Level::Warn, "till", "first\nsecond\rthird");
     versioned::log(versioned::Level::Critical, "till", &"€".repeat(100_000));
 }
 
