@@ -60,11 +60,7 @@ impl Search {
 
     /// One packet brings a hundred streams, from any address, and each can search for its room and for its place in a module.
     fn is_rationed(self) -> bool {
-        match self.need {
-            Need::Stream => true,
-            Need::Connection => self.size > 0,
-            _ => self.size >= LARGE,
-        }
+        self.size >= LARGE || matches!(self.need, Need::Stream | Need::Connection)
     }
 }
 
@@ -118,7 +114,7 @@ mod tests {
         let (searches, now) = (Searches::default(), Cell::new(Instant::now()));
         let run = |size, found| {
             searches.run(
-                Search::new(Need::Connection, None, size),
+                Search::new(Need::Files, None, size),
                 0,
                 || now.get(),
                 || {
@@ -129,8 +125,8 @@ mod tests {
         };
         assert_eq!([run(LARGE, false), run(LARGE, true), run(0, true)], [false, false, true]);
         now.set(now.get() + REST);
-        let found = [LARGE, 1, 0].map(|size| (0..1000).filter(|_| run(size, true)).count());
-        assert!(matches!(found, [50..60, 50..60, 1000]), "{found:?}");
+        let found = [LARGE, 0].map(|size| (0..1000).filter(|_| run(size, true)).count());
+        assert!(matches!(found, [50..60, 1000]), "{found:?}");
         assert!(run(LARGE, true));
     }
 
@@ -148,8 +144,10 @@ mod tests {
             now.set(now.get() + Duration::from_millis(1));
             true
         };
-        let run = |size| searches.run(Search::new(Need::Stream, None, size), 0, || now.get(), find);
-        let found = [1, 0].map(|size| (0..1000).filter(|_| run(size)).count());
-        assert!(matches!(found, [50..60, 50..60]), "{found:?}");
+        for need in [Need::Stream, Need::Connection] {
+            let run = |size| searches.run(Search::new(need, None, size), 0, || now.get(), find);
+            let found = [1, 0].map(|size| (0..1000).filter(|_| run(size)).count());
+            assert!(matches!(found, [50..60, 50..60]), "{found:?}");
+        }
     }
 }
