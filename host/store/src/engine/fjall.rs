@@ -79,12 +79,16 @@ impl Read for View {
 }
 
 impl Fjall {
-    /// Waits until the rows in memory are few enough. fjall leaves it to its thread to seal a full memtable, and counts only sealed ones:
-    /// during a long compaction the open one would take all that is written.
-    fn make_room(&self) -> fjall::Result<()> {
+    /// Closes a full memtable. fjall would leave that to its thread, and during a long compaction one would take all that is written.
+    fn seal(&self) -> fjall::Result<()> {
         if self.rows.tree.active_memtable().size() > numax_os::memory::for_storage(MEMTABLE_BYTES) {
             self.rows.rotate_memtable()?;
         }
+        Ok(())
+    }
+
+    /// Waits until the rows in memory are few enough.
+    fn make_room(&self) -> fjall::Result<()> {
         while self.rows.sealed_memtable_count() >= MAX_SEALED {
             // It fails once the thread has.
             self.db.persist(PersistMode::Buffer)?;
@@ -110,7 +114,8 @@ impl Map for Fjall {
             .map_err(|error| failed(dir, error))?;
         let options = || {
             KeyspaceCreateOptions::default()
-                .max_memtable_size(numax_os::memory::for_storage(MEMTABLE_BYTES))
+                // See `seal`. Requests to do it could fill the queue of the thread, which then waits for itself.
+                .max_memtable_size(u64::MAX)
                 // Whole, a table's index would stay in memory beside the cache; and its filter can be too large for that, and
                 // would be read anew for each look.
                 .index_block_partitioning_policy(PartitioningPolicy::all(true))
@@ -140,7 +145,7 @@ impl Map for Fjall {
         *self.before() = Some(self.db.snapshot());
         batch.commit().map_err(|error| failed(&self.dir, error))?;
         *self.before() = None;
-        Ok(())
+        self.seal().map_err(|error| failed(&self.dir, error))
     }
 
     fn sync(&self) -> Result<(), KvError> {

@@ -133,8 +133,9 @@ impl<R: Read> LargeValues<R> {
         while height > 0 && writes.len() < REMOVALS {
             height -= 1;
             let mut entry = self.0.get(&garbage_key(height))?.unwrap_or_default();
-            let unused = take_number(&mut entry)?..take_number(&mut entry)?;
-            // No value has more, whatever a damaged entry says.
+            let (first, end) = (take_number(&mut entry)?, take_number(&mut entry)?);
+            // Whatever an entry says, none that is in use and no more than a value can have.
+            let unused = first.max(self.pieces(&entry)?)..end;
             writes.extend(unused.take(MAX_ROW / LARGE_VALUE).map(|number| (piece_key(&entry, number), None)));
             writes.push((garbage_key(height), None));
         }
