@@ -389,10 +389,7 @@ impl Keeper {
             self.started(&module);
         }
         match &entered {
-            Ok(_)
-            | Err(
-                ModuleError::Revoked { .. } | ModuleError::Overtaken { .. } | ModuleError::Stopped { .. },
-            ) => {}
+            Ok(_) | Err(ModuleError::Revoked { .. } | ModuleError::Overtaken { .. }) => {}
             // A later version, which is loaded already, has the last word.
             Err(_) if !versions.is_empty() => {}
             Err(error) => self.status.send_modify(|status| status.refused = Some(error.to_string())),
