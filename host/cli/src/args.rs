@@ -131,7 +131,8 @@ pub(crate) enum Command {
     ///
     /// Its component and its policy are read anew, checked and compiled first; if anything is wrong with them, or the new
     /// version's init fails, the old one goes on. Requests under way end on the old one, and none fails. Only where the
-    /// same component gets a policy that takes something away, the old version ends in any case.
+    /// same component gets a policy that takes something away, and is loaded with it, the old version ends though the init
+    /// fails. `numax status` shows a refused reload until one succeeds.
     #[command(after_help = "Examples:\n  \
         numax reload inventory --data ./data\n  \
         numax reload inventory --node ./a --node ./b")]
