@@ -119,6 +119,8 @@ func (b answerBody) Read(p []byte) (int, error) {
 
 func failed(origin string, code uint8) error {
 	switch code {
+	case wasi.ErrorCodeHttpRequestUriInvalid:
+		return errInvalid
 	case wasi.ErrorCodeHttpRequestDenied:
 		return &call.Error{Kind: call.ErrDenied, Detail: fmt.Sprintf("network.outbound = [%q]", origin)}
 	case wasi.ErrorCodeDestinationIpProhibited:

@@ -9,6 +9,7 @@ import { chunksOf, headersOf, joined, latin1, write } from './wasi.js';
 function failed({ origin }, { tag }) {
   if (tag === 'HTTP-request-denied') return new NumaxError('denied', `network.outbound = ["${origin}"]`);
   if (tag === 'destination-IP-prohibited') return new NumaxError('denied', `the address of ${origin}; see the node's log`);
+  if (tag === 'HTTP-request-URI-invalid') return new NumaxError('invalid', `${origin} is no origin that can be called`);
   return new NumaxError('unavailable', `${origin}: ${tag}`);
 }
 

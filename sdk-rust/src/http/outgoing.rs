@@ -25,6 +25,7 @@ pub(super) fn send(request: Request<Vec<u8>>, timeout: Duration) -> Result<Respo
         raw::ErrorCode::DestinationIpProhibited => {
             Error::Denied(format!("the address of {origin}; see the node's log"))
         }
+        raw::ErrorCode::HttpRequestUriInvalid => invalid(),
         code => failed(&reason(&code)),
     })?;
     let mut response = Response::builder().status(answer.status());

@@ -58,6 +58,8 @@ pub fn every_language(bench: &Bench) -> Result<()> {
             ("fetch", &origin, "20", "\"unavailable\""),
             ("fetch", &format!("{origin}/drip"), "500", "\"unavailable\""),
             ("fetch", "ftp://example.com/", "60000", "\"invalid\""),
+            // Only the node objects to this one.
+            ("fetch", "http://example.com:0/", "60000", "\"invalid\""),
         ];
         let global =
             (language == "javascript").then_some(("global-fetch", echo.as_str(), "", echoed.as_str()));
