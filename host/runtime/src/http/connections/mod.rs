@@ -15,6 +15,7 @@ mod tally;
 mod victims;
 
 use super::spare::Spare;
+use crate::grant::ModuleGrant;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
@@ -181,9 +182,21 @@ impl Connections {
         }
     }
 
+    /// Whether it has a place in a module that has no more than is free, and so never ends for a new connection or stream: on a slow line
+    /// a download looks silent for seconds, and would go before all that are idle. Not while its body is still to begin.
+    fn is_protected(&self, state: &State) -> bool {
+        let is_modest = |of: &ModuleGrant| of.held().connections.load(Ordering::Relaxed) <= self.quiet.free();
+        if state.carried.load(Ordering::Relaxed) > 0 {
+            return state.last().as_deref().is_some_and(is_modest);
+        }
+        state.is_claimed() && (state.has_guest() || !state.uploads()) && state.module(is_modest) == Some(true)
+    }
+
     /// Closes some of those that `has` names, for a client's new connections. False if none is closing.
     fn close_ahead(&self, client: &Client, has: fn(&Kind) -> bool, urgently: bool) -> bool {
-        let (now, has) = (self.now(), |state: &State| has(&state.kind));
+        let is_closing = |state: &&Arc<State>| has(&state.kind) && state.closing.load(Ordering::Relaxed);
+        let mut closing = self.open().values().filter(is_closing).count();
+        let (now, has) = (self.now(), |state: &State| has(&state.kind) && !self.is_protected(state));
         let new = |urgently| self.open().values().filter(|state| state.is_new(now, urgently)).count();
         // Among a silent crowd, to close the few that have had an answer would gain nothing.
         let urgently = urgently && 4 * new(true) < 3 * new(false);
@@ -191,8 +204,6 @@ impl Connections {
         let peer = |state: &State| may(state) && !client.outweighs(&state.client);
         // These give way in a moment.
         let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
-        let mut closing =
-            self.open().values().filter(|state| has(state) && state.closing.load(Ordering::Relaxed)).count();
         while closing < self.ahead
             && (self.victims().close_slow(client, has, State::stale_since)
                 || self.evict_for(client, has)
@@ -332,7 +343,8 @@ impl Connection {
     /// Closes something for one of its streams. False if nothing gives way.
     fn close_for_stream(&self) -> bool {
         let client = &self.state.client;
-        let (all, has_room) = (&self.all, |state: &State| state.kind.has_room());
+        let (all, has_room) =
+            (&self.all, |state: &State| state.kind.has_room() && !self.all.is_protected(state));
         let search = |need, find: &dyn Fn() -> bool| {
             all.search(Search::new(need, None, client.size()), client.open(), find)
         };

@@ -1,6 +1,5 @@
 use super::state::STALL;
 use super::*;
-use crate::grant::ModuleGrant;
 use std::task::{Context, Poll};
 
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
@@ -344,7 +343,8 @@ async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
     assert!(third.close_for_stream() && third.asker().close_request(&grant, |_| true, |_| false));
     assert!(!download.connection.state.closing.load(Ordering::Relaxed));
     drop(flood);
-    assert!(third.close_for_stream() && download.connection.state.closing.load(Ordering::Relaxed));
+    assert!(third.asker().close_request(&grant, |_| true, |_| false));
+    assert!(download.connection.state.closing.load(Ordering::Relaxed));
 }
 
 #[tokio::test]
@@ -626,7 +626,10 @@ async fn a_connection_that_ends_before_its_first_stream_delivers_for_that_stream
 async fn a_flood_cannot_make_a_few_slow_downloads_look_like_a_crowd() {
     let (all, mut flood) = (Connections::new(100), Vec::new());
     let download = Arc::new(all.admit([127, 0, 0, 2].into()).await).begin();
-    assert!(download.claim(&grant(), Duration::MAX).await);
+    let grant = grant();
+    assert!(download.claim(&grant, Duration::MAX).await);
+    // In a module that has too much to protect it.
+    assert!(all.quiet.take(&grant, &grant.held().connections, 60));
     let slow = download.connection().silence(Side::Answer);
     slow.begins(Duration::from_millis(SILENCE));
     tokio::time::sleep(Duration::from_millis(NEW)).await;
@@ -878,4 +881,22 @@ async fn heads_alone_get_half_of_the_node_in_any_number_of_modules_and_have_not_
     drop(reserved);
     drop((streams, socket));
     assert_eq!([all.quiet.free(), all.arriving.free()], [60, 30]);
+}
+
+#[tokio::test]
+async fn slow_downloads_end_for_newcomers_only_in_a_module_that_has_more_than_is_free() {
+    for (downloads, end) in [(8, false), (9, true)] {
+        let (all, grant, mut requests) = (Connections::new(16), grant(), Vec::new());
+        for host in 0..downloads {
+            let request = Arc::new(all.admit([10, 0, 0, host].into()).await).begin();
+            assert!(request.claim(&grant, Duration::MAX).await);
+            requests.push(request);
+        }
+        let waits = Vec::from_iter(requests.iter().map(|it| it.connection().silence(Side::Answer)));
+        waits.iter().for_each(|it| it.begins(Duration::MAX));
+        let newcomer = all.admit(HERE).await;
+        all.close_ahead(&newcomer.state.client, Kind::is_socket, false);
+        newcomer.close_for_stream();
+        assert_eq!(!closing(&requests).is_empty(), end);
+    }
 }
