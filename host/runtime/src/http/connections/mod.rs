@@ -19,7 +19,7 @@ use crate::grant::ModuleGrant;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
-use client::{Client, Clients};
+use client::{Client, Clients, FEW};
 use debts::{Blame, Debts};
 use history::History;
 pub(super) use lobby::Lobby;
@@ -182,14 +182,16 @@ impl Connections {
         }
     }
 
-    /// Whether it has a place in a module that has no more than is free, and so never ends for a new connection or stream: on a slow line
-    /// a download looks silent for seconds, and would go before all that are idle. Not while its body is still to begin.
+    /// Whether it is a download that does not end for a new connection or stream: on a slow line it looks silent for seconds, and would go
+    /// before all that are idle. A deaf client looks the same, so only those of a small client, in a module that has no more than is free.
     fn is_protected(&self, state: &State) -> bool {
         let is_modest = |of: &ModuleGrant| of.held().connections.load(Ordering::Relaxed) <= self.quiet.free();
-        if state.carried.load(Ordering::Relaxed) > 0 {
-            return state.last().as_deref().is_some_and(is_modest);
-        }
-        state.is_claimed() && (state.has_guest() || !state.uploads()) && state.module(is_modest) == Some(true)
+        state.downloads()
+            && state.client.requests() <= FEW
+            && match state.carried.load(Ordering::Relaxed) {
+                0 => state.module(is_modest) == Some(true),
+                _ => state.last().as_deref().is_some_and(is_modest),
+            }
     }
 
     /// Closes some of those that `has` names, for a client's new connections. False if none is closing.

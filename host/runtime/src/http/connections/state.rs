@@ -243,6 +243,13 @@ impl State {
         request.load(Ordering::Relaxed) != BUSY && self.is_claimed()
     }
 
+    /// Whether it waits for its client to take more of an answer. Not as a stream of a connection that has taken nothing at all.
+    pub(super) fn downloads(&self) -> bool {
+        let [_, answer] = &self.waits;
+        answer.load(Ordering::Relaxed) != BUSY
+            && self.kind.carrier().is_none_or(|socket| socket.sent.load(Ordering::Relaxed) > 0)
+    }
+
     /// For how long it has uploaded, if that is long; else [`BUSY`]. So the youngest goes first, and the others get to their end.
     pub(super) fn uploads_for(&self, now: u64) -> u64 {
         let since = long(&self.claimed, SILENCE, now);

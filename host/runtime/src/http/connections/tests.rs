@@ -343,8 +343,7 @@ async fn a_slow_download_stays_while_a_far_larger_client_is_there() {
     assert!(third.close_for_stream() && third.asker().close_request(&grant, |_| true, |_| false));
     assert!(!download.connection.state.closing.load(Ordering::Relaxed));
     drop(flood);
-    assert!(third.asker().close_request(&grant, |_| true, |_| false));
-    assert!(download.connection.state.closing.load(Ordering::Relaxed));
+    assert!(third.close_for_stream() && download.connection.state.closing.load(Ordering::Relaxed));
 }
 
 #[tokio::test]
@@ -884,10 +883,10 @@ async fn heads_alone_get_half_of_the_node_in_any_number_of_modules_and_have_not_
 }
 
 #[tokio::test]
-async fn slow_downloads_end_for_newcomers_only_in_a_module_that_has_more_than_is_free() {
-    for (downloads, end) in [(8, false), (9, true)] {
-        let (all, grant, mut requests) = (Connections::new(16), grant(), Vec::new());
-        for host in 0..downloads {
+async fn slow_downloads_end_for_newcomers_only_if_their_module_or_their_client_has_many() {
+    for (downloads, clients, end) in [(12, 2, false), (13, 2, true), (12, 1, true)] {
+        let (all, grant, mut requests) = (Connections::new(24), grant(), Vec::new());
+        for host in (0..clients).cycle().take(downloads) {
             let request = Arc::new(all.admit([10, 0, 0, host].into()).await).begin();
             assert!(request.claim(&grant, Duration::MAX).await);
             requests.push(request);
