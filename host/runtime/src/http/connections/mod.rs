@@ -344,9 +344,12 @@ impl Connection {
 
     /// Closes something for one of its streams. False if nothing gives way.
     fn close_for_stream(&self) -> bool {
+        // After a pause its own socket is still stale, and its client the largest by the streams that wait.
+        let is_own = |state: &State| std::ptr::eq(state, &*self.state);
         let client = &self.state.client;
-        let (all, has_room) =
-            (&self.all, |state: &State| state.kind.has_room() && !self.all.is_protected(state));
+        let (all, has_room) = (&self.all, |state: &State| {
+            state.kind.has_room() && !is_own(state) && !self.all.is_protected(state)
+        });
         let search = |need, find: &dyn Fn() -> bool| {
             all.search(Search::new(need, None, client.size()), client.open(), find)
         };

@@ -899,3 +899,10 @@ async fn slow_downloads_end_for_newcomers_only_if_their_module_or_their_client_h
         assert_eq!(!closing(&requests).is_empty(), end);
     }
 }
+
+#[tokio::test]
+async fn a_stream_does_not_close_its_own_socket() {
+    let socket = Connections::new(1).admit(HERE).await;
+    socket.state.idle.store(0, Ordering::Relaxed);
+    assert!(!socket.close_for_stream());
+}
