@@ -15,7 +15,7 @@ use crate::runtime::Runtime;
 use numax_os::ports::{self, OwnPort};
 use numax_os::process::raise_open_files;
 use numax_replica::Seldom;
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, Socket, TcpKeepalive, Type};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
@@ -34,6 +34,10 @@ const LOBBY: usize = 4096;
 
 /// Bytes that hyper reads at once, whatever it is told.
 const LEAST_HEAD: usize = 8 << 10;
+
+/// Finds clients that have lost their network, on Linux within two minutes. No clock of ours runs while a stream of events is quiet.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(5));
 
 /// A running HTTP server. Dropping it stops it without waiting for open requests.
 #[derive(Debug)]
@@ -232,6 +236,7 @@ fn listen(addr: SocketAddr, receive: usize) -> std::io::Result<(std::net::TcpLis
     socket.set_nonblocking(true)?;
     // Connections inherit it: one that is turned away is reset, and leaves nothing with the system.
     socket.set_linger(Some(Duration::ZERO))?;
+    socket.set_tcp_keepalive(&KEEPALIVE)?;
     // Linux takes twice what it is told. Other systems refuse what is beyond their own limit, which then holds.
     let _ = socket.set_recv_buffer_size(receive / 2);
     socket.bind(&addr.into())?;
@@ -341,6 +346,14 @@ async fn sweep(worker: Arc<Worker>) {
 mod tests {
     use super::*;
     use std::io::{Read, copy, repeat, sink};
+
+    #[test]
+    fn connections_inherit_the_probes_for_a_client_that_has_vanished() {
+        let (listener, addr) = listen(([127, 0, 0, 1], 0).into(), LEAST_BUFFER).unwrap();
+        listener.set_nonblocking(false).unwrap();
+        let _client = std::net::TcpStream::connect(addr).unwrap();
+        assert!(socket2::SockRef::from(&listener.accept().unwrap().0).keepalive().unwrap());
+    }
 
     #[test]
     fn a_fast_client_does_not_make_the_system_hold_more_of_its_input() {
