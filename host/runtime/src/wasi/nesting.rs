@@ -36,7 +36,7 @@ pub(crate) async fn may_nest<H: Send + 'static>(
         None => (None, held),
         Some((fd, path)) => match open(data, held, fd, Path::new(path)).await? {
             (Ok(moved), held) => (Some(moved), held),
-            // A file or a link may go wherever there is a folder.
+            // A file may go wherever there is a folder. A link to a folder counts as its target.
             (
                 Err(ErrorCode::NotDirectory | ErrorCode::NoEntry | ErrorCode::NotPermitted | ErrorCode::Loop),
                 held,
