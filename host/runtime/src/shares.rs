@@ -87,6 +87,11 @@ impl Supply {
         held.load(Ordering::Relaxed).saturating_mul(WHOLE) / self.total.max(1)
     }
 
+    /// The same for what is free.
+    pub(crate) fn free_part(&self) -> u64 {
+        self.part(&self.free)
+    }
+
     pub(crate) fn is_mostly_taken(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.total / 2
     }

@@ -5,7 +5,7 @@ use crate::fair::ClientId;
 use crate::in_use::InUse;
 use crate::wasi::FilesInUse;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -135,6 +135,8 @@ pub(crate) struct Held {
     pub(crate) connection_heirs: Heirs,
     /// Those of its connections whose requests still arrive.
     pub(crate) arriving: AtomicU64,
+    /// Streams of HTTP/2 that ask it, and have come in beyond the node's connections.
+    pub(crate) extra_streams: AtomicUsize,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.

@@ -62,7 +62,7 @@ fn limited(body: impl Incoming, config: &HttpConfig, silence: Silence) -> WasiBo
                 Err(e) => Error::InternalError(Some(e.to_string())),
             },
         });
-    TimedBody::new(limited, config.slow_timeout, silence).boxed_unsync()
+    TimedBody::new(limited, config, silence).boxed_unsync()
 }
 
 /// A body whose beginning is here already.

@@ -9,9 +9,10 @@ use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
 use super::spare::SentHeads;
+use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
-use h2::{Error, Reason, SendStream};
+use h2::{Error, Reason, RecvStream, SendStream};
 use http::header::{COOKIE, DATE};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use http_body::{Body, Frame};
@@ -45,6 +46,10 @@ const WINDOW: u32 = 64 << 10;
 
 /// Fields with cookies that count as one header. Browsers keep up to 180 for a site, and send each in a field of its own.
 const COOKIES: usize = 200;
+
+/// Bytes of a usual request in memory, and what a field takes there beside its name and value.
+const LIGHT: usize = 12 << 10;
+const FIELD: usize = 128;
 
 /// How long a client without streams has to take note that its connection ends.
 const FAREWELL: Duration = Duration::from_secs(1);
@@ -107,6 +112,7 @@ async fn serve_streams(
     let patience = worker.config.slow_timeout;
     let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
     let (mut streams, mut ending, mut is_first) = (JoinSet::new(), false, true);
+    let module_of = |path: &str| Some(worker.routes.find(path, worker.number).ok()?.module.grant().clone());
     loop {
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
@@ -119,7 +125,7 @@ async fn serve_streams(
                 true => return Ok(()),
                 false => {}
             },
-            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, cx)) => {
+            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, module_of, cx)) => {
                 let Some(arrivals) = next.transpose()? else { return Ok(()) };
                 for arrival in arrivals {
                     streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), outlet.clone(), arrival, is_first));
@@ -149,6 +155,7 @@ fn poll_arrivals(
     connection: &Connection,
     portions: &Portions,
     max_headers: usize,
+    module_of: impl Fn(&str) -> Option<Arc<ModuleGrant>>,
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
     let (mut arrivals, mut any) = (Vec::new(), false);
@@ -170,8 +177,11 @@ fn poll_arrivals(
             let _ = respond.send_response(refusal, true);
             continue;
         }
-        let Some(room) = connection.room_for_stream().map(Ok).or_else(|| connection.queue_stream().map(Err))
-        else {
+        let module = || is_light(&request).then(|| module_of(request.uri().path()))?;
+        let extra = connection.extra_room_for_stream(module);
+        let takes_trailers = extra.is_none();
+        let room = extra.or_else(|| connection.room_for_stream());
+        let Some(room) = room.map(Ok).or_else(|| connection.queue_stream().map(Err)) else {
             respond.send_reset(Reason::REFUSED_STREAM);
             continue;
         };
@@ -182,12 +192,23 @@ fn poll_arrivals(
         *request.uri_mut() = uri;
         let length = content_length(request.headers());
         arrivals.push(Arrival {
-            request: request.map(|stream| Received::new(stream, length)),
+            request: request.map(|stream| Received::new(stream, length, takes_trailers)),
             respond,
             room,
         });
     }
     Poll::Ready(Some(Err(Reason::ENHANCE_YOUR_CALM.into())))
+}
+
+/// Whether a request holds little while it waits: head and body have at most [`LIGHT`] bytes. h2 holds a body to its announced length.
+fn is_light(request: &Request<RecvStream>) -> bool {
+    let uri = request.uri();
+    let line = [request.method().as_str(), uri.path(), uri.query().unwrap_or("")];
+    let line = line.into_iter().chain(uri.authority().map(|host| host.as_str())).map(str::len);
+    let fields = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len() + FIELD);
+    let body = if request.body().is_end_stream() { Some(0) } else { content_length(request.headers()) };
+    let left = LIGHT.checked_sub(line.chain(fields).sum());
+    body.zip(left).is_some_and(|(body, left)| body <= left as u64)
 }
 
 /// h2 gives host and path as slices of its buffers, each of which can have hundreds of kilobytes.
@@ -234,6 +255,7 @@ async fn admit(
     let ended = tokio::select! {
         ended = serving => ended,
         () = room.closed() => Err(if room.was_claimed() { Reason::CANCEL } else { Reason::REFUSED_STREAM }.into()),
+        () = room.overstayed() => Err(Reason::REFUSED_STREAM.into()),
     };
     if let Err(error) = ended {
         respond.send_reset(error.reason().unwrap_or(Reason::INTERNAL_ERROR));
@@ -402,8 +424,10 @@ mod tests {
         let mut h2 = h2::server::handshake(server).await.unwrap();
         let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
         let portions = Portions::default();
-        let arrivals =
-            poll_fn(|cx| poll_arrivals(&mut h2, &connection, &portions, 100, cx)).await.unwrap().unwrap();
+        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, &portions, 100, |_| None, cx))
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_ok()).count(), 4 + 1);
         assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
         assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);

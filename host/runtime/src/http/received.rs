@@ -5,7 +5,7 @@
 
 use super::body::Incoming;
 use bytes::Bytes;
-use h2::{Error, FlowControl, RecvStream};
+use h2::{Error, FlowControl, Reason, RecvStream};
 use http::HeaderMap;
 use http_body::{Body, Frame, SizeHint};
 use std::pin::Pin;
@@ -32,16 +32,17 @@ struct Inbox {
 }
 
 impl Received {
-    pub(super) fn new(mut stream: RecvStream, announced: Option<u64>) -> Received {
+    /// Unless it `takes_trailers`, which can be as large as a head, it fails at those.
+    pub(super) fn new(mut stream: RecvStream, announced: Option<u64>, takes_trailers: bool) -> Received {
         let window = (!stream.is_end_stream()).then(|| stream.flow_control().clone());
         let (has_body, inbox) =
             (window.is_some(), Arc::new(Mutex::new(Inbox { window, ..Inbox::default() })));
-        let copying = has_body.then(|| tokio::spawn(copy(stream, inbox.clone())));
+        let copying = has_body.then(|| tokio::spawn(copy(stream, inbox.clone(), takes_trailers)));
         Received { inbox, announced, copying: copying.map(AbortOnDropHandle::new) }
     }
 }
 
-async fn copy(mut stream: RecvStream, inbox: Arc<Mutex<Inbox>>) {
+async fn copy(mut stream: RecvStream, inbox: Arc<Mutex<Inbox>>, takes_trailers: bool) {
     let deliver = |bytes: &[u8], end| {
         let mut inbox = inbox.lock().unwrap_or_else(PoisonError::into_inner);
         inbox.bytes.extend_from_slice(bytes);
@@ -57,7 +58,10 @@ async fn copy(mut stream: RecvStream, inbox: Arc<Mutex<Inbox>>) {
         match stream.data().await {
             Some(Ok(bytes)) => deliver(&bytes, None),
             Some(Err(error)) => break Err(error),
-            None => break stream.trailers().await,
+            None => match stream.trailers().await {
+                Ok(Some(_)) if !takes_trailers => break Err(Reason::ENHANCE_YOUR_CALM.into()),
+                end => break end,
+            },
         }
     };
     deliver(&[], Some(end));
@@ -135,7 +139,7 @@ pub(super) mod tests {
 
     #[test]
     fn an_unread_body_holds_its_bytes_and_not_the_buffers_they_came_in() {
-        let (ours, plain) = (peak(|stream| Received::new(stream, None)), peak(|stream| stream));
+        let (ours, plain) = (peak(|stream| Received::new(stream, None, true)), peak(|stream| stream));
         assert!(ours < 400_000, "{ours} bytes");
         assert!(plain > 1_000_000, "h2 holds only {plain} bytes by itself: copying may be needless now");
     }

@@ -63,11 +63,32 @@ impl Clock {
 pub(super) struct TimedBody<B> {
     body: B,
     clock: Clock,
+    /// Bytes of all bodies of its connection that have earned it time, or came before it.
+    counted: usize,
+    /// Time that the other streams can still earn it: on a proxy's connection they never end.
+    shared: Duration,
 }
 
 impl<B> TimedBody<B> {
-    pub(super) fn new(body: B, limit: Duration, silence: Silence) -> Self {
-        TimedBody { body, clock: Clock::new(limit, silence) }
+    pub(super) fn new(body: B, config: &HttpConfig, silence: Silence) -> Self {
+        let counted = silence.received(0);
+        TimedBody { body, clock: Clock::new(config.slow_timeout, silence), counted, shared: config.timeout }
+    }
+
+    /// As [`Clock::expired`]. When its own time is up, what the other streams of its connection have brought counts too: on a slow line they
+    /// take turns.
+    fn expired(&mut self, cx: &mut Context<'_>, moved: Option<usize>) -> bool {
+        let all = self.clock.silence.received(moved.unwrap_or(0));
+        self.counted = self.counted.wrapping_add(moved.unwrap_or(0));
+        while self.clock.expired(cx, moved) {
+            let others = all.wrapping_sub(std::mem::replace(&mut self.counted, all));
+            if others == 0 || self.shared.is_zero() {
+                return true;
+            }
+            self.clock.expired(cx, Some(others));
+            self.shared = self.shared.saturating_sub(self.clock.left);
+        }
+        false
     }
 }
 
@@ -90,7 +111,7 @@ impl<B: Body<Data = bytes::Bytes, Error = HttpError> + Unpin> Body for TimedBody
             Poll::Ready(_) => Some(0),
             Poll::Pending => None,
         };
-        if me.clock.expired(cx, moved) {
+        if me.expired(cx, moved) {
             return Poll::Ready(Some(Err(HttpError::ConnectionReadTimeout)));
         }
         polled

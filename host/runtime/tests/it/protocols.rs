@@ -190,6 +190,54 @@ async fn a_stream_waits_its_turn_for_as_long_as_others_of_its_connection_move() 
     text(waiting).await.unwrap();
 }
 
+#[tokio::test]
+async fn an_upload_waits_its_turn_while_others_of_its_connection_move_but_not_for_ever() {
+    let (node, module) = (Node::new(), load(Guest::Web, "h2-uploads", OPEN));
+    let settings = |c: &mut HttpConfig| {
+        (c.slow_timeout, c.timeout) = (Duration::from_secs(2), Duration::from_secs(6));
+        c.first_body = 1024;
+    };
+    let server = serve_with(&node, vec![module], settings).await;
+    let client = connect(server.addr()).await;
+    let post = |()| client.clone().send_request(Request::post("http://test/echo").body(()).unwrap(), false);
+    let [(late, mut body), (never, _body)] = [(); 2].map(post).map(Result::unwrap);
+    let others = async {
+        loop {
+            text(ask(&client, "POST", "/request", &[0; 10_000]).await).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let both = async {
+        tokio::time::sleep(Duration::from_millis(2500)).await;
+        body.send_data("x".into(), true).unwrap();
+        [late.await.unwrap().status(), never.await.unwrap().status()]
+    };
+    tokio::select! {
+        () = others => {}
+        statuses = soon("their ends", both) => assert_eq!(statuses, [200, 408]),
+    }
+}
+
+#[tokio::test]
+async fn a_page_arrives_whole_while_all_connections_are_taken() {
+    let node = Node::new();
+    let server = serve_with(&node, vec![load(Guest::Web, "h2-page", OPEN)], |c| c.max_connections = 96).await;
+    let mut idle = Vec::new();
+    for host in 2..100 {
+        idle.push(Client::connect_from(host, server.addr()).await);
+    }
+    let client = connect(server.addr()).await;
+    let get = |()| client.clone().send_request(Request::get("http://test/instance").body(()).unwrap(), true);
+    let post = |()| {
+        let request = Request::post("http://test/request").header("content-length", 2).body(()).unwrap();
+        let (answer, mut body) = client.clone().send_request(request, false)?;
+        body.send_data("{}".into(), true).map(|()| (answer, body))
+    };
+    for (answer, _) in [(); 20].map(get).into_iter().chain([(); 10].map(post)).map(Result::unwrap) {
+        assert_eq!(soon("a part", answer).await.unwrap().status(), 200);
+    }
+}
+
 async fn secure(
     addr: SocketAddr,
     trusted: &Certificate,

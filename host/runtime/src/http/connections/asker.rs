@@ -1,6 +1,6 @@
 //! Who gives way when a module has no room for a request.
 
-use super::client::{Client, FEW, is_far_more, size};
+use super::client::{Client, FEW, PAGE, is_far_more, size};
 use super::history::{MAX_HANDICAP, Visitor};
 use super::place::Place;
 use super::searches::{Need, Search};
@@ -19,9 +19,6 @@ use std::time::{Duration, Instant};
 
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
-
-/// Requests from which on a client is no single page: a connection of HTTP/2 carries a hundred.
-const PAGE: usize = 120;
 
 /// Milliseconds in which the guest of a page's part mostly ends by itself, and after which a request has waited in vain for that.
 pub(super) const BRIEF: u64 = 500;
@@ -43,6 +40,11 @@ const MANY_GUESTS: usize = 56;
 /// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
 fn burst(grant: &ModuleGrant) -> usize {
     places(grant) / 4
+}
+
+/// From which part of a full node on a module loses its slow requests to one with its `own`: a rush must not cut the downloads of a small neighbour.
+fn loses_slow_from(own: u64, urgent: bool) -> u64 {
+    own.max(if urgent { 1 } else { WHOLE / 4 })
 }
 
 fn places(grant: &ModuleGrant) -> usize {
@@ -362,8 +364,8 @@ impl Asker {
     /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
     pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
         let part = |of: &ModuleGrant| shares.part(of);
-        let is_large = |state: &State| state.module(part) >= Some(LARGE_PART);
         let urgent = !shares.has_room(grant);
+        let is_large = |state: &State| state.module(part) >= Some(loses_slow_from(part(grant), urgent));
         let closes = self.search(Need::Relief { urgent }, grant, || {
             let victims = self.across(&|_| 0);
             let leftovers = shares.is_short_of_memory()
@@ -408,7 +410,8 @@ impl Asker {
                 && state.client.crowds(&self.client, slack(state))
                 && part(state) > large.max(2 * own)
         };
-        victims.close_slow(&self.client, |state| holds(state) && part(state) >= large, waits)
+        let least = loses_slow_from(own, urgent);
+        victims.close_slow(&self.client, |state| holds(state) && part(state) >= least, waits)
             || parts.into_values().sum::<u64>() > WHOLE / 2 && victims.close(may, State::endless_since)
             || urgent && victims.evict(crowds).is_some()
     }

@@ -18,6 +18,9 @@ use tokio::sync::Semaphore;
 /// Connections and streams that tell no client from another: a browser opens six.
 pub(super) const FEW: usize = 8;
 
+/// Requests from which on a client is no single page: a connection of HTTP/2 carries a hundred.
+pub(super) const PAGE: usize = 120;
+
 /// Sockets of a client that are [given grace](Client::gives_grace) at once.
 const GRACES: u64 = 6;
 
@@ -27,6 +30,8 @@ pub(super) struct Client {
     pub(super) id: ClientId,
     /// Its connections, its streams with the [`Queued`] ones, and guests that go on after answering it.
     pub(super) open: AtomicUsize,
+    /// Those of its streams that have [extra](super::extra) room. They make it no larger.
+    pub(super) extra: AtomicUsize,
     /// Its connections alone.
     pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
@@ -51,7 +56,7 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn open(&self) -> usize {
-        self.open.load(Ordering::Relaxed)
+        self.open.load(Ordering::Relaxed).saturating_sub(self.extra.load(Ordering::Relaxed))
     }
 
     pub(super) fn requests(&self) -> usize {
@@ -169,6 +174,7 @@ impl Clients {
         self.known.get(address, || Client {
             id: ClientId::of_hash(self.ids.hash_one(address)),
             open: 0.into(),
+            extra: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
             tallies: Mutex::default(),

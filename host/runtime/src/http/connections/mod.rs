@@ -4,32 +4,35 @@
 mod asker;
 mod client;
 mod debts;
+mod extra;
 mod history;
 mod lobby;
 mod place;
 mod request;
 mod searches;
 mod silence;
+mod spared;
 mod state;
 mod tally;
 mod victims;
 
 use super::spare::Spare;
-use crate::grant::ModuleGrant;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
-use client::{Client, Clients, FEW};
+use client::{Client, Clients};
 use debts::{Blame, Debts};
+use extra::Extra;
 use history::History;
 pub(super) use lobby::Lobby;
 pub(super) use request::{Request, Reserved};
 use searches::{Need, Search, Searches};
 pub(super) use silence::{Side, Silence};
+use spared::Spared;
 use state::{BUSY, EXCUSED, Kind, SILENCE, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -65,6 +68,8 @@ pub(super) struct Connections {
     room: Arc<Semaphore>,
     /// The part of that which sockets may take. Streams push none out, so without the rest sockets could leave them nothing.
     sockets: Arc<Semaphore>,
+    /// What is free of the [extra] room.
+    extra: AtomicUsize,
     /// How many are closed when one needs room. Each waits for its worker's next round: one at a time, a crowd would be let in
     /// by the hundred a second.
     ahead: usize,
@@ -92,6 +97,7 @@ impl Connections {
         Arc::new(Connections {
             room: Arc::new(Semaphore::new(limit)),
             sockets: Arc::new(Semaphore::new(sockets)),
+            extra: limit.saturating_mul(2).into(),
             ahead: limit.div_ceil(128),
             spare: Arc::new(Semaphore::new(limit / 4)),
             spare_reserve: limit / 32,
@@ -182,23 +188,15 @@ impl Connections {
         }
     }
 
-    /// Whether it is a download that does not end for a new connection or stream: on a slow line it looks silent for seconds, and would go
-    /// before all that are idle. A deaf client looks the same, so only those of a small client, in a module that has no more than is free.
-    fn is_protected(&self, state: &State) -> bool {
-        let is_modest = |of: &ModuleGrant| of.held().connections.load(Ordering::Relaxed) <= self.quiet.free();
-        state.downloads()
-            && state.client.requests() <= FEW
-            && match state.carried.load(Ordering::Relaxed) {
-                0 => state.module(is_modest) == Some(true),
-                _ => state.last().as_deref().is_some_and(is_modest),
-            }
-    }
-
     /// Closes some of those that `has` names, for a client's new connections. False if none is closing.
     fn close_ahead(&self, client: &Client, has: fn(&Kind) -> bool, urgently: bool) -> bool {
         let is_closing = |state: &&Arc<State>| has(&state.kind) && state.closing.load(Ordering::Relaxed);
         let mut closing = self.open().values().filter(is_closing).count();
-        let (now, has) = (self.now(), |state: &State| has(&state.kind) && !self.is_protected(state));
+        if closing >= self.ahead {
+            return true;
+        }
+        let spared = Spared::among(self);
+        let (now, has) = (self.now(), |state: &State| has(&state.kind) && !spared.has(state));
         let new = |urgently| self.open().values().filter(|state| state.is_new(now, urgently)).count();
         // Among a silent crowd, to close the few that have had an answer would gain nothing.
         let urgently = urgently && 4 * new(true) < 3 * new(false);
@@ -226,10 +224,15 @@ impl Connections {
         room: Option<OwnedSemaphorePermit>,
     ) -> Connection {
         client.open.fetch_add(1, Ordering::Relaxed);
-        let state = Arc::new(State::new(kind, client, self.now()));
+        let now = self.now();
+        if let Some(socket) = kind.carrier() {
+            // After a pause it would be the first to go, until its stream has a place.
+            socket.idle.fetch_max(now, Ordering::Relaxed);
+        }
+        let state = Arc::new(State::new(kind, client, now));
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.open().insert(id, state.clone());
-        Connection { all: self.clone(), id, state, _room: room, socket: None, waited_long: None }
+        Connection { all: self.clone(), id, state, _room: room, extra: None, socket: None, waited_long: None }
     }
 
     /// Closes the connection that has been idle longest, if one is.
@@ -265,6 +268,7 @@ pub(super) struct Connection {
     id: u64,
     state: Arc<State>,
     _room: Option<OwnedSemaphorePermit>,
+    extra: Option<Extra>,
     socket: Option<OwnedSemaphorePermit>,
     /// If it has come through the lobby, whether that was congested; see [`debts`].
     waited_long: Option<bool>,
@@ -346,15 +350,17 @@ impl Connection {
     fn close_for_stream(&self) -> bool {
         // After a pause its own socket is still stale, and its client the largest by the streams that wait.
         let is_own = |state: &State| std::ptr::eq(state, &*self.state);
-        let client = &self.state.client;
-        let (all, has_room) = (&self.all, |state: &State| {
-            state.kind.has_room() && !is_own(state) && !self.all.is_protected(state)
-        });
+        let (all, client) = (&self.all, &self.state.client);
+        let holders = || {
+            let spared = Spared::among(all);
+            move |state: &State| state.kind.has_room() && !is_own(state) && !spared.has(state)
+        };
         let search = |need, find: &dyn Fn() -> bool| {
             all.search(Search::new(need, None, client.size()), client.open(), find)
         };
-        search(Need::StaleForStream, &|| all.victims().close_slow(client, has_room, State::stale_since))
+        search(Need::StaleForStream, &|| all.victims().close_slow(client, holders(), State::stale_since))
             || search(Need::Stream, &|| {
+                let has_room = holders();
                 // A client can be large by streams that only wait, and its socket would take all of them with it.
                 let may =
                     |state: &State| !state.kind.is_socket() || state.client.has_far_more_sockets(client);

@@ -41,6 +41,12 @@ impl Silence {
         }
     }
 
+    /// Counts bytes of a body, and gives those of all requests of its connection, which may wrap around.
+    pub(in crate::http) fn received(&self, more: usize) -> usize {
+        let socket = self.state.kind.carrier().unwrap_or(&self.state);
+        socket.received.fetch_add(more, Ordering::Relaxed).wrapping_add(more)
+    }
+
     /// All that there was for the client is on its way to him.
     pub(in crate::http) fn sent(&self) {
         if self.state.over.swap(false, Ordering::Relaxed) {

@@ -21,10 +21,13 @@ pub(super) const STALL: u64 = 200;
 /// How much of a new socket's wait for its worker is not counted against it. A client can make that wait as long as it likes.
 pub(super) const EXCUSED: u64 = 4000;
 
+/// Bytes by which a client shows that it means to send or take a body.
+const TOKEN: usize = 8 << 10;
+
 /// What an entry among the connections is, and so what its end would free.
 pub(super) enum Kind {
     Socket,
-    /// A stream of HTTP/2. It has some of the room that all compete for, or else its socket's [own](State::own).
+    /// A stream of HTTP/2. It has some of the room that all compete for, or else its socket's [own](State::own), or [extra](super::extra) room.
     Stream {
         socket: Arc<State>,
         has_room: bool,
@@ -112,6 +115,8 @@ pub(super) struct State {
     pub(super) carried: AtomicU64,
     /// Bytes of answers that it has sent as a stream, or its streams have.
     pub(super) sent: AtomicUsize,
+    /// Bytes of bodies that it has received as a socket, or its streams have.
+    pub(super) received: AtomicUsize,
     /// It was told to close, so the next who needs room chooses another.
     pub(super) closing: AtomicBool,
     /// It has to, whatever it is doing: its client has too much.
@@ -148,6 +153,7 @@ impl State {
             begun: 0.into(),
             carried: 0.into(),
             sent: 0.into(),
+            received: 0.into(),
             closing: false.into(),
             evicted: false.into(),
             close: Notify::new(),
@@ -243,11 +249,12 @@ impl State {
         request.load(Ordering::Relaxed) != BUSY && self.is_claimed()
     }
 
-    /// Whether it waits for its client to take more of an answer. Not as a stream of a connection that has taken nothing at all.
-    pub(super) fn downloads(&self) -> bool {
-        let [_, answer] = &self.waits;
-        answer.load(Ordering::Relaxed) != BUSY
-            && self.kind.carrier().is_none_or(|socket| socket.sent.load(Ordering::Relaxed) > 0)
+    /// Whether it waits for a body, or as a stream to send one, on a connection that has moved next to nothing that way.
+    pub(super) fn is_mute(&self, now: u64) -> bool {
+        let ([request, answer], carrier) = (&self.waits, self.kind.carrier());
+        let waits = |since| long(since, SILENCE, now) != BUSY;
+        waits(request) && carrier.unwrap_or(self).received.load(Ordering::Relaxed) < TOKEN
+            || waits(answer) && carrier.is_some_and(|socket| socket.sent.load(Ordering::Relaxed) < TOKEN)
     }
 
     /// For how long it has uploaded, if that is long; else [`BUSY`]. So the youngest goes first, and the others get to their end.

@@ -1,5 +1,6 @@
 use super::state::STALL;
 use super::*;
+use crate::grant::ModuleGrant;
 use std::task::{Context, Poll};
 
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
@@ -883,21 +884,54 @@ async fn heads_alone_get_half_of_the_node_in_any_number_of_modules_and_have_not_
 }
 
 #[tokio::test]
-async fn slow_downloads_end_for_newcomers_only_if_their_module_or_their_client_has_many() {
-    for (downloads, clients, end) in [(12, 2, false), (13, 2, true), (12, 1, true)] {
-        let (all, grant, mut requests) = (Connections::new(24), grant(), Vec::new());
-        for host in (0..clients).cycle().take(downloads) {
-            let request = Arc::new(all.admit([10, 0, 0, host].into()).await).begin();
-            assert!(request.claim(&grant, Duration::MAX).await);
-            requests.push(request);
-        }
+async fn slow_downloads_end_for_newcomers_only_in_the_largest_module_of_a_full_node_or_beyond_a_page() {
+    for (downloads, clients, of_neighbour, end) in
+        [(150, 2, 0, false), (80, 1, 125, false), (125, 2, 80, true), (150, 1, 0, true)]
+    {
+        let all = Connections::new(256);
+        let _neighbours = requests_of(&all, &grant(), (10..).take(of_neighbour)).await;
+        let requests = requests_of(&all, &grant(), (2..2 + clients).cycle().take(downloads)).await;
         let waits = Vec::from_iter(requests.iter().map(|it| it.connection().silence(Side::Answer)));
         waits.iter().for_each(|it| it.begins(Duration::MAX));
         let newcomer = all.admit(HERE).await;
         all.close_ahead(&newcomer.state.client, Kind::is_socket, false);
         newcomer.close_for_stream();
-        assert_eq!(!closing(&requests).is_empty(), end);
+        assert_eq!(!closing(&requests).is_empty(), end, "{downloads} of {clients}");
     }
+}
+
+#[tokio::test]
+async fn an_upload_that_pauses_ends_for_newcomers_only_if_it_has_brought_next_to_nothing() {
+    let all = Connections::new(256);
+    let requests = requests_of(&all, &grant(), [2, 3]).await;
+    let waits = Vec::from_iter(requests.iter().map(|it| it.connection().silence(Side::Request)));
+    for (wait, bytes) in waits.iter().zip([20_000, 100]) {
+        wait.received(bytes);
+        wait.begins(Duration::MAX);
+    }
+    all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false);
+    assert_eq!(closing(&requests), [1]);
+}
+
+#[tokio::test]
+async fn a_module_leaves_extra_room_to_others_and_keeps_it_only_with_places() {
+    let all = Connections::new(16);
+    let (socket, [first, second]) = (all.admit(HERE).await, [grant(), grant()]);
+    let fill = |grant: &Arc<ModuleGrant>| {
+        let next = || socket.extra_room_for_stream(|| Some(grant.clone())).map(Arc::new);
+        Vec::from_iter(std::iter::from_fn(next))
+    };
+    let (streams, others) = (fill(&first), fill(&second));
+    assert_eq!([streams.len(), others.len(), socket.state.client.open()], [16, 8, 1]);
+    let request = streams[0].begin();
+    assert!(request.claim(&first, Duration::MAX).await);
+    tokio::select! {
+        biased;
+        () = streams[0].overstayed() => panic!("it has a place"),
+        () = streams[1].overstayed() => {}
+    }
+    drop((request, streams, others));
+    assert_eq!(fill(&second).len(), 16);
 }
 
 #[tokio::test]
