@@ -50,6 +50,19 @@ fn a_request_that_does_not_end_keeps_no_module_from_its_shutdown() {
     assert!(ended.out.contains("2 shutdown"), "{}", ended.out);
 }
 
+#[tokio::test]
+async fn a_hangup_ends_a_node_in_order() {
+    use numax_os::signals::{Listener, Signal};
+    // The node would inherit it if the tests run under `nohup`.
+    let _heard = Signal::HANGUP.is_ignored().then(|| Listener::new(&[Signal::HANGUP]).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    let mut node = Running::start(folder.path(), "node", &["run", "web.wasm", "--http", "127.0.0.1:0"]);
+    node.line("http://");
+    node.signal("HUP");
+    node.end().expect(0, &["shutting down"]);
+}
+
 #[test]
 fn a_node_has_as_many_files_open_as_the_system_lets_it() {
     let folder = tempfile::tempdir().unwrap();

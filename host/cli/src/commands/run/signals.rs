@@ -1,4 +1,4 @@
-//! SIGINT and SIGTERM: the first ends the run in order, the second ends it at once.
+//! SIGINT, SIGTERM and SIGHUP: the first ends the run in order, the second ends it at once.
 
 use numax_os::signals::{Listener, Signal};
 use tokio::sync::watch;
@@ -19,9 +19,15 @@ impl Signals {
     pub(crate) fn take(format: LogFormat) -> Result<Self, Failure> {
         let cannot = |error| Failure::failed(format!("cannot listen for signals: {error}"));
         let mut signals = Listener::new(&[Signal::INTERRUPT, Signal::TERMINATE]).map_err(cannot)?;
+        // Never the second: a terminal that closes sends two. Under `nohup` it stays ignored.
+        let hangup = (!Signal::HANGUP.is_ignored()).then_some(Signal::HANGUP);
+        let mut hangup = Listener::new(hangup.as_slice()).map_err(cannot)?;
         let (ask, asked) = watch::channel(false);
         tokio::spawn(async move {
-            signals.recv().await;
+            tokio::select! {
+                _ = signals.recv() => {}
+                _ = hangup.recv() => {}
+            }
             announce(format, "shutting down; once more to end at once");
             let _ = ask.send(true);
             signals.recv().await;
