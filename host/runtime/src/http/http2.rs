@@ -112,7 +112,8 @@ async fn serve_streams(
     let patience = worker.config.slow_timeout;
     let mut h2 = timeout(patience, handshake).await.map_err(|_| Reason::SETTINGS_TIMEOUT)??;
     let (mut streams, mut ending, mut is_first) = (JoinSet::new(), false, true);
-    let module_of = |path: &str| Some(worker.routes.find(path, worker.number).ok()?.module.grant().clone());
+    let module_of =
+        |request: &Request<_>| Some(worker.routes.find(request, worker.number).ok()?.module.grant().clone());
     loop {
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
@@ -155,7 +156,7 @@ fn poll_arrivals(
     connection: &Connection,
     portions: &Portions,
     max_headers: usize,
-    module_of: impl Fn(&str) -> Option<Arc<ModuleGrant>>,
+    module_of: impl Fn(&Request<RecvStream>) -> Option<Arc<ModuleGrant>>,
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
     let (mut arrivals, mut any) = (Vec::new(), false);
@@ -177,7 +178,7 @@ fn poll_arrivals(
             let _ = respond.send_response(refusal, true);
             continue;
         }
-        let module = || is_light(&request).then(|| module_of(request.uri().path()))?;
+        let module = || is_light(&request).then(|| module_of(&request))?;
         let extra = connection.extra_room_for_stream(module);
         let takes_trailers = extra.is_none();
         let room = extra.or_else(|| connection.room_for_stream());

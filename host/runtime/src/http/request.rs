@@ -74,7 +74,7 @@ impl Worker {
         }
         let is_event_source = request.method() == Method::GET
             && request.headers().get(header::ACCEPT).is_some_and(|kind| kind == EVENTS);
-        let answer = match self.routes.find(request.uri().path(), self.number) {
+        let answer = match self.routes.find(&request, self.number) {
             Ok(site) => {
                 let mut answer = self.ask(&site, request, connection).await;
                 let kind = answer.headers().get(header::CONTENT_TYPE);

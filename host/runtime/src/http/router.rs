@@ -1,15 +1,20 @@
 //! Which module a path belongs to: the longest route that matches wins, and a route without a star beats one with. The route
 //! `/api/*` has `/api` too. A module that may not serve stands in nobody's way: it has what no other wants, to be refused.
+//!
+//! A host that some route names has only such routes: to a browser all that answers there is one origin.
 
 use crate::error::StartError;
 use crate::module::Module;
+use http::{Request, header};
 use numax_policy::{Capability, KeyPattern};
+use std::collections::BTreeSet;
 
 /// Routes of all modules.
 #[derive(Debug, Default)]
 pub(super) struct Router {
     /// Longest first, and those of modules that may not serve last.
     routes: Vec<Route>,
+    hosts: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -72,13 +77,30 @@ impl Router {
             let star = r.text.ends_with('*');
             (r.claim == Claim::Denied, std::cmp::Reverse(r.text.len() - usize::from(star)), star, r.claim)
         });
-        Ok(Router { routes })
+        let hosts = routes.iter().filter(|route| route.claim != Claim::Denied);
+        let hosts = hosts.filter_map(|route| route.text.split('/').next()).filter(|host| !host.is_empty());
+        Ok(Router { hosts: hosts.map(str::to_owned).collect(), routes })
     }
 
-    /// The module for a path.
-    pub(super) fn find(&self, path: &str) -> Option<usize> {
+    /// The module for a request.
+    pub(super) fn route<B>(&self, request: &Request<B>) -> Option<usize> {
+        let path = request.uri().path();
+        match self.hosts.first().and_then(|_| host_of(request)).filter(|host| self.hosts.contains(host)) {
+            Some(host) if path.starts_with('/') => self.find(&(host + path)),
+            _ => self.find(path),
+        }
+    }
+
+    /// The module for a path, or for a host's name and a path.
+    fn find(&self, path: &str) -> Option<usize> {
         self.routes.iter().find(|r| r.pattern.matches(path.as_bytes())).map(|r| r.module)
     }
+}
+
+/// The name of the host that a request asks, as routes write it. Its target counts before its header (RFC 9112, 3.2.2).
+fn host_of<B>(request: &Request<B>) -> Option<String> {
+    let in_header = || request.headers().get(header::HOST)?.to_str().ok()?.split(':').next();
+    Some(request.uri().host().or_else(in_header)?.trim_end_matches('.').to_ascii_lowercase())
 }
 
 /// Whether a path has a segment `..`, as URLs are read in JavaScript. A guest that resolves it would serve paths beyond its routes.
@@ -129,6 +151,28 @@ mod tests {
     fn a_module_that_may_not_serve_takes_no_path_from_one_that_may() {
         let r = routes(&[("denied", &["/*", "/shop/*", "/shop/login"]), ("shop", &["/shop/*"])]).unwrap();
         assert_eq!(["/shop/login", "/shop/x", "/x"].map(|path| r.find(path)), [1, 1, 0].map(Some));
+    }
+
+    #[test]
+    fn a_host_that_a_route_names_has_no_other_routes() {
+        let all: [(_, &[_]); 3] = [
+            ("any", &["/*", "/shop/a/much/longer/path"]),
+            ("shop", &["s.test/shop/*"]),
+            ("denied", &["d.test/*"]),
+        ];
+        for (target, host, module) in [
+            ("/shop/a/much/longer/path", "s.test", Some(1)),
+            ("/shop", "S.Test.:8080", Some(1)),
+            ("/other", "s.test", None),
+            ("http://s.test:1/shop/x", "other.test", Some(1)),
+            ("http://other.test/shop/x", "s.test", Some(0)),
+            ("/x", "s.test/shop", Some(0)),
+            ("/shop/x", "[::1]:80", Some(0)),
+            ("/x", "d.test", Some(0)),
+        ] {
+            let request = Request::get(target).header(header::HOST, host).body(()).unwrap();
+            assert_eq!(routes(&all).unwrap().route(&request), module, "{target} on {host}");
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::grant::Cost;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use arc_swap::ArcSwap;
-use http::StatusCode;
+use http::{Request, StatusCode};
 use numax_policy::{Capability, Diff, KeyPattern};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -129,10 +129,14 @@ impl Routes {
         self.change(|_| {})
     }
 
-    /// The module for a path, as one worker serves it; else the status of the answer, and why.
-    pub(super) fn find(&self, path: &str, worker: usize) -> Result<Arc<Site>, (StatusCode, &'static str)> {
+    /// The module for a request, as one worker serves it; else the status of the answer, and why.
+    pub(super) fn find<B>(
+        &self,
+        request: &Request<B>,
+        worker: usize,
+    ) -> Result<Arc<Site>, (StatusCode, &'static str)> {
         let table = self.table.load();
-        let module = table.router.find(path).ok_or((StatusCode::NOT_FOUND, "no module has this path"))?;
+        let module = table.router.route(request).ok_or((StatusCode::NOT_FOUND, "no module has this path"))?;
         let site = table.served.get(module).and_then(|served| served.sites.get(worker));
         site.cloned()
             .ok_or((StatusCode::SERVICE_UNAVAILABLE, "the module of this path is starting or has failed"))

@@ -39,7 +39,7 @@ impl HttpScript {
     }
 
     async fn run(&self, request: Request<Bytes>) -> Response<WasiBody> {
-        let Ok(site) = self.0.find(request.uri().path(), 0) else {
+        let Ok(site) = self.0.find(&request, 0) else {
             return plain(StatusCode::NOT_FOUND, "no module has this path");
         };
         if let Some(refusal) = forbidden(site.module.grant()) {
