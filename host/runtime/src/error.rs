@@ -69,6 +69,22 @@ pub enum LoadError {
         /// Why not.
         detail: String,
     },
+    /// Another module could replace its files, or a folder of it.
+    #[error(
+        "{module} relies on {}, and {other} can put something in its place, since it may write {}; move it out of there",
+        path.display(),
+        folder.display()
+    )]
+    Exposed {
+        /// The module's name.
+        module: String,
+        /// Its file or folder.
+        path: PathBuf,
+        /// The other module's name.
+        other: String,
+        /// What that may write.
+        folder: PathBuf,
+    },
     /// The bytes are no valid component.
     #[error("{module} is not a valid WebAssembly component: {detail}")]
     Corrupt {

@@ -265,3 +265,17 @@ fn a_watching_node_says_that_an_edit_of_the_projects_policy_does_not_count_yet()
     fs::write(&source, format!("{text}time = true\n")).unwrap();
     node.line("differs from the copy");
 }
+
+#[test]
+fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy() {
+    let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    guests(folder.path());
+    for (write, datastore, why) in [
+        (false, "data", "would show it the datastore"),
+        (true, elsewhere.path().to_str().unwrap(), "relies on web.policy.toml"),
+    ] {
+        let policy = format!("capabilities.fs = [{{ host = '.', guest = '/a', write = {write} }}]");
+        fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
+        run(folder.path(), &["run", "web.wasm", "--datastore-path", datastore]).expect(1, &[why]);
+    }
+}

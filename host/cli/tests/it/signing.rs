@@ -202,10 +202,3 @@ fn nothing_is_built_where_signatures_are_required() {
         .write("numax.toml", "policy.require_signature = true\n[[module]]\npath = 'gone.wasm'\nbuild = '.'");
     assert!(!folder.numax("run").expect(1, &["gone.wasm does not exist"]).err.contains("building"));
 }
-
-#[test]
-fn a_grant_of_the_folder_that_will_have_the_key_is_warned_of_at_the_first_start() {
-    let folder = Folder::new();
-    folder.write("app.policy.toml", "capabilities.fs = [{ host = '.', guest = '/a' }]");
-    assert!(folder.numax("run app.wasm").err.contains("and with it the datastore"));
-}

@@ -1,10 +1,13 @@
 //! From a module's files to a loaded module.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
+use numax_runtime::{
+    Allocation, Artifact, AuditLog, Engine, EngineConfig, Guarded, Module, ModuleOptions, Runtime,
+};
+use numax_snapshots::Location;
 use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
@@ -121,7 +124,7 @@ pub async fn load(
 ) -> Result<Module, ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
-    let (verifier, datastore) = (Verifier::new(node), node.datastore.value.clone());
+    let (verifier, guarded) = (Verifier::new(node), guarded(node, &config));
     let loading = blocking(move || {
         let name = config.name();
         let (policy, policy_path) = (config.read_policy(), config.policy_path());
@@ -133,6 +136,7 @@ pub async fn load(
             env: config.env,
             structured_log,
             before,
+            guarded,
             ..ModuleOptions::default()
         };
         let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
@@ -142,19 +146,6 @@ pub async fn load(
             policy: &policy,
             policy_path: &policy_path,
         })?;
-        if !policy.fs().is_empty()
-            && let Some(datastore) = real_path(&datastore)
-        {
-            let granted = policy.fs().iter().filter_map(|folder| folder.path().canonicalize().ok());
-            for folder in
-                granted.filter(|folder| datastore.starts_with(folder) || folder.starts_with(&datastore))
-            {
-                tracing::warn!(
-                    "{name} is granted {}, and with it the datastore, which has the node's key",
-                    folder.display()
-                );
-            }
-        }
         let artifact = Artifact::of_file(&config.path, bytes, policy, options)?;
         let module = artifact.signed(verified.is_some()).load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.
@@ -173,12 +164,28 @@ pub async fn load(
     }
 }
 
-/// Where a folder is, or will be: a datastore is made when it is first used.
-fn real_path(folder: &Path) -> Option<PathBuf> {
-    let folder = std::path::absolute(folder).ok()?;
-    folder
-        .ancestors()
-        .find_map(|there| Some(there.canonicalize().ok()?.join(folder.strip_prefix(there).ok()?)))
+/// The files of a node and of one of its modules that no folder may lay open.
+fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
+    let snapshots = match &node.snapshot_dir.value {
+        Some(Location::Folder(folder)) => Some(folder),
+        _ => None,
+    };
+    let secret = [
+        ("the datastore, which has the node's key", Some(&node.datastore.value)),
+        ("the snapshots", snapshots),
+        ("the node's key", node.tls_key.value.as_ref()),
+        ("the key for HTTPS", node.http_key.value.as_ref().or(node.http_cert.value.as_ref())),
+    ];
+    let settings = [&node.tls_cert, &node.tls_ca, &node.http_cert, &node.discovery_file, &node.audit_log];
+    let settings =
+        settings.into_iter().filter_map(|setting| setting.value.clone()).chain(node.compiler.clone());
+    Guarded {
+        secret: secret.into_iter().filter_map(|(what, path)| Some((what, path?.clone()))).collect(),
+        trusted: [module.policy_path(), module.path.clone(), node.file.clone()]
+            .into_iter()
+            .chain(settings)
+            .collect(),
+    }
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, NodeError> {

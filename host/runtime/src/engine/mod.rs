@@ -25,7 +25,7 @@ use crate::deterministic::Deterministic;
 use crate::error::StartError;
 use crate::in_use::InUse;
 use crate::instance::Data;
-use crate::wasi::FolderDisks;
+use crate::wasi::{Borders, FolderDisks};
 use cache::{Code, CodeCache};
 use numax_os::process::raise_open_files;
 use profile::Profiles;
@@ -49,6 +49,7 @@ struct Inner {
     call_cpu: Duration,
     max_open: u64,
     disk_reserve: Option<u64>,
+    borders: Borders,
     folder_disks: Arc<FolderDisks>,
     connect_timeout: Duration,
     profiles: Option<Profiles>,
@@ -95,6 +96,7 @@ impl Engine {
         let compiler =
             |program| compiler::Compiler::new(program, config.cache_dir.clone(), config.max_memory);
         let compiler = config.compiler.map(compiler);
+        let borders = Borders::new(config.cache_dir.clone());
         let cache = match config.cache_dir {
             None => None,
             Some(dir) => match CodeCache::open(dir, &engine) {
@@ -119,6 +121,7 @@ impl Engine {
                 call_cpu: config.call_cpu,
                 max_open: u64::try_from(config.max_open).unwrap_or(u64::MAX).min(raise_open_files() / 4),
                 disk_reserve: config.disk_reserve,
+                borders,
                 folder_disks: Arc::default(),
                 connect_timeout: config.connect_timeout,
                 profiles: config.profile_dir.map(Profiles::new),
@@ -186,6 +189,10 @@ impl Engine {
 
     pub(crate) fn disk_reserve(&self) -> Option<u64> {
         self.inner.disk_reserve
+    }
+
+    pub(crate) fn borders(&self) -> &Borders {
+        &self.inner.borders
     }
 
     pub(crate) fn folder_disks(&self) -> &Arc<FolderDisks> {

@@ -219,6 +219,7 @@ impl Artifact {
     /// As [`Artifact::check`], and if it is invalid inside. Nothing of the module has run.
     pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
+        let _paths = engine.borders().admit(&self.options.name, &self.policy, &self.options.guarded)?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.options.name, &self.policy);
         let code = blake3::hash(&self.component);
@@ -246,6 +247,7 @@ impl Artifact {
             args,
             files,
             folders,
+            _paths,
             kind,
             overhead: surface.overhead,
             cached,

@@ -8,6 +8,7 @@ mod quotas;
 use crate::engine::Engine;
 use crate::error::LoadError;
 use crate::grant::ModuleGrant;
+use crate::wasi::{Guarded, Paths};
 use numax_policy::Policy;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub struct ModuleOptions {
     pub structured_log: bool,
     /// The version in whose place it comes. What that has counted and used of its quotas goes on.
     pub before: Option<Module>,
+    /// What neither its folders may reach, nor for writing those of other modules.
+    pub guarded: Guarded,
 }
 
 /// What a module is, by what it exports. A module can be several of these.
@@ -69,6 +72,7 @@ struct Inner {
     args: Vec<String>,
     files: Option<PathBuf>,
     folders: WasiFilesystemCtx,
+    _paths: Arc<Paths>,
     kind: ModuleKind,
     /// See [`Surface::overhead`](numax_policy::Surface::overhead).
     overhead: u64,

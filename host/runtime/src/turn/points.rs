@@ -108,12 +108,10 @@ fn waits(l: &mut Wraps<'_>) -> Result<()> {
         }
     });
     point!(l, "wasi:io/streams", "[method]input-stream.blocking-read", before warn_of_locks(d), |d, i: Input, n: u64| {
-        let _permit = stream_permit(d, i.rep()).await;
         let r = In::blocking_read(&mut d.table, i, n).await;
         stream(&mut d.table, r)
     });
     point!(l, "wasi:io/streams", "[method]input-stream.blocking-skip", |d, i: Input, n: u64| {
-        let _permit = stream_permit(d, i.rep()).await;
         let r = In::blocking_skip(&mut d.table, i, n).await;
         stream(&mut d.table, r)
     });

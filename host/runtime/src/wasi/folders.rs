@@ -3,6 +3,7 @@
 
 use super::Growth;
 use super::file_call::file_call;
+use super::file_reader::FileReader;
 use crate::cpu::Size;
 use crate::error::LoadError;
 use crate::fair::ClientId;
@@ -12,7 +13,7 @@ use crate::shares::Open;
 use crate::wrap::{WASI, closes, must_exist, wrap};
 use numax_os::files::without_links;
 use numax_policy::Policy;
-use std::path::{Component, Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
@@ -29,9 +30,6 @@ const TYPES: &str = "wasi:filesystem/types";
 /// wasmtime holds the whole listing of a folder, which takes about so many times what the folder does on the disk.
 const LISTING: u64 = 4;
 
-/// Names on the way to a folder that are looked at, those in links included.
-const MAX_DEPTH: usize = 256;
-
 type Fd = Resource<Descriptor>;
 
 /// Opens the folders of a module's policy, and follows no link to those of a signed one. Blocking.
@@ -41,14 +39,10 @@ pub(crate) fn open(
     signed: bool,
 ) -> std::result::Result<WasiFilesystemCtx, LoadError> {
     let mut context = WasiCtxBuilder::new();
-    let writable = Vec::from_iter(super::disk::writable(policy).iter().flat_map(std::fs::canonicalize));
     for folder in policy.fs() {
         let rights = if folder.write { FsPerms::ReadWrite } else { FsPerms::ReadOnly };
         let mut show = |path: &Path| context.preopened_dir(path, &folder.guest, rights).map(drop);
         let shown = match signed {
-            _ if can_be_replaced(&folder.path(), &writable) => Err(wasmtime::format_err!(
-                "it lies in one that the module may write, which could put a link in its place; move it out, or grant only the outer one"
-            )),
             true => without_links(&folder.base, &folder.host, show).unwrap_or_else(|error| Err(error.into())),
             false => show(&folder.path()),
         };
@@ -59,26 +53,6 @@ pub(crate) fn open(
         })?;
     }
     Ok(context.build().filesystem().clone())
-}
-
-/// Whether a name on the way to a folder stands in one of these, or the way is too long to tell.
-fn can_be_replaced(folder: &Path, writable: &[PathBuf]) -> bool {
-    let (mut at, mut rest) = (PathBuf::new(), std::path::absolute(folder).unwrap_or_default());
-    for _ in 0..MAX_DEPTH {
-        let mut parts = rest.components();
-        let mut link = PathBuf::new();
-        match parts.next() {
-            None => return false,
-            Some(Component::ParentDir) => drop(at.pop()),
-            Some(Component::Normal(_)) if writable.iter().any(|outer| at.starts_with(outer)) => return true,
-            Some(part) => match at.join(part).read_link() {
-                Ok(target) => link = target,
-                Err(_) => at.push(part),
-            },
-        }
-        rest = link.join(parts);
-    }
-    !writable.is_empty()
 }
 
 /// The result of a call as WIT has it; what is no error of a file ends the guest.
@@ -173,6 +147,14 @@ fn stream<S: 'static>(
     Ok(data.outputs.opened(stream, room))
 }
 
+fn reader(data: &mut Data, fd: &Fd, offset: u64) -> FsResult<Resource<DynInputStream>> {
+    let Descriptor::File(File { file, .. }) = data.table.get(fd)? else {
+        return Err(ErrorCode::IsDirectory.into());
+    };
+    let reader = FileReader::new(file.clone(), offset, data.session.grant().clone(), data.cpu.client());
+    Ok(data.table.push::<DynInputStream>(Box::new(reader))?)
+}
+
 async fn listing(data: &mut Data, fd: Fd) -> FsResult<Resource<ReaddirIterator>> {
     let folder = Fd::new_borrow(fd.rep());
     let size = file_call!(data, file_permit(data).await, stat(folder)).0?.size;
@@ -197,7 +179,7 @@ macro_rules! look {
 /// All but the commit points.
 pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
     wrap!(l, TYPES, "[method]descriptor.read-via-stream", |d, fd: Fd, offset: u64| {
-        let made = stream(d, fd, |d, fd| d.filesystem().read_via_stream(fd, offset));
+        let made = stream(d, fd, |d, fd| reader(d, &fd, offset));
         answer(d, made)
     });
     wrap!(l, TYPES, "[method]descriptor.write-via-stream", |d, fd: Fd, offset: u64| {

@@ -11,10 +11,12 @@
 //! | clocks | stand still at zero; waiting for one traps. Standard libraries read clocks without being asked to, so reading must work; a wait that never ends must not |
 //! | standard output and error | granted: to the log |
 
+mod borders;
 mod clocks;
 pub(crate) mod denials;
 mod disk;
 pub(crate) mod file_call;
+mod file_reader;
 mod folder_share;
 pub(crate) mod folders;
 pub(crate) mod heads;
@@ -24,6 +26,8 @@ mod pipe;
 mod stdio;
 mod throttle;
 
+pub use borders::Guarded;
+pub(crate) use borders::{Borders, Paths};
 pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks};
 pub(crate) use folder_share::{FilesInUse, Growth};
 pub(crate) use hooks::{Hooks, WAITING};

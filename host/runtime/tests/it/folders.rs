@@ -173,3 +173,26 @@ fn no_folder_is_given_that_the_module_could_replace() {
     );
     assert_eq!([["rw", "rw"], ["ro/sub", "ro"]].map(is_refused), [false; 2]);
 }
+
+#[test]
+fn no_two_modules_are_loaded_of_which_one_could_replace_what_the_other_relies_on() {
+    let (root, _) = folders();
+    fs::create_dir(root.path().join("rw/sub")).unwrap();
+    let load = |name: &str, folder: &str, trusted: &str| {
+        let grant =
+            format!("{OPEN}fs = [{{ host = {:?}, guest = '/', write = true }}]", root.path().join(folder));
+        let mut options = ModuleOptions { name: name.to_owned(), ..ModuleOptions::default() };
+        options.guarded.trusted.push(root.path().join(trusted));
+        Module::load(&engine(), Guest::Outside.path(), Policy::parse(&grant, name).unwrap(), options)
+    };
+    let outer = || load("outer", "rw", "secret");
+    for (folder, trusted) in [("rw/sub", "secret"), ("ro", "rw/file")] {
+        let inner = || load("inner", folder, trusted);
+        let first = outer().unwrap();
+        assert!(inner().unwrap_err().to_string().contains("outer can put something in its place"));
+        drop(first);
+        let _first = inner().unwrap();
+        assert!(outer().unwrap_err().to_string().contains("inner relies on"));
+    }
+    let _shared = [outer().unwrap(), load("beside", "rw", "secret").unwrap()];
+}

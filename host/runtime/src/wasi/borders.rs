@@ -1,0 +1,140 @@
+//! What a granted folder must not reach: the node's secrets, and for writing whatever decides what runs and with which grants. That includes
+//! the way to any module's folder, since a link could be put in its place.
+
+use crate::error::LoadError;
+use numax_policy::Policy;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+/// Names on the way to a folder that are looked at, those in links included.
+const MAX_DEPTH: usize = 256;
+
+const APART: &str = "grant a folder beside that, or move that out";
+
+/// Files and folders that are kept from modules. They need not exist yet.
+#[derive(Clone, Debug, Default)]
+pub struct Guarded {
+    /// Not to be read, each with what it is.
+    pub secret: Vec<(&'static str, PathBuf)>,
+    /// Not to be changed.
+    pub trusted: Vec<PathBuf>,
+}
+
+/// The paths of one version of a module. Others are checked against them for as long as this is held.
+#[derive(Debug)]
+pub(crate) struct Paths {
+    module: String,
+    /// As its policy names them.
+    folders: Vec<PathBuf>,
+    /// Without links.
+    writable: Vec<PathBuf>,
+    trusted: Vec<PathBuf>,
+}
+
+impl Paths {
+    /// A folder of its own that lets it change something of the other's, and what.
+    fn reaches<'a>(&'a self, other: &'a Paths) -> Option<(&'a PathBuf, &'a PathBuf)> {
+        self.writable.first()?;
+        let trusted = other.trusted.iter().filter_map(|path| {
+            Some((overlapping(path, &self.writable).or_else(|| replacing(path, &self.writable))?, path))
+        });
+        let folders = other.folders.iter().filter_map(|path| Some((replacing(path, &self.writable)?, path)));
+        trusted.chain(folders).next()
+    }
+}
+
+/// The paths of all modules that are loaded.
+#[derive(Debug)]
+pub(crate) struct Borders {
+    /// Its code runs outside of any sandbox.
+    cache: Option<PathBuf>,
+    loaded: Mutex<Vec<Weak<Paths>>>,
+}
+
+impl Borders {
+    pub(crate) fn new(cache: Option<PathBuf>) -> Borders {
+        Borders { cache, loaded: Mutex::default() }
+    }
+
+    /// Adds a version of a module, unless its folders reach too far, or those of another module reach it. Blocking.
+    pub(crate) fn admit(
+        &self,
+        module: &str,
+        policy: &Policy,
+        guarded: &Guarded,
+    ) -> Result<Arc<Paths>, LoadError> {
+        let refuse = |folder: &PathBuf, detail| {
+            Err(LoadError::Folder { module: module.to_owned(), folder: folder.clone(), detail })
+        };
+        let folders = Vec::from_iter(policy.fs().iter().map(|folder| folder.path()));
+        let readable = Vec::from_iter(folders.iter().flat_map(std::fs::canonicalize));
+        for (what, path) in &guarded.secret {
+            if let Some(folder) = overlapping(path, &readable) {
+                return refuse(folder, format!("that would show it {what} ({}); {APART}", path.display()));
+            }
+        }
+        let trusted = guarded.trusted.iter().chain(guarded.secret.iter().map(|(_, path)| path));
+        let new = Arc::new(Paths {
+            module: module.to_owned(),
+            folders,
+            writable: super::disk::writable(policy).iter().flat_map(std::fs::canonicalize).collect(),
+            trusted: trusted.chain(&self.cache).cloned().collect(),
+        });
+        let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        loaded.retain(|other| other.strong_count() > 0);
+        // Its own earlier versions must not keep out one that has less.
+        let others = loaded.iter().filter_map(Weak::upgrade).filter(|other| other.module != module);
+        for other in std::iter::once(new.clone()).chain(others) {
+            if let Some((folder, path)) = new.reaches(&other) {
+                let (path, other) = (path.display(), &other.module);
+                return refuse(
+                    folder,
+                    format!(
+                        "{other} relies on {path}, and who writes there can put something in its place; {APART}"
+                    ),
+                );
+            }
+            if let Some((folder, path)) = other.reaches(&new) {
+                let (module, other) = (module.to_owned(), other.module.clone());
+                return Err(LoadError::Exposed { module, path: path.clone(), other, folder: folder.clone() });
+            }
+        }
+        loaded.push(Arc::downgrade(&new));
+        Ok(new)
+    }
+}
+
+/// One of these folders that holds a path, or lies in it.
+fn overlapping<'a>(path: &Path, folders: &'a [PathBuf]) -> Option<&'a PathBuf> {
+    let real = folders.first().and_then(|_| real_path(path))?;
+    folders.iter().find(|folder| real.starts_with(folder) || folder.starts_with(&real))
+}
+
+/// Where a folder is, or will be: a datastore is made when it is first used.
+fn real_path(folder: &Path) -> Option<PathBuf> {
+    let folder = std::path::absolute(folder).ok()?;
+    folder
+        .ancestors()
+        .find_map(|there| Some(there.canonicalize().ok()?.join(folder.strip_prefix(there).ok()?)))
+}
+
+/// One of these folders in which a name on the way to a path stands; any if the way is too long to tell.
+fn replacing<'a>(path: &Path, writable: &'a [PathBuf]) -> Option<&'a PathBuf> {
+    let (mut at, mut rest) = (PathBuf::new(), std::path::absolute(path).unwrap_or_default());
+    for _ in 0..MAX_DEPTH {
+        let mut parts = rest.components();
+        let mut link = PathBuf::new();
+        let outer = writable.iter().find(|outer| at.starts_with(outer));
+        match parts.next() {
+            None => return None,
+            Some(Component::ParentDir) => drop(at.pop()),
+            Some(Component::Normal(_)) if outer.is_some() => return outer,
+            Some(part) => match at.join(part).read_link() {
+                Ok(target) => link = target,
+                Err(_) => at.push(part),
+            },
+        }
+        rest = link.join(parts);
+    }
+    writable.first()
+}
