@@ -204,15 +204,21 @@ impl Connections {
         let peer = |state: &State| may(state) && !client.outweighs(&state.client);
         // These give way in a moment.
         let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
-        while closing < self.ahead
-            && (self.victims().close_slow(client, has, State::stale_since)
-                || self.evict_for(client, has)
-                || self.close_stream(peer)
-                || self.victims().close(peer, State::idle_since)
-                || !self.open().values().any(is_new)
-                    && self.victims().evict(|state| state.gives_way_to(client) && has(state)).is_some())
-        {
-            closing += 1;
+        let choices: [&dyn Fn() -> bool; 5] = [
+            &|| self.victims().close_slow(client, has, State::stale_since),
+            &|| self.evict_for(client, has),
+            &|| self.close_stream(peer),
+            &|| self.victims().close(peer, State::idle_since),
+            &|| {
+                !self.open().values().any(is_new)
+                    && self.victims().evict(|state| state.gives_way_to(client) && has(state)).is_some()
+            },
+        ];
+        // Each walks all connections, so none is asked again that has found nobody.
+        for closes in choices {
+            while closing < self.ahead && closes() {
+                closing += 1;
+            }
         }
         closing > 0
     }
