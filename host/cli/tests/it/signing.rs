@@ -139,6 +139,23 @@ fn a_running_node_verifies_reloads_and_commands() {
 }
 
 #[test]
+fn a_running_node_stops_trusting_a_key_that_is_taken_from_its_file() {
+    let folder = Folder::new();
+    guests(folder.0.path());
+    let id = numax_net::NodeKey::load_or_create(&folder.0.path().join("operator")).unwrap().id();
+    folder.numax("policy sign web.wasm --key operator/identity/key.pem").expect(0, &[]);
+    folder.write("numax.toml", format!("policy.trusted_keys = ['{id}']"));
+    let mut node = Running::start(folder.0.path(), "node", &["run", "web.wasm", "--http", "127.0.0.1:0"]);
+    node.line("listening on");
+    folder.write("numax.toml", "policy.trusted_keys = []");
+    node.line("is in force");
+    while folder.numax("modules").code != Some(0) {
+        node.alive();
+    }
+    folder.numax("reload web").expect(3, &["trusted_keys"]);
+}
+
+#[test]
 fn the_audit_log_has_allowed_and_denied_calls() {
     let folder = Folder::new();
     folder.numax("run app.wasm --audit-log nowhere/audit").expect(1, &["nowhere/audit"]);

@@ -273,7 +273,7 @@ settings! {
     require_signature: bool = "false",
         ["policy", "require_signature", "NX_REQUIRE_SIGNATURE", "--require-signature", "BOOL"];
     /// Ids of the keys that may sign policies beside the node's own, separated by commas
-    trusted_keys: Vec<NodeId>, ["policy", "trusted_keys", "NX_TRUSTED_KEYS", "--trusted-keys", "IDS"];
+    trusted_keys: Vec<NodeId>, ["policy", "trusted_keys", "NX_TRUSTED_KEYS", "--trusted-keys", "IDS"], live;
     /// File that records allowed and denied host calls as JSON lines; without it none
     audit_log: Option<PathBuf>, ["policy", "audit_log", "NX_AUDIT_LOG", "--audit-log", "FILE"];
     /// Size at which the audit log begins a new file; one old file is kept

@@ -46,7 +46,9 @@ impl Loader {
     ) -> Result<Module, ModuleError> {
         let turn = self.loading.lock().await;
         let engine = self.runtime().await?.engine();
-        let mut loading = std::pin::pin!(load(engine, &self.config, config, before));
+        let mut node = Box::new(self.config.clone());
+        node.trusted_keys = self.node.settings().borrow().trusted_keys.clone();
+        let mut loading = std::pin::pin!(load(engine, &node, config, before));
         if self.config.compiler.is_some() {
             if let Ok(loaded) = tokio::time::timeout(SOON, &mut loading).await {
                 return loaded;
