@@ -95,7 +95,7 @@ pub(crate) fn routes(text: &str) -> Vec<KeyPattern> {
     let words = values.filter_map(|value| value.get_ref().as_array()).flatten();
     let paths = words
         .filter_map(|word| word.get_ref().as_str())
-        .filter(|word| is_route(word) && word.len() <= MAX_PATH);
+        .filter(|word| word.starts_with('/') && word.len() <= MAX_PATH);
     let routes: Vec<_> = paths.filter_map(|path| KeyPattern::parse(path).ok()).take(MAX_SHORT).collect();
     if routes.is_empty() { Http::default().routes } else { routes }
 }
@@ -270,25 +270,14 @@ fn list<'a>(value: &Value<'a>, most: usize) -> Vec<Value<'a>> {
     value.list().unwrap_or_default()
 }
 
-/// Whether it is a path, or a host's name and a path. A name has a dot, so that a forgotten slash makes none.
-fn is_route(text: &str) -> bool {
-    let is_label = |label: &str| {
-        !label.is_empty() && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
-    };
-    text.split_once('/').is_some_and(|(host, _)| {
-        matches!(host, "" | "localhost") || host.contains('.') && host.split('.').all(is_label)
-    })
-}
-
 fn http(section: &Section<'_>) -> Http {
     let mut http = Http::default();
     if let Some(list) = section.get("routes").map(|v| list(&v, MAX_SHORT)) {
         http.routes.clear();
         for value in list {
             let Some(route) = pattern(&value) else { continue };
-            if !is_route(&route.to_string()) {
-                let help = "only a host's name can stand before it, in lower case and without a port: \"shop.example/*\"";
-                value.report(format!("`{}` must start with /", value.name()), Some(help));
+            if !route.to_string().starts_with('/') {
+                value.report(format!("`{}` must start with /", value.name()), None);
             }
             if route.to_string().contains(char::is_control) {
                 value.report(format!("`{}` has a control character", value.name()), None);

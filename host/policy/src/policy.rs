@@ -51,7 +51,7 @@ pub struct Policy {
 /// `[http]`: which requests reach the module, and how its instances are used.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Http {
-    /// Paths, by the same patterns as keys; a host's name may stand before each. Without the section: every path.
+    /// Paths, by the same patterns as keys. Without the section: every path.
     pub routes: Vec<KeyPattern>,
     /// Whether an instance serves more than one request.
     pub reuse: Reuse,

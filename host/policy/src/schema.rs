@@ -92,13 +92,7 @@ pub fn schema() -> Value {
         ("idle", typed("string", "How long it waits for the next one, such as 1s")),
     ];
     let http = [
-        (
-            "routes",
-            short(names(
-                "Paths that reach the module, on any host or behind a host's name; a trailing * makes a prefix",
-                MAX_PATH,
-            )),
-        ),
+        ("routes", short(names("Paths that reach the module; a trailing * makes a prefix", MAX_PATH))),
         ("reuse", table("Whether an instance serves several requests", reuse)),
         ("files", typed("string", "A folder of the project that the node serves itself")),
     ];

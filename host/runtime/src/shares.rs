@@ -103,7 +103,7 @@ impl Supply {
     }
 
     /// The most that [`Supply::take`] would.
-    fn room(&self, grant: &ModuleGrant, held: u64) -> u64 {
+    pub(crate) fn room(&self, grant: &ModuleGrant, held: u64) -> u64 {
         let free = self.free();
         let share = free.saturating_add(1).saturating_mul(SHARE).saturating_sub(held) / (SHARE + 1);
         share.min(free).min(quota_of(grant, self.total).saturating_sub(held))

@@ -137,6 +137,8 @@ pub(crate) struct Held {
     pub(crate) arriving: AtomicU64,
     /// Streams of HTTP/2 that ask it, and have come in beyond the node's connections.
     pub(crate) extra_streams: AtomicUsize,
+    /// Bytes of those that wait for others of their connection.
+    pub(crate) deferred: AtomicU64,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.

@@ -1,7 +1,8 @@
 //! HTTP/2, on h2 itself. A client can stall one stream by flow control while its socket stays lively, and hyper would neither
 //! show that nor end a single stream. Here each stream has the room, the clock and the rules of a connection of HTTP/1.
 
-use super::connections::{Connection, Queued, Side};
+use super::arrivals::{Arrival, Arrivals};
+use super::connections::{Connection, Side};
 use super::paced::Rounds;
 use super::polls::Polls;
 use super::portioned::{Portioned, Portions};
@@ -9,18 +10,17 @@ use super::received::Received;
 use super::request::{Worker, content_length, has_body};
 use super::slow::Clock;
 use super::spare::SentHeads;
-use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use h2::server::{Builder, SendResponse};
-use h2::{Error, Reason, RecvStream, SendStream};
+use h2::{Error, Reason, SendStream};
 use http::header::{COOKIE, DATE};
-use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
+use http::{HeaderMap, HeaderValue, Method, Request, Response};
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Poll, ready};
 use std::time::{Duration, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
@@ -30,11 +30,11 @@ use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::WasiBody;
 
 /// Streams of one connection at a time: the least that RFC 9113 recommends.
-const STREAMS: u32 = 100;
+pub(super) const STREAMS: u32 = 100;
 
 /// Streams that h2 may keep of one connection. It keeps those that were cancelled while they waited for the connection's window
 /// for good, so at half as many the connection is asked to end.
-const KEPT: usize = 10 * STREAMS as usize;
+pub(super) const KEPT: usize = 10 * STREAMS as usize;
 
 /// Bytes of an answer that are handed to h2 at once: one frame. Streams take turns frame by frame, so with larger pieces
 /// none of a hundred would be gone before nearly all are.
@@ -43,13 +43,6 @@ const PIECE: usize = 16 << 10;
 /// Bytes of its body that each stream may send ahead. A connection's window has room for all of them, so that a guest which
 /// does not read holds up no other stream.
 const WINDOW: u32 = 64 << 10;
-
-/// Fields with cookies that count as one header. Browsers keep up to 180 for a site, and send each in a field of its own.
-const COOKIES: usize = 200;
-
-/// Bytes of a usual request in memory, and what a field takes there beside its name and value.
-const LIGHT: usize = 12 << 10;
-const FIELD: usize = 128;
 
 /// How long a client without streams has to take note that its connection ends.
 const FAREWELL: Duration = Duration::from_secs(1);
@@ -114,7 +107,20 @@ async fn serve_streams(
     let (mut streams, mut ending, mut is_first) = (JoinSet::new(), false, true);
     let module_of =
         |request: &Request<_>| Some(worker.routes.find(request, worker.number).ok()?.module.grant().clone());
+    let mut arrivals = Arrivals::new(connection, portions, worker.config.max_headers, module_of);
     loop {
+        while let Some(arrival) = arrivals.next(streams.len()) {
+            streams.spawn(admit(
+                worker.clone(),
+                connection.clone(),
+                rounds.clone(),
+                outlet.clone(),
+                arrival,
+                is_first,
+            ));
+            is_first = false;
+        }
+        let (running, next_look) = (streams.len(), arrivals.backlog.next_look());
         let idle = sleep(if ending { FAREWELL } else { patience });
         tokio::select! {
             biased;
@@ -126,12 +132,12 @@ async fn serve_streams(
                 true => return Ok(()),
                 false => {}
             },
-            next = poll_fn(|cx| poll_arrivals(&mut h2, connection, portions, worker.config.max_headers, module_of, cx)) => {
-                let Some(arrivals) = next.transpose()? else { return Ok(()) };
-                for arrival in arrivals {
-                    streams.spawn(admit(worker.clone(), connection.clone(), rounds.clone(), outlet.clone(), arrival, is_first));
-                    is_first = false;
-                }
+            () = next_look => {
+                arrivals.backlog.look(connection.is_backed_up(), running);
+                continue;
+            }
+            next = poll_fn(|cx| arrivals.poll(&mut h2, running, cx)) => {
+                let Some(()) = next.transpose()? else { return Ok(()) };
                 if ending || !portions.is_full() && h2.num_wired_streams() <= KEPT / 2 {
                     continue;
                 }
@@ -140,84 +146,6 @@ async fn serve_streams(
         ending = true;
         h2.graceful_shutdown();
     }
-}
-
-/// A new stream. If it has no room yet, something idle was told to give it some.
-struct Arrival {
-    request: Request<Received>,
-    respond: SendResponse<Bytes>,
-    room: Result<Connection, Queued>,
-}
-
-/// Takes all new streams at once, and refuses those for which there is no room. h2 decodes every head that the socket has, to
-/// a hundred times its bytes on the wire: left in there while other connections are served, they would be in no budget.
-fn poll_arrivals(
-    h2: &mut h2::server::Connection<impl AsyncRead + AsyncWrite + Unpin, Bytes>,
-    connection: &Connection,
-    portions: &Portions,
-    max_headers: usize,
-    module_of: impl Fn(&Request<RecvStream>) -> Option<Arc<ModuleGrant>>,
-    cx: &mut Context<'_>,
-) -> Poll<Option<Result<Vec<Arrival>, Error>>> {
-    let (mut arrivals, mut any) = (Vec::new(), false);
-    while let streams @ ..=KEPT = h2.num_wired_streams() {
-        portions.count_streams(streams);
-        let (mut request, mut respond) = match h2.poll_accept(cx)? {
-            Poll::Ready(Some(stream)) => stream,
-            Poll::Ready(None) => return Poll::Ready(None),
-            Poll::Pending if !any => return Poll::Pending,
-            Poll::Pending => return Poll::Ready(Some(Ok(arrivals))),
-        };
-        any = true;
-        let (fields, cookies) = (request.headers().len(), request.headers().get_all(COOKIE).iter().count());
-        // At once, as in HTTP/1: thousands of them are hundreds of kilobytes while their request waits. Cookies become one header.
-        if fields - cookies.min(COOKIES).saturating_sub(1) > max_headers {
-            let mut refusal = Response::new(());
-            *refusal.status_mut() = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
-            // It fails if the client has cancelled the stream.
-            let _ = respond.send_response(refusal, true);
-            continue;
-        }
-        let module = || is_light(&request).then(|| module_of(&request))?;
-        let extra = connection.extra_room_for_stream(module);
-        let takes_trailers = extra.is_none();
-        let room = extra.or_else(|| connection.room_for_stream());
-        let Some(room) = room.map(Ok).or_else(|| connection.queue_stream().map(Err)) else {
-            respond.send_reset(Reason::REFUSED_STREAM);
-            continue;
-        };
-        let Some(uri) = copy_of(request.uri()) else {
-            respond.send_reset(Reason::PROTOCOL_ERROR);
-            continue;
-        };
-        *request.uri_mut() = uri;
-        let length = content_length(request.headers());
-        arrivals.push(Arrival {
-            request: request.map(|stream| Received::new(stream, length, takes_trailers)),
-            respond,
-            room,
-        });
-    }
-    Poll::Ready(Some(Err(Reason::ENHANCE_YOUR_CALM.into())))
-}
-
-/// Whether a request holds little while it waits: head and body have at most [`LIGHT`] bytes. h2 holds a body to its announced length.
-fn is_light(request: &Request<RecvStream>) -> bool {
-    let uri = request.uri();
-    let line = [request.method().as_str(), uri.path(), uri.query().unwrap_or("")];
-    let line = line.into_iter().chain(uri.authority().map(|host| host.as_str())).map(str::len);
-    let fields = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len() + FIELD);
-    let body = if request.body().is_end_stream() { Some(0) } else { content_length(request.headers()) };
-    let left = LIGHT.checked_sub(line.chain(fields).sum());
-    body.zip(left).is_some_and(|(body, left)| body <= left as u64)
-}
-
-/// h2 gives host and path as slices of its buffers, each of which can have hundreds of kilobytes.
-fn copy_of(uri: &Uri) -> Option<Uri> {
-    let mut parts = uri.clone().into_parts();
-    parts.authority = parts.authority.map(|host| host.as_str().parse()).transpose().ok()?;
-    parts.path_and_query = parts.path_and_query.map(|path| path.as_str().parse()).transpose().ok()?;
-    Uri::from_parts(parts).ok()
 }
 
 /// Serves a stream until it ends, or another one needs its room. A connection's first takes its client's time without waiting for it: the
@@ -412,27 +340,7 @@ fn join_cookies(headers: &mut HeaderMap) {
 mod tests {
     use super::*;
     use crate::http::connections::Connections;
-    use tokio::io::AsyncWriteExt;
-
-    #[tokio::test]
-    async fn no_head_waits_unless_there_is_room_for_it() {
-        let (mut client, server) = tokio::io::duplex(64 << 10);
-        client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.unwrap();
-        for stream in (1..200).step_by(2) {
-            // HEADERS: GET http://x/
-            client.write_all(&[0, 0, 6, 1, 5, 0, 0, 0, stream, 0x82, 0x86, 0x84, 1, 1, b'x']).await.unwrap();
-        }
-        let mut h2 = h2::server::handshake(server).await.unwrap();
-        let connection = Connections::new(5).admit([127, 0, 0, 1].into()).await;
-        let portions = Portions::default();
-        let arrivals = poll_fn(|cx| poll_arrivals(&mut h2, &connection, &portions, 100, |_| None, cx))
-            .await
-            .unwrap()
-            .unwrap();
-        assert_eq!(arrivals.iter().filter(|arrival| arrival.room.is_ok()).count(), 4 + 1);
-        assert!(arrivals.len() <= 5 + 6, "one more for each that was told to give way");
-        assert!(poll_fn(|cx| Poll::Ready(h2.poll_accept(cx).is_pending())).await);
-    }
+    use std::task::Context;
 
     #[tokio::test]
     async fn a_stream_lasts_until_its_trailers_have_left() {
@@ -455,15 +363,6 @@ mod tests {
             tokio::spawn(async move { h2.accept().await.is_none() });
             sending.await.unwrap();
             assert_eq!(answer.await.unwrap().into_body().trailers().await.unwrap(), Some(trailers));
-        }
-    }
-
-    #[test]
-    fn a_copied_uri_keeps_no_buffer_alive() {
-        for text in ["http://x/a?b", "https://x", "x:1", "/a", "*"] {
-            let buffer = Bytes::from(text.to_owned());
-            let copy = copy_of(&Uri::from_maybe_shared(buffer.clone()).unwrap()).unwrap();
-            assert!(copy == text && buffer.is_unique(), "{text}");
         }
     }
 

@@ -14,6 +14,8 @@
 //! | a worker's time, as measured, for work that a client can make dear | `scheduler`; `portioned` and `sips` keep its polls short |
 
 mod abortive;
+mod arrivals;
+mod backlog;
 mod batch;
 mod body;
 mod buffers;

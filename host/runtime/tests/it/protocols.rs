@@ -238,6 +238,39 @@ async fn a_page_arrives_whole_while_all_connections_are_taken() {
     }
 }
 
+#[tokio::test]
+async fn a_page_with_more_parts_than_places_waits_for_its_line() {
+    let node = Node::new();
+    let server =
+        serve_with(&node, vec![load(Guest::Web, "h2-gallery", OPEN)], |c| c.max_connections = 128).await;
+    let (stream, (near, far)) =
+        (TcpStream::connect(server.addr()).await.unwrap(), tokio::io::duplex(64 << 10));
+    let ((mut answers, mut to_server), (mut requests, mut to_client)) =
+        (stream.into_split(), tokio::io::split(far));
+    tokio::spawn(async move { tokio::io::copy(&mut requests, &mut to_server).await });
+    tokio::spawn(async move {
+        // Longer than a request looks for a place.
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        tokio::io::copy(&mut answers, &mut to_client).await
+    });
+    let mut wide = Builder::new();
+    wide.initial_window_size(1 << 20).initial_connection_window_size(1 << 30);
+    let (mut client, connection) = wide.handshake::<_, Bytes>(near).await.unwrap();
+    tokio::spawn(connection);
+    let mut answers = Vec::new();
+    for _ in 0..90 {
+        client = client.ready().await.unwrap();
+        answers.push(
+            client.send_request(Request::get("http://test/bytes?200000").body(()).unwrap(), true).unwrap().0,
+        );
+    }
+    for answer in answers {
+        let answer = soon("a part", answer).await.unwrap();
+        assert_eq!(answer.status(), 200);
+        text(answer).await.unwrap();
+    }
+}
+
 async fn secure(
     addr: SocketAddr,
     trusted: &Certificate,

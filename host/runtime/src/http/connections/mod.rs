@@ -4,6 +4,7 @@
 mod asker;
 mod client;
 mod debts;
+mod deferred;
 mod extra;
 mod history;
 mod lobby;
@@ -22,6 +23,7 @@ pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
 use client::{Client, Clients};
 use debts::{Blame, Debts};
+pub(super) use deferred::{AT_ONCE, Deferred};
 use extra::Extra;
 use history::History;
 pub(super) use lobby::Lobby;
@@ -83,6 +85,8 @@ pub(super) struct Connections {
     quiet: Arc<Supply>,
     /// The part of those that requests may [reserve](Request::reserve).
     arriving: Supply,
+    /// Bytes of [deferred] streams.
+    deferred: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
     next: AtomicU64,
@@ -106,6 +110,7 @@ impl Connections {
             history: Mutex::default(),
             quiet: Arc::new(Supply::new(quiet)),
             arriving: Supply::new(quiet / 2),
+            deferred: Supply::new((limit as u64).saturating_mul(deferred::PER_CONNECTION)),
             open: Mutex::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),

@@ -5,50 +5,48 @@
 
 use super::Connections;
 use super::client::PAGE;
-use super::state::State;
+use super::state::{BUSY, State};
 use crate::grant::ModuleGrant;
 use crate::shares::WHOLE;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The rule as it stands for one search.
 pub(super) struct Spared<'a> {
     all: &'a Connections,
     now: u64,
-    /// The part of the places from which on a module's requests are not spared.
-    largest: u64,
+    /// Three quarters of the places are taken.
+    is_short: bool,
+    /// The module with most slow requests then, if they have an eighth. To end fewer would gain nothing.
+    slowest: Option<usize>,
 }
 
 impl<'a> Spared<'a> {
-    /// While three quarters of the places are taken, that leaves out the module that has most.
     pub(super) fn among(all: &'a Connections) -> Self {
-        let mut spared = Spared { all, now: all.now(), largest: u64::MAX };
-        if all.quiet.free_part() < WHOLE / 4 {
-            let mut most = 0;
-            for state in all.open().values().filter(|state| state.is_claimed()) {
-                most = most.max(state.module(|of| spared.part(of)).unwrap_or(0));
-                if most > WHOLE / 2 {
-                    break;
-                }
+        let (now, is_short, mut slow) = (all.now(), all.quiet.free_part() < WHOLE / 4, BTreeMap::new());
+        if is_short {
+            for state in all.open().values().filter(|it| it.is_claimed() && it.idle_since(now) != BUSY) {
+                *slow.entry(state.module(ModuleGrant::identity)).or_default() += state.kind.weight();
             }
-            // It can lose some during the search.
-            spared.largest = most - most / 8;
         }
-        spared
+        let most = slow.into_iter().max_by_key(|(_, places)| *places);
+        let most = most.filter(|(_, places)| all.quiet.part(&AtomicU64::new(*places)) >= WHOLE / 8);
+        Spared { all, now, is_short, slowest: most.and_then(|(module, _)| module) }
     }
 
-    fn part(&self, of: &ModuleGrant) -> u64 {
-        self.all.quiet.part(&of.held().connections)
-    }
-
-    /// Whether it has a place or carries a stream that has, for a client with no more requests than a page.
+    /// Whether it is one of them, or carries one.
     pub(super) fn has(&self, state: &State) -> bool {
-        let part = || match state.carried.load(Relaxed) {
-            0 if !state.is_claimed() => None,
-            0 => state.module(|of| self.part(of)),
-            _ => state.last().as_deref().map(|of| self.part(of)),
+        let is_spared_in = |of: &ModuleGrant| match state.idle_since(self.now) {
+            _ if !self.is_short => true,
+            BUSY => self.all.quiet.part(&of.held().connections) <= WHOLE / 2,
+            _ => state.client.requests() <= PAGE / 4 && self.slowest != Some(of.identity()),
         };
         state.client.requests() < PAGE
             && !state.is_mute(self.now)
-            && part().is_some_and(|part| part < self.largest)
+            && match state.carried.load(Relaxed) {
+                0 => state.is_claimed() && state.module(is_spared_in) == Some(true),
+                _ => state.last().as_deref().is_some_and(is_spared_in),
+            }
     }
 }

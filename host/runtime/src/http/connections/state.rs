@@ -231,10 +231,11 @@ impl State {
         long(&self.endless, SILENCE, now)
     }
 
-    /// Since when it is a stream that has taken nothing at all of its answer.
+    /// Since when it is a stream that has taken nothing at all of its answer, though its socket would.
     pub(super) fn stalled_since(&self, now: u64) -> u64 {
         let [_, answer] = &self.waits;
-        let is_stalled = self.kind.carrier().is_some() && self.sent.load(Ordering::Relaxed) == 0;
+        let is_stalled = self.kind.carrier().is_some_and(|socket| !socket.waits_for_client())
+            && self.sent.load(Ordering::Relaxed) == 0;
         if is_stalled { long(answer, STALL, now) } else { BUSY }
     }
 

@@ -371,9 +371,9 @@ async fn the_wait_for_a_busy_worker_does_not_count_against_a_new_socket() {
 }
 
 #[tokio::test]
-async fn slow_downloads_end_for_newcomers_only_in_the_largest_module_of_a_full_node_or_beyond_a_page() {
+async fn slow_downloads_end_for_newcomers_only_where_they_fill_the_node_or_beyond_a_page() {
     for (downloads, clients, of_neighbour, end) in
-        [(150, 2, 0, false), (80, 1, 125, false), (125, 2, 80, true), (150, 1, 0, true)]
+        [(150, 2, 0, false), (25, 1, 170, false), (80, 8, 125, true), (150, 1, 0, true)]
     {
         let all = Connections::new(256);
         let _neighbours = requests_of(&all, &grant(), (10..).take(of_neighbour)).await;
@@ -385,6 +385,18 @@ async fn slow_downloads_end_for_newcomers_only_in_the_largest_module_of_a_full_n
         newcomer.close_for_stream();
         assert_eq!(!closing(&requests).is_empty(), end, "{downloads} of {clients}");
     }
+}
+
+#[tokio::test]
+async fn deaf_readers_of_a_small_module_go_before_the_slow_ones_of_a_large_one() {
+    let all = Connections::new(256);
+    let large = requests_of(&all, &grant(), 10..140).await;
+    let deaf = requests_of(&all, &grant(), 150..210).await;
+    let waits =
+        Vec::from_iter(large[..15].iter().chain(&deaf).map(|it| it.connection().silence(Side::Answer)));
+    waits.iter().for_each(|it| it.begins(Duration::MAX));
+    all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false);
+    assert_eq!([&large, &deaf].map(|of| closing(of).len()), [0, 2]);
 }
 
 #[tokio::test]

@@ -1,0 +1,54 @@
+//! The room of a stream in its connection's [backlog](crate::http::backlog): the bytes of its head, of which modules have shares.
+
+use super::client::PAGE;
+use super::{Connection, Connections};
+use crate::grant::ModuleGrant;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Bytes of such heads for each connection that the node can have.
+pub(super) const PER_CONNECTION: u64 = 48 << 10;
+
+/// Bytes that h2 and the backlog keep of a stream beside its head.
+const STREAM: u64 = 1536;
+
+/// Streams that a connection can always have under way: they weigh as much as a browser's six connections of HTTP/1.
+pub(in crate::http) const AT_ONCE: usize = 3;
+
+/// Beyond those it has one for so many places that the module has left.
+const PLACES: u64 = 32;
+
+pub(in crate::http) struct Deferred {
+    all: Arc<Connections>,
+    grant: Arc<ModuleGrant>,
+    bytes: u64,
+}
+
+impl Deferred {
+    /// How many streams its connection may have under way when it begins.
+    pub(in crate::http) fn at_once(&self) -> usize {
+        let left = self.all.quiet.room(&self.grant, self.grant.held().connections.load(Relaxed));
+        usize::try_from(left / PLACES).unwrap_or(usize::MAX).max(AT_ONCE)
+    }
+}
+
+impl Drop for Deferred {
+    fn drop(&mut self) {
+        self.all.deferred.give_back(&self.grant.held().deferred, self.bytes);
+    }
+}
+
+impl Connection {
+    /// Room for one of its streams to wait, with a `head` of so many bytes. None gives way, so a client with very many sockets gets none.
+    pub(in crate::http) fn defer(&self, grant: Arc<ModuleGrant>, head: usize) -> Option<Deferred> {
+        let (Connection { all, state, .. }, bytes) = (self, STREAM + head as u64);
+        let is_taken = state.client.sockets.load(Relaxed) < PAGE / AT_ONCE
+            && all.deferred.take(&grant, &grant.held().deferred, bytes);
+        is_taken.then(|| Deferred { all: all.clone(), grant, bytes })
+    }
+
+    /// Whether it is a socket that takes no more output for now.
+    pub(in crate::http) fn is_backed_up(&self) -> bool {
+        self.state.waits_for_client()
+    }
+}
