@@ -64,6 +64,14 @@ impl KeyPattern {
         Self { text: prefix.to_owned(), prefix: true }
     }
 
+    /// Each route behind the name of each host; without hosts as they are.
+    #[must_use]
+    pub fn on_hosts(routes: Vec<Self>, hosts: &[String]) -> Vec<Self> {
+        let on =
+            |host| routes.iter().map(move |route| Self { text: format!("{host}{}", route.text), ..*route });
+        if hosts.is_empty() { routes } else { hosts.iter().flat_map(on).collect() }
+    }
+
     pub(crate) fn exactly(key: String) -> Self {
         Self { text: key, prefix: false }
     }

@@ -241,6 +241,13 @@ impl Policy {
         &self.http
     }
 
+    /// The same with each route [on these hosts](KeyPattern::on_hosts). No policy names hosts itself: it could take those of its neighbours.
+    #[must_use]
+    pub fn on_hosts(mut self, hosts: &[String]) -> Self {
+        self.http.routes = KeyPattern::on_hosts(self.http.routes, hosts);
+        self
+    }
+
     /// Where the files are that the node serves for a module, if it has any: `<stem>.public` beside it.
     #[must_use]
     pub fn files(&self, module: &Path) -> Option<PathBuf> {

@@ -272,10 +272,53 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
     guests(folder.path());
     for (write, datastore, why) in [
         (false, "data", "would show it the datastore"),
-        (true, elsewhere.path().to_str().unwrap(), "relies on web.policy.toml"),
+        (true, elsewhere.path().to_str().unwrap(), "reaches web.policy.toml"),
     ] {
         let policy = format!("capabilities.fs = [{{ host = '.', guest = '/a', write = {write} }}]");
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
         run(folder.path(), &["run", "web.wasm", "--datastore-path", datastore]).expect(1, &[why]);
+    }
+}
+
+#[test]
+fn on_the_host_of_a_module_no_other_answers_even_if_that_has_never_run() {
+    for (host, policy, status) in [("other", "", 200), ("Test", "", 403), ("test", "broken", 503)] {
+        let folder = tempfile::tempdir().unwrap();
+        guests(folder.path());
+        fs::copy(folder.path().join("web.wasm"), folder.path().join("shop.wasm")).unwrap();
+        fs::write(folder.path().join("shop.policy.toml"), policy).unwrap();
+        let modules =
+            format!("module = [{{ path = 'shop.wasm', hosts = ['{host}'] }}, {{ path = 'web.wasm' }}]");
+        fs::write(folder.path().join("numax.toml"), modules).unwrap();
+        let mut node = Running::start(
+            folder.path(),
+            "node",
+            &["run", "--http", "127.0.0.1:0", "--http-first-body", "0B"],
+        );
+        let answer = loop {
+            let (answer, _) = ask(&mut node, "POST /instance");
+            if status == 503 || !answer.contains("is starting") {
+                break answer;
+            }
+        };
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
+    }
+}
+
+#[test]
+fn the_one_that_wants_a_neighbours_files_or_secrets_is_refused_though_it_is_loaded_first() {
+    let [folder, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    guests(folder.path());
+    fs::create_dir_all(folder.path().join("apps/shop.public")).unwrap();
+    let modules = "module = [{ path = 'web.wasm' }, { path = 'apps/shop.wasm' }]";
+    fs::write(folder.path().join("numax.toml"), modules).unwrap();
+    let long = "apps/../".repeat(130) + "apps";
+    let mut wanted = vec![("apps", true), ("apps/shop.public", true), (".", false), (&long, false)];
+    wanted.extend(cfg!(target_os = "linux").then_some(("/proc/self", false)));
+    for (host, write) in wanted {
+        let policy = format!("capabilities.fs = [{{ host = '{host}', guest = '/a', write = {write} }}]");
+        fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
+        let args = ["run", "--http", "127.0.0.1:0", "--datastore-path", elsewhere.path().to_str().unwrap()];
+        run(folder.path(), &args).expect(3, &["web cannot be given the folder"]);
     }
 }

@@ -71,7 +71,7 @@ fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {
 }
 
 fn module(value: &Value<'_>, folder: &Path) -> Option<ModuleConfig> {
-    let section = value.section(&["path", "policy", "name", "build", "env"])?;
+    let section = value.section(&["path", "policy", "name", "build", "hosts", "env"])?;
     let path = section.require("path", "the component, such as \"target/app.wasm\"")?.string()?;
     let text = |key: &str| section.get(key).and_then(|value| value.string());
     Some(ModuleConfig {
@@ -79,8 +79,27 @@ fn module(value: &Value<'_>, folder: &Path) -> Option<ModuleConfig> {
         policy: text("policy").map(|policy| folder.join(policy)),
         name: text("name"),
         build: text("build").map(|project| folder.join(project)),
+        hosts: section
+            .get("hosts")
+            .and_then(|value| value.list())
+            .iter()
+            .flatten()
+            .filter_map(host)
+            .collect(),
         env: section.get("env").map(|value| env(&value)).unwrap_or_default(),
     })
+}
+
+fn host(value: &Value<'_>) -> Option<String> {
+    let name = value.string()?.to_ascii_lowercase();
+    let is_label = |label: &str| {
+        !label.is_empty() && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    };
+    if !name.split('.').all(is_label) {
+        let help = "write it without scheme, port or star, such as \"shop.example\"";
+        value.report(format!("`{}` is not the name of a host", value.name()), Some(help));
+    }
+    Some(name)
 }
 
 /// A table whose keys are the user's.

@@ -81,6 +81,8 @@ pub struct ModuleConfig {
     pub name: Option<String>,
     /// The guest project that makes the component. It is built when the component is not there.
     pub build: Option<PathBuf>,
+    /// The names under which it answers HTTP; without any, all that no module has.
+    pub hosts: Vec<String>,
     /// Variables of this module alone.
     pub env: Vec<(String, String)>,
 }
@@ -89,7 +91,7 @@ impl ModuleConfig {
     /// A module that is only a file.
     #[must_use]
     pub fn file(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into(), policy: None, name: None, build: None, env: Vec::new() }
+        Self { path: path.into(), policy: None, name: None, build: None, hosts: Vec::new(), env: Vec::new() }
     }
 
     /// Where its policy is.

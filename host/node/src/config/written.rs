@@ -33,7 +33,7 @@ pub fn template() -> String {
             key.help, key.flag, key.variable, key.name
         );
     }
-    out + "\n# [[module]]\n# path = \"app.wasm\"\n"
+    out + "\n# [[module]]\n# path = \"app.wasm\"\n# hosts = [\"app.example\"]\n"
 }
 
 /// What is written beside the settings that somebody has set.
@@ -106,6 +106,9 @@ fn module(out: &mut String, module: &ModuleConfig, secrets: bool) {
         if let Some(value) = value {
             let _ = writeln!(out, "{name} = {}", quote(&value));
         }
+    }
+    if !module.hosts.is_empty() {
+        let _ = writeln!(out, "hosts = {}", Value::from(module.hosts.as_slice()));
     }
     for (name, value) in &module.env {
         let _ = match secrets {

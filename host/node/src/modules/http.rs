@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, RwLock};
 
 use super::ModuleError;
 use super::last_routes::LastRoutes;
-use crate::config::{ByteSize, NodeConfig};
+use crate::config::{ByteSize, ModuleConfig, NodeConfig};
 
 #[derive(Default)]
 pub(super) struct Http {
@@ -52,15 +52,19 @@ impl Http {
     /// and of those in a policy, if one is given. It counts from this call on.
     pub(super) fn announce(
         self: &Arc<Self>,
-        name: String,
+        module: &ModuleConfig,
         policy: Option<PathBuf>,
     ) -> impl Future<Output = ()> + use<> {
         let (http, announcing) = (self.clone(), self.announcing.clone().try_read_owned());
+        let (name, hosts) = (module.name(), module.hosts.clone());
         let last = LastRoutes::of(&self.datastore, &name);
         // What is wrong with the policy is said when the module is loaded.
         let routes = move || Awaited {
             last: last.read(),
-            meant: policy.as_deref().map(Policy::meant_routes).unwrap_or_default(),
+            meant: match &policy {
+                Some(policy) => KeyPattern::on_hosts(Policy::meant_routes(policy), &hosts),
+                None => hosts.iter().map(|host| KeyPattern::below(&format!("{host}/"))).collect(),
+            },
             is_valid: policy.is_some_and(|path| Policy::load_regular(&path).is_ok()),
         };
         async move {

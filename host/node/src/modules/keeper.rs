@@ -194,7 +194,7 @@ pub(super) fn keep(
     let kept =
         Kept { name: config.name(), loader: loader.clone(), stop: stop.clone(), next, status: seen, reports };
     let (first, reactive, running, backoff) = (Some(first), None, None, Backoff::new());
-    let announced = http.announce(config.name(), Some(config.policy_path()));
+    let announced = http.announce(&config, Some(config.policy_path()));
     let keeper = Keeper { loader, http, config, first, stop, status, reactive, running, backoff };
     (kept, async move {
         announced.await;
@@ -310,7 +310,7 @@ impl Keeper {
                 let unsigned = module.is_err() && self.loader.config.require_signature.value;
                 if unsigned || matches!(module, Err(ModuleError::Signature(_))) {
                     // A policy that nobody may have signed takes no paths from others.
-                    self.http.announce(self.config.name(), None).await;
+                    self.http.announce(&self.config, None).await;
                 }
                 let module = module?;
                 self.status
@@ -402,7 +402,7 @@ impl Keeper {
     /// Ends what runs for a version that has not started. That is tried again like one that has failed.
     async fn revoke(&mut self, config: &ModuleConfig, module: &Module, why: String) -> ModuleError {
         let error = ModuleError::Revoked { why };
-        self.http.announce(config.name(), None).await;
+        self.http.announce(config, None).await;
         if let Some(old) = self.running.take() {
             self.http.remove(&old).await;
         }

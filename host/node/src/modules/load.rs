@@ -148,7 +148,7 @@ pub async fn load(
             policy: &policy,
             policy_path: &policy_path,
         })?;
-        let artifact = Artifact::of_file(&config.path, bytes, policy, options)?;
+        let artifact = Artifact::of_file(&config.path, bytes, policy.on_hosts(&config.hosts), options)?;
         let module = artifact.signed(verified.is_some()).load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.
         if let Some(verified) = verified {
@@ -166,7 +166,7 @@ pub async fn load(
     }
 }
 
-/// The files of a node and of one of its modules that no folder may lay open.
+/// The files of a node and of its modules that no folder may lay open.
 fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
     let snapshots = match &node.snapshot_dir.value {
         Some(Location::Folder(folder)) => Some(folder),
@@ -175,18 +175,20 @@ fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
     let secret = [
         ("the datastore, which has the node's key", Some(&node.datastore.value)),
         ("the snapshots", snapshots),
+        ("the settings, with the variables of all modules", Some(&node.file).filter(|file| file.is_file())),
+        ("the node's memory", Some(&PathBuf::from("/proc"))),
         ("the node's key", node.tls_key.value.as_ref()),
         ("the key for HTTPS", node.http_key.value.as_ref().or(node.http_cert.value.as_ref())),
     ];
     let settings = [&node.tls_cert, &node.tls_ca, &node.http_cert, &node.discovery_file, &node.audit_log];
     let settings =
         settings.into_iter().filter_map(|setting| setting.value.clone()).chain(node.compiler.clone());
+    let files = |of: &ModuleConfig| [of.policy_path(), of.path.clone(), of.path.with_extension("public")];
     Guarded {
         secret: secret.into_iter().filter_map(|(what, path)| Some((what, path?.clone()))).collect(),
-        trusted: [module.policy_path(), module.path.clone(), node.file.clone()]
-            .into_iter()
-            .chain(settings)
-            .collect(),
+        own: files(module).into(),
+        // Also of modules that are not loaded yet, so that the writer is refused and not its victim.
+        trusted: node.modules.iter().flat_map(files).chain([node.file.clone()]).chain(settings).collect(),
     }
 }
 

@@ -77,8 +77,8 @@ impl Router {
             let star = r.text.ends_with('*');
             (r.claim == Claim::Denied, std::cmp::Reverse(r.text.len() - usize::from(star)), star, r.claim)
         });
-        let hosts = routes.iter().filter(|route| route.claim != Claim::Denied);
-        let hosts = hosts.filter_map(|route| route.text.split('/').next()).filter(|host| !host.is_empty());
+        let hosts =
+            routes.iter().filter_map(|route| route.text.split('/').next()).filter(|host| !host.is_empty());
         Ok(Router { hosts: hosts.map(str::to_owned).collect(), routes })
     }
 
@@ -168,7 +168,7 @@ mod tests {
             ("http://other.test/shop/x", "s.test", Some(0)),
             ("/x", "s.test/shop", Some(0)),
             ("/shop/x", "[::1]:80", Some(0)),
-            ("/x", "d.test", Some(0)),
+            ("/x", "d.test", Some(2)),
         ] {
             let request = Request::get(target).header(header::HOST, host).body(()).unwrap();
             assert_eq!(routes(&all).unwrap().route(&request), module, "{target} on {host}");

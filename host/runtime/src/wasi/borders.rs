@@ -16,12 +16,14 @@ const APART: &str = "grant a folder beside that, or move that out";
 pub struct Guarded {
     /// Not to be read, each with what it is.
     pub secret: Vec<(&'static str, PathBuf)>,
-    /// Not to be changed.
+    /// Not to be changed by the module that is loaded.
     pub trusted: Vec<PathBuf>,
+    /// Its own files, which no other may change either.
+    pub own: Vec<PathBuf>,
 }
 
 /// The paths of one version of a module. Others are checked against them for as long as this is held.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Paths {
     module: String,
     /// As its policy names them.
@@ -67,31 +69,30 @@ impl Borders {
             Err(LoadError::Folder { module: module.to_owned(), folder: folder.clone(), detail })
         };
         let folders = Vec::from_iter(policy.fs().iter().map(|folder| folder.path()));
+        if let Some(folder) = folders.iter().find(|folder| way_to(folder).is_none()) {
+            return refuse(folder, format!("the way to it has more than {MAX_DEPTH} names"));
+        }
         let readable = Vec::from_iter(folders.iter().flat_map(std::fs::canonicalize));
         for (what, path) in &guarded.secret {
             if let Some(folder) = overlapping(path, &readable) {
                 return refuse(folder, format!("that would show it {what} ({}); {APART}", path.display()));
             }
         }
+        let writable = super::disk::writable(policy).iter().flat_map(std::fs::canonicalize).collect();
+        let new =
+            Arc::new(Paths { module: module.to_owned(), folders, writable, trusted: guarded.own.clone() });
         let trusted = guarded.trusted.iter().chain(guarded.secret.iter().map(|(_, path)| path));
-        let new = Arc::new(Paths {
-            module: module.to_owned(),
-            folders,
-            writable: super::disk::writable(policy).iter().flat_map(std::fs::canonicalize).collect(),
-            trusted: trusted.chain(&self.cache).cloned().collect(),
-        });
+        let node = Paths { trusted: trusted.chain(&self.cache).cloned().collect(), ..Paths::default() };
         let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
         loaded.retain(|other| other.strong_count() > 0);
         // Its own earlier versions must not keep out one that has less.
         let others = loaded.iter().filter_map(Weak::upgrade).filter(|other| other.module != module);
-        for other in std::iter::once(new.clone()).chain(others) {
+        for other in [new.clone(), Arc::new(node)].into_iter().chain(others) {
             if let Some((folder, path)) = new.reaches(&other) {
-                let (path, other) = (path.display(), &other.module);
+                let path = path.display();
                 return refuse(
                     folder,
-                    format!(
-                        "{other} relies on {path}, and who writes there can put something in its place; {APART}"
-                    ),
+                    format!("who writes there reaches {path}, and can put something in its place; {APART}"),
                 );
             }
             if let Some((folder, path)) = other.reaches(&new) {
@@ -118,23 +119,30 @@ fn real_path(folder: &Path) -> Option<PathBuf> {
         .find_map(|there| Some(there.canonicalize().ok()?.join(folder.strip_prefix(there).ok()?)))
 }
 
-/// One of these folders in which a name on the way to a path stands; any if the way is too long to tell.
+/// One of these folders in which a name on the way to a path stands.
 fn replacing<'a>(path: &Path, writable: &'a [PathBuf]) -> Option<&'a PathBuf> {
-    let (mut at, mut rest) = (PathBuf::new(), std::path::absolute(path).unwrap_or_default());
+    way_to(path)?.iter().find_map(|passed| writable.iter().find(|outer| passed.starts_with(outer)))
+}
+
+/// The folders in which the names of a path and of its links are looked up; none if those are too many.
+fn way_to(path: &Path) -> Option<Vec<PathBuf>> {
+    let (mut at, mut rest, mut way) =
+        (PathBuf::new(), std::path::absolute(path).unwrap_or_default(), Vec::new());
     for _ in 0..MAX_DEPTH {
         let mut parts = rest.components();
         let mut link = PathBuf::new();
-        let outer = writable.iter().find(|outer| at.starts_with(outer));
         match parts.next() {
-            None => return None,
+            None => return Some(way),
             Some(Component::ParentDir) => drop(at.pop()),
-            Some(Component::Normal(_)) if outer.is_some() => return outer,
-            Some(part) => match at.join(part).read_link() {
-                Ok(target) => link = target,
-                Err(_) => at.push(part),
-            },
+            Some(part) => {
+                way.extend(matches!(part, Component::Normal(_)).then(|| at.clone()));
+                match at.join(part).read_link() {
+                    Ok(target) => link = target,
+                    Err(_) => at.push(part),
+                }
+            }
         }
         rest = link.join(parts);
     }
-    writable.first()
+    None
 }

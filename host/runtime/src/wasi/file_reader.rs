@@ -86,6 +86,14 @@ impl InputStream for FileReader {
         self.finish().await;
         self.read(size)
     }
+
+    /// Waits for the task's end: its room is given back after this, and a guest can make tasks faster than its thread ends them.
+    async fn cancel(&mut self) {
+        if let State::Reading(read) = &self.state {
+            read.abort();
+        }
+        self.finish().await;
+    }
 }
 
 #[async_trait::async_trait]
@@ -123,5 +131,15 @@ mod tests {
             assert_eq!(reader.blocking_read(size).await.unwrap(), bytes);
         }
         assert!(matches!(reader.blocking_read(1).await, Err(StreamError::Closed)));
+    }
+
+    #[tokio::test]
+    async fn a_stream_that_is_dropped_leaves_no_task() {
+        let grant =
+            Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+        let mut reader = FileReader::new(Arc::new(tempfile::tempfile().unwrap()), 0, grant, ClientId(1));
+        reader.read(1).unwrap();
+        reader.cancel().await;
+        assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), 0);
     }
 }

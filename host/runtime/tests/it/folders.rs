@@ -182,7 +182,7 @@ fn no_two_modules_are_loaded_of_which_one_could_replace_what_the_other_relies_on
         let grant =
             format!("{OPEN}fs = [{{ host = {:?}, guest = '/', write = true }}]", root.path().join(folder));
         let mut options = ModuleOptions { name: name.to_owned(), ..ModuleOptions::default() };
-        options.guarded.trusted.push(root.path().join(trusted));
+        options.guarded.own.push(root.path().join(trusted));
         Module::load(&engine(), Guest::Outside.path(), Policy::parse(&grant, name).unwrap(), options)
     };
     let outer = || load("outer", "rw", "secret");
@@ -192,7 +192,7 @@ fn no_two_modules_are_loaded_of_which_one_could_replace_what_the_other_relies_on
         assert!(inner().unwrap_err().to_string().contains("outer can put something in its place"));
         drop(first);
         let _first = inner().unwrap();
-        assert!(outer().unwrap_err().to_string().contains("inner relies on"));
+        assert!(outer().unwrap_err().to_string().contains("outer cannot be given"));
     }
     let _shared = [outer().unwrap(), load("beside", "rw", "secret").unwrap()];
 }

@@ -191,21 +191,6 @@ async fn paths_go_to_the_module_that_has_them() {
 }
 
 #[tokio::test]
-async fn a_module_with_a_host_of_its_own_shares_no_origin() {
-    let node = Node::new();
-    let modules = vec![
-        load(Guest::Web, "http-host-a", &with_http("routes = ['shop.test/*']")),
-        load(Guest::Turns, "http-host-b", &with_http("routes = ['/seq']")),
-    ];
-    let server = serve_with(&node, modules, |_| {}).await;
-    let mut client = Client::connect(server.addr()).await;
-    client.send("GET /seq HTTP/1.1\r\nhost: shop.test:8080\r\n\r\n").await;
-    assert_eq!(client.answer().await.unwrap().text(), "the guest has no such path");
-    assert_eq!(get(server.addr(), "/seq").await.text(), "onetwothree");
-    assert_eq!(get(server.addr(), "/instance").await.status(), 404);
-}
-
-#[tokio::test]
 async fn one_route_for_two_modules_does_not_start() {
     let node = Node::new();
     let modules = vec![load(Guest::Web, "http-first", OPEN), load(Guest::Turns, "http-second", OPEN)];

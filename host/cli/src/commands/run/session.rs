@@ -45,7 +45,10 @@ pub(crate) async fn run(
         announce(config.log_format.value, &text);
     }
     snapshots_on_demand(node.clone(), config.log_format.value)?;
-    let modules = Modules::new(&node, config, numax_guest::cache::code());
+    // The files of all are guarded from the start, also of those on the command line.
+    let mut with_all = config.clone();
+    with_all.modules.extend(wanted.iter().filter(|module| !config.modules.contains(module)).cloned());
+    let modules = Modules::new(&node, &with_all, numax_guest::cache::code());
     let door = tokio::spawn(door(node.clone(), modules.clone()));
     let _observed = observed(config, &modules).await?;
     let values = Arc::new(wanted_values);
