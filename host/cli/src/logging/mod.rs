@@ -39,7 +39,7 @@ pub(crate) fn end() {
 }
 
 /// Our own crates and the guests log at `level`; the libraries below them warn.
-fn filter(level: LogLevel) -> Targets {
+pub(crate) fn filter(level: LogLevel) -> Targets {
     let ours = match level {
         LogLevel::Error => Level::ERROR,
         LogLevel::Warn => Level::WARN,
@@ -48,10 +48,11 @@ fn filter(level: LogLevel) -> Targets {
         LogLevel::Trace => Level::TRACE,
     };
     let theirs = if level == LogLevel::Error { LevelFilter::ERROR } else { LevelFilter::WARN };
-    // Any client can make h2 warn, as often as it likes.
+    // Any client can make h2 warn as often as it likes, and any guest the crates whose names begin with `wasmtime_wasi`.
     Targets::new()
         .with_default(theirs)
         .with_target("h2", Level::ERROR)
+        .with_target("wasmtime_wasi", Level::ERROR)
         .with_target("numax", ours)
         .with_target("guest", ours)
 }
@@ -79,4 +80,17 @@ pub(crate) fn announce(format: LogFormat, text: &str) {
     };
     // It cannot fail.
     let _ = { Stderr::IMPORTANT }.write_all(line.as_bytes());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_that_clients_and_guests_can_cause_at_will_are_left_out() {
+        let warns = |target| filter(LogLevel::Info).would_enable(target, &Level::WARN);
+        let targets =
+            ["h2::proto", "wasmtime_wasi::p1", "wasmtime_wasi_http::p2::error", "wasmtime::runtime"];
+        assert_eq!(targets.map(warns), [false, false, false, true]);
+    }
 }

@@ -10,7 +10,6 @@ use tokio::sync::oneshot;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id};
 use tracing::{Event, Level, Subscriber};
-use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -90,7 +89,8 @@ impl Screen {
     /// Shows what modules print, and warnings; answers with the policy lines that denials name.
     pub(super) fn log(self: &Arc<Self>) -> UnboundedReceiver<String> {
         let (denied, lines) = unbounded_channel();
-        let filter = Targets::new().with_default(LevelFilter::WARN).with_target("numax", Level::INFO);
+        let filter =
+            crate::logging::filter(numax_node::config::LogLevel::Warn).with_target("numax", Level::INFO);
         let log = Log { screen: self.clone(), denied };
         // A second call, in tests, leaves the first in place.
         let _ = tracing_subscriber::registry().with(filter).with(log).try_init();
