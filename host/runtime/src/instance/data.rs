@@ -3,6 +3,7 @@
 use super::handles::Handles;
 use super::memory::MemoryLimit;
 use crate::deterministic::Deterministic;
+use crate::outbound::Lingering;
 use crate::outbound::sockets::Sockets;
 use crate::session::Session;
 use crate::shares::{Lent, Open};
@@ -10,6 +11,7 @@ use crate::turn::Tags;
 use crate::wasi::folders::ClosedElsewhere;
 use crate::wasi::{DiskReserve, Hooks, LineLog};
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use wasmtime::component::{Resource, ResourceTable};
 use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
@@ -56,6 +58,8 @@ pub(crate) struct Outputs {
     pub(crate) direct: BTreeMap<u32, Direct>,
     /// The room of its sockets and files.
     open: BTreeMap<u32, Open>,
+    /// Instead, of those that are connections.
+    connected: BTreeMap<u32, Lingering>,
     /// Its files once more, so that the table, which is dropped first, closes none.
     pub(crate) files: BTreeMap<u32, Arc<ClosedElsewhere>>,
 }
@@ -74,11 +78,17 @@ impl Outputs {
         handle
     }
 
+    /// Keeps a socket's room beyond that, since it is connected between these `ends`.
+    pub(crate) fn connected(&mut self, handle: u32, ends: Option<(SocketAddr, SocketAddr)>) {
+        self.connected.extend(self.open.remove(&handle).map(|room| (handle, Lingering::new(room, ends))));
+    }
+
     /// Forgets a handle that has been dropped.
     pub(crate) fn closed(&mut self, handle: u32) {
         self.stdio.remove(&handle);
         self.direct.remove(&handle);
         self.open.remove(&handle);
+        self.connected.remove(&handle);
         self.files.remove(&handle);
     }
 }

@@ -60,6 +60,7 @@ pub(crate) fn send(
         let addresses =
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
         let (input, output) = connect(&addresses, end).await?.into_split();
+        let room = Arc::new(super::Lingering::new(room, input.local_addr().ok().zip(input.peer_addr().ok())));
         let stream = tokio::io::join(Sips::of(input), output);
         let stream = if origin.tls {
             let secure = network.uplink.tls.secure(&network, &origin.host, stream);
@@ -71,7 +72,9 @@ pub(crate) fn send(
             http1::Builder::new().max_buf_size(HEADERS).handshake(TokioIo::new(stream)).await?;
         // Errors of the connection show in the answer or in its body.
         let connection = network.grant.processors().clone().beside(network.cpu.client(), connection);
-        let connection = AbortOnDropHandle::new(tokio::spawn(connection));
+        // On another thread it can still write when the guest has let go.
+        let of_task = room.clone();
+        let connection = AbortOnDropHandle::new(tokio::spawn(async move { (connection.await, of_task).0 }));
         let chatter = too_many_interim_answers(&mut request);
         let answer = timeout(within(deadline, options.first_byte_timeout), sender.send_request(request));
         let answer = chatter

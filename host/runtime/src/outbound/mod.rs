@@ -5,6 +5,7 @@
 //! only, and nothing opens the node's own ports. Redirects are not followed: each hop is a request of the guest's.
 
 mod http;
+mod lingering;
 pub(crate) mod lookup;
 pub(crate) mod sockets;
 mod tls;
@@ -16,6 +17,7 @@ use crate::backend::Backend;
 use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
 use crate::shares::{Open, Shares};
+pub(crate) use lingering::Lingering;
 use numax_os::ports::{self, Protocol};
 use numax_policy::Capability;
 use std::io;

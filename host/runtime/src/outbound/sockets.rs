@@ -233,6 +233,9 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         if let Ok((_, output)) = &streams {
             d.sockets.connecting.remove(&handle);
             d.outputs.direct.insert(output.rep(), Direct::Socket);
+            let local = HostTcpSocket::local_address(&mut d.sockets(), Resource::new_borrow(handle));
+            let remote = HostTcpSocket::remote_address(&mut d.sockets(), Resource::new_borrow(handle));
+            d.outputs.connected(handle, local.ok().map(Into::into).zip(remote.ok().map(Into::into)));
         }
         answer(d, streams)
     });

@@ -305,3 +305,17 @@ async fn a_server_that_does_not_read_keeps_no_lock() {
     logged("outbound-clogged", "flush it before locking");
     assert_eq!(does(&server, "lock").await, "ok");
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_closed_connection_keeps_its_room_while_the_system_holds_its_bytes() {
+    let (node, deaf) = (Node::new(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    socket2::SockRef::from(&deaf).set_recv_buffer_size(1).unwrap();
+    let (at, engine) = (deaf.local_addr().unwrap(), engine_with(|config| config.max_open = 10));
+    let policy = format!("{OPEN}network.tcp = ['{at}']");
+    let module = load_with(&engine, Guest::Outside, "outbound-unsent", &policy, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    assert_eq!(does(&server, format!("leave {at}\nleave {at}\nsockets")).await, "6");
+    drop(deaf);
+    soon("all room", async { while does(&server, "sockets").await != "8" {} }).await;
+}

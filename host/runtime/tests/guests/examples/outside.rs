@@ -71,6 +71,7 @@ fn step(words: &[&str]) -> io::Result<String> {
             }
             step(&["lock"])?;
         }
+        ["leave", to] => TcpStream::connect(to)?.write_all(&[0; 12_000])?,
         ["udp", to] => {
             let (socket, mut bytes) = (UdpSocket::bind("0.0.0.0:0")?, [0; 100]);
             socket.send_to(b"ping", to)?;
