@@ -218,6 +218,16 @@ impl Shares {
             <= largest_share(self.memory.total).min(quota_of(grant, self.memory.total))
     }
 
+    /// Bytes that other modules would have to free for a module's instances to have so many `more`; none if that would not help.
+    pub(crate) fn lacking(&self, grant: &ModuleGrant, more: u64) -> u64 {
+        let wanted = grant.held().memory.load(Ordering::Relaxed).saturating_add(more);
+        if !self.could_hold(grant, wanted) {
+            return 0;
+        }
+        let for_host = wanted / PARTS_FOR_HOST;
+        (more + for_host + (wanted + for_host) / SHARE).saturating_sub(self.memory.free())
+    }
+
     /// Bytes of memory for an instance of a module.
     pub(crate) fn take_instance_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
         while bytes > 0

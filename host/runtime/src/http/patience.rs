@@ -126,11 +126,16 @@ impl Patience {
         let inherits = may_linger && (displaces(false) || closes(&self.asker))
             || (!may_linger || self.waited >= LAST_RESORT) && displaces(true);
         if inherits {
-            self.expects = self.waited + ENDING;
-            self.waited += RETRY;
-            grant.held().inherit(RETRY).await;
+            self.inherit(grant).await;
         }
         inherits
+    }
+
+    /// Gives one that ends for it a moment.
+    async fn inherit(&mut self, grant: &ModuleGrant) {
+        self.expects = self.waited + ENDING;
+        self.waited += RETRY;
+        grant.held().inherit(RETRY).await;
     }
 
     /// Waits until it is `woken`, and not for long. What a busy thread adds to that does not count.
@@ -170,13 +175,23 @@ impl Caller for Served {
         self.guest.holds(bytes);
     }
 
-    async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool {
+    async fn wait(
+        &mut self,
+        shares: &Shares,
+        grant: &Arc<ModuleGrant>,
+        wants: u64,
+        may_linger: bool,
+    ) -> bool {
         // All who want its locks and documents would wait with it.
         let may_linger = may_linger && !self.meter.is_holder();
         let (patience, closes) =
             (&mut self.patience, |asker: &Asker| asker.close_guest_for(grant, Some(wants)));
         if patience.is_over(grant) {
             return false;
+        }
+        if patience.asker.relieve_growth(shares, grant, wants) {
+            patience.inherit(grant).await;
+            return true;
         }
         if patience.inherits(grant, wants, may_linger, closes).await {
             return true;

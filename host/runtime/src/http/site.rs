@@ -210,6 +210,10 @@ impl Site {
 
     async fn room(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
         let (shares, grant) = (self.runtime.shares(), self.module.grant());
+        for _ in (0..RETRIES).take_while(|_| asker.is_some_and(|asker| asker.would_take_freed(shares, grant)))
+        {
+            tokio::time::sleep(RETRY).await;
+        }
         // Event streams and deaf clients stay, so those of a few modules would keep all that shares allow from the others.
         for _ in 0..RELIEF {
             let Some(asker) = asker.filter(|_| shares.allows_another(grant) && shares.is_short(grant)) else {

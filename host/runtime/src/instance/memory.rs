@@ -26,7 +26,8 @@ pub(crate) trait Caller: Send + Sync {
 
     /// Returns when it is worth asking again for the bytes that it `wants`; false if it is not. Unless it `may_linger`, it waits only
     /// for a moment, and for guests that it has ended.
-    async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool) -> bool;
+    async fn wait(&mut self, shares: &Shares, grant: &Arc<ModuleGrant>, wants: u64, may_linger: bool)
+    -> bool;
 }
 
 /// Counts what the instance has, and ends it when it wants more than it may have.
@@ -119,7 +120,7 @@ impl MemoryLimit {
         // Those that wait keep what they have. If all did, none would end.
         let are_few = 2 * (Arc::strong_count(&waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
         self.shares.could_hold(&self.grant, self.used.saturating_add(bytes))
-            && caller.wait(&self.grant, bytes, are_few).await
+            && caller.wait(&self.shares, &self.grant, bytes, are_few).await
     }
 
     /// Takes memory for what the host holds on the instance's behalf.
@@ -221,7 +222,7 @@ mod tests {
     impl Caller for Impatient {
         fn holds(&mut self, _: u64) {}
 
-        async fn wait(&mut self, _: &Arc<ModuleGrant>, _: u64, may_linger: bool) -> bool {
+        async fn wait(&mut self, _: &Shares, _: &Arc<ModuleGrant>, _: u64, may_linger: bool) -> bool {
             self.0.fetch_add(may_linger.into(), Ordering::Relaxed);
             false
         }

@@ -32,7 +32,7 @@ impl Caller for Resident {
         (self.tries, self.expects) = (0, 0);
     }
 
-    async fn wait(&mut self, grant: &Arc<ModuleGrant>, wants: u64, _: bool) -> bool {
+    async fn wait(&mut self, _: &Shares, grant: &Arc<ModuleGrant>, wants: u64, _: bool) -> bool {
         if self.tries < TRIES && self.shares.displace_request(grant, wants) {
             self.expects = self.tries + ENDING;
         }

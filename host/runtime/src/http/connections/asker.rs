@@ -6,19 +6,15 @@ use super::place::Place;
 use super::searches::{Need, Search};
 use super::tally::Tally;
 use super::victims::{By, Victims};
-use super::{BUSY, Connection, Connections, Kind, NEXT_TRY, RETRY, State};
+use super::{Connection, Connections, Kind, NEXT_TRY, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
-use crate::shares::{Requests, Shares, WHOLE};
+use crate::shares::Requests;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-
-/// The part of the node from which on a module makes room for others.
-const LARGE_PART: u64 = WHOLE / 32;
 
 /// Milliseconds in which the guest of a page's part mostly ends by itself, and after which a request has waited in vain for that.
 pub(super) const BRIEF: u64 = 500;
@@ -38,13 +34,8 @@ const FEW_GUESTS: usize = 4;
 const MANY_GUESTS: usize = 56;
 
 /// Requests of one client that count for more than event streams, which come back by themselves: a page makes dozens at once.
-fn burst(grant: &ModuleGrant) -> usize {
+pub(super) fn burst(grant: &ModuleGrant) -> usize {
     places(grant) / 4
-}
-
-/// From which part of a full node on a module loses its slow requests to one with its `own`: a rush must not cut the downloads of a small neighbour.
-fn loses_slow_from(own: u64, urgent: bool) -> u64 {
-    own.max(if urgent { 1 } else { WHOLE / 4 })
 }
 
 fn places(grant: &ModuleGrant) -> usize {
@@ -54,8 +45,8 @@ fn places(grant: &ModuleGrant) -> usize {
 /// A client, where its request needs room.
 #[derive(Clone)]
 pub(in crate::http) struct Asker {
-    all: Arc<Connections>,
-    client: Arc<Client>,
+    pub(super) all: Arc<Connections>,
+    pub(super) client: Arc<Client>,
     state: Arc<State>,
 }
 
@@ -165,7 +156,7 @@ impl Asker {
     /// Ends a guest that has long gone at its client's pace: a dozen steady downloads from an interpreter would keep a small machine for
     /// good. One whose client pauses, else the youngest of those whose clients have lately had most. One at a time, and only while they are
     /// more than a third of those `among` which they are, or in a crowd no download would get to its end.
-    fn shed(&self, victims: Victims<'_>, among: impl Fn(&State) -> bool) -> bool {
+    pub(super) fn shed(&self, victims: Victims<'_>, among: impl Fn(&State) -> bool) -> bool {
         let now = self.all.now();
         let all: Vec<Arc<State>> = self.all.open().values().filter(|state| among(state)).cloned().collect();
         if all.iter().any(|state| state.closing.load(Ordering::Relaxed)) {
@@ -240,7 +231,7 @@ impl Asker {
     }
 
     /// The same where the node does, of whose room the module of each has a `part`.
-    fn across<'a>(&'a self, part: &'a dyn Fn(&State) -> u64) -> Victims<'a> {
+    pub(super) fn across<'a>(&'a self, part: &'a dyn Fn(&State) -> u64) -> Victims<'a> {
         Victims { all: &self.all, by: By::Requests { part } }
     }
 
@@ -312,7 +303,7 @@ impl Asker {
         victims.evict_by(may, rank).is_some()
     }
 
-    fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
+    pub(super) fn search(&self, need: Need, grant: &ModuleGrant, find: impl FnOnce() -> bool) -> bool {
         let has = match need {
             Need::Relief { .. } => self.client.requests(),
             _ => self.client.tally(grant).requests,
@@ -359,61 +350,6 @@ impl Asker {
             || evict(&|has| has.fills(own, requests))
             || victims.close(its_peers, State::stalled_since)
             || most_upload() && victims.close(its_peers, State::uploads_for)
-    }
-
-    /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
-    pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
-        let part = |of: &ModuleGrant| shares.part(of);
-        let urgent = !shares.has_room(grant);
-        let is_large = |state: &State| state.module(part) >= Some(loses_slow_from(part(grant), urgent));
-        let closes = self.search(Need::Relief { urgent }, grant, || {
-            let victims = self.across(&|_| 0);
-            let leftovers = shares.is_short_of_memory()
-                && victims.close_slow(&self.client, is_large, State::leftovers_since);
-            let is_far_larger = |state: &State| state.module(part) > Some(LARGE_PART.max(2 * part(grant)));
-            self.relieve(grant, part, State::has_guest, urgent)
-                || leftovers
-                || urgent && self.shed(victims, |state| state.has_guest() && is_far_larger(state))
-        });
-        if closes {
-            tokio::time::sleep(RETRY).await;
-        }
-        closes
-    }
-
-    /// Closes a request that `holds` what lacks, of a module with a large `part` of that; false if there is none. First one that waits for
-    /// its client. Then an endless answer, if modules with those have most of the node. Last, and only for an `urgent` request that would
-    /// be turned away, any of a far larger client in a far larger module.
-    fn relieve(
-        &self,
-        grant: &ModuleGrant,
-        part: impl Fn(&ModuleGrant) -> u64,
-        holds: impl Fn(&State) -> bool,
-        urgent: bool,
-    ) -> bool {
-        let own = part(grant);
-        // Many small modules can have all of the node too.
-        let large = if urgent { own.clamp(1, LARGE_PART) } else { LARGE_PART };
-        let part = |state: &State| state.module(&part).unwrap_or(0);
-        let slack = |state: &State| state.module(burst).unwrap_or(0);
-        let may = |state: &State| {
-            holds(state) && !self.client.crowds(&state.client, slack(state)) && part(state) >= own.max(large)
-        };
-        let (now, mut parts) = (self.all.now(), BTreeMap::new());
-        for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
-            parts.insert(state.module(ModuleGrant::identity), part(state));
-        }
-        let victims = self.across(&part);
-        let waits = |state: &State, now| state.idle_since(now).min(state.stalled_since(now));
-        let crowds = |state: &State| {
-            holds(state)
-                && state.client.crowds(&self.client, slack(state))
-                && part(state) > large.max(2 * own)
-        };
-        let least = loses_slow_from(own, urgent);
-        victims.close_slow(&self.client, |state| holds(state) && part(state) >= least, waits)
-            || parts.into_values().sum::<u64>() > WHOLE / 2 && victims.close(may, State::endless_since)
-            || urgent && victims.evict(crowds).is_some()
     }
 
     /// As [`Asker::close_guest`], and lets it end.

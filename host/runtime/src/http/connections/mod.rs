@@ -9,6 +9,7 @@ mod extra;
 mod history;
 mod lobby;
 mod place;
+mod relief;
 mod request;
 mod searches;
 mod silence;
@@ -89,6 +90,7 @@ pub(super) struct Connections {
     deferred: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
+    freeing: relief::Freeing,
     next: AtomicU64,
     start: Instant,
 }
@@ -112,6 +114,7 @@ impl Connections {
             arriving: Supply::new(quiet / 2),
             deferred: Supply::new((limit as u64).saturating_mul(deferred::PER_CONNECTION)),
             open: Mutex::default(),
+            freeing: relief::Freeing::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),
             // So that something can have happened that long ago from the start.

@@ -39,6 +39,8 @@ pub(super) enum Need {
         starving: bool,
         has_waited: bool,
     },
+    /// Memory of other modules, for a guest that has begun.
+    Growth,
     Relief {
         urgent: bool,
     },

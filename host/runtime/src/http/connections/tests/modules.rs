@@ -285,3 +285,16 @@ async fn a_client_that_has_waited_with_nothing_takes_a_place_of_one_with_several
     assert!(visitor.asker().close_connection(&grant));
     assert_eq!(closing(&held), [3]);
 }
+
+#[tokio::test]
+async fn a_smaller_module_loses_slow_requests_only_if_they_or_their_client_are_many() {
+    for (slow, clients, loses) in [(20, 20, false), (20, 1, true), (60, 60, true)] {
+        let (all, large) = (Connections::new(256), grant());
+        let busy = requests_of(&all, &large, 100..220).await;
+        let held = requests_of(&all, &grant(), (2..2 + clients).cycle().take(slow)).await;
+        let waits = Vec::from_iter(held.iter().map(|it| it.connection().silence(Side::Answer)));
+        waits.iter().for_each(|it| it.begins(Duration::MAX));
+        let part = |of: &ModuleGrant| all.quiet.part(&of.held().connections);
+        assert_eq!(busy[0].connection().asker().relieve(&large, part, State::is_claimed, true), loses);
+    }
+}

@@ -1,0 +1,139 @@
+//! Who gives way in other modules when the node has no room for a request.
+
+use super::asker::{Asker, burst};
+use super::client::FEW;
+use super::searches::Need;
+use super::{BUSY, NEXT_TRY, RETRY, State};
+use crate::grant::ModuleGrant;
+use crate::shares::{Shares, WHOLE};
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The part of the node from which on a module makes room for others.
+const LARGE_PART: u64 = WHOLE / 32;
+
+/// Guests that are ended at a time for one that grows.
+const AT_A_TIME: usize = 16;
+
+/// Memory is being freed for a guest that grows: until when, and the part of the node that its module has.
+#[derive(Default)]
+pub(super) struct Freeing {
+    until: AtomicU64,
+    part: AtomicU64,
+}
+
+impl Asker {
+    /// Ends guests of other modules for one that `wants` so many bytes more, if it is the node that lacks them. False if none is ending.
+    pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
+        let lacking = shares.lacking(grant, wants);
+        let holds = |state: &State| state.has_guest() && state.module(|of| of.is_of(grant)) == Some(false);
+        let ending = || {
+            let open = self.all.open();
+            let ending = open.values().filter(|state| state.closing.load(Relaxed) && holds(state));
+            ending.map(|state| state.memory.load(Relaxed)).sum::<u64>()
+        };
+        let ends_one = |_: &_| ending() < lacking && self.relieve(grant, |of| shares.part(of), holds, true);
+        let ends = lacking > 0
+            && self.search(Need::Growth, grant, || {
+                (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() > 0
+            });
+        if ends {
+            self.all.freeing.part.store(shares.part(grant), Relaxed);
+            self.all.freeing.until.store(self.all.now() + NEXT_TRY, Relaxed);
+        }
+        ends
+    }
+
+    /// Whether a new instance would take memory that is being freed for a smaller module: who has lost it is back at once.
+    pub(in crate::http) fn would_take_freed(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
+        let Freeing { until, part } = &self.all.freeing;
+        let until = until.load(Relaxed);
+        until > 0 && self.all.now() < until && shares.part(grant) > part.load(Relaxed).max(LARGE_PART)
+    }
+
+    /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
+    pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
+        let part = |of: &ModuleGrant| shares.part(of);
+        let urgent = !shares.has_room(grant);
+        let of_module = |state: &State| state.module(part).unwrap_or(0);
+        let is_large = |state: &State| of_module(state) >= LARGE_PART;
+        let closes = self.search(Need::Relief { urgent }, grant, || {
+            let victims = self.across(&|_| 0);
+            let leftovers = shares.is_short_of_memory()
+                && self.close_slow(
+                    standing(part(grant), urgent),
+                    &of_module,
+                    is_large,
+                    State::leftovers_since,
+                );
+            let is_far_larger = |state: &State| state.module(part) > Some(LARGE_PART.max(2 * part(grant)));
+            self.relieve(grant, part, State::has_guest, urgent)
+                || leftovers
+                || urgent && self.shed(victims, |state| state.has_guest() && is_far_larger(state))
+        });
+        if closes {
+            tokio::time::sleep(RETRY).await;
+        }
+        closes
+    }
+
+    /// Closes a request that `holds` what lacks, of a module with a large `part` of that; false if there is none. First one that waits for
+    /// its client. Then an endless answer, if modules with those have most of the node. Last, and only for an `urgent` request that would
+    /// be turned away, any of a far larger client in a far larger module.
+    pub(super) fn relieve(
+        &self,
+        grant: &ModuleGrant,
+        part: impl Fn(&ModuleGrant) -> u64,
+        holds: impl Fn(&State) -> bool,
+        urgent: bool,
+    ) -> bool {
+        let own = part(grant);
+        // Many small modules can have all of the node too.
+        let large = if urgent { own.clamp(1, LARGE_PART) } else { LARGE_PART };
+        let part = |state: &State| state.module(&part).unwrap_or(0);
+        let slack = |state: &State| state.module(burst).unwrap_or(0);
+        let may = |state: &State| {
+            holds(state) && !self.client.crowds(&state.client, slack(state)) && part(state) >= own.max(large)
+        };
+        let (now, mut parts) = (self.all.now(), BTreeMap::new());
+        for state in self.all.open().values().filter(|state| state.endless_since(now) != BUSY && may(state)) {
+            parts.insert(state.module(ModuleGrant::identity), part(state));
+        }
+        let victims = self.across(&part);
+        let waits = |state: &State, now| state.idle_since(now).min(state.stalled_since(now));
+        let crowds = |state: &State| {
+            holds(state)
+                && state.client.crowds(&self.client, slack(state))
+                && part(state) > large.max(2 * own)
+        };
+        self.close_slow(standing(own, urgent), &part, |state| holds(state) && part(state) >= large, waits)
+            || parts.into_values().sum::<u64>() > WHOLE / 2 && victims.close(may, State::endless_since)
+            || urgent && victims.evict(crowds).is_some()
+    }
+
+    /// Closes what has been slow longest among those that `hold` what lacks, for a module with its `own` part of that. In a smaller module only of a
+    /// client with many requests, or if slow ones have a fifth of the node: a rush must not cut the few downloads of a neighbour.
+    fn close_slow(
+        &self,
+        own: u64,
+        part: &dyn Fn(&State) -> u64,
+        hold: impl Fn(&State) -> bool,
+        since: impl Fn(&State, u64) -> u64,
+    ) -> bool {
+        let (now, mut modules) = (self.all.now(), BTreeMap::new());
+        for state in self.all.open().values().filter(|state| hold(state)) {
+            let (all, slow) = modules.entry(state.module(ModuleGrant::identity)).or_insert((0, 0));
+            *all += 1;
+            *slow += if since(state, now) == BUSY { 0 } else { part(state) };
+        }
+        let are_many = modules.into_values().map(|(all, slow)| slow / all).sum::<u64>() > WHOLE / 5;
+        let may = |state: &State| are_many || state.client.requests() > 2 * FEW || part(state) >= own;
+        self.across(part).close_slow(&self.client, |state| hold(state) && may(state), since)
+    }
+}
+
+/// The part by which a module is compared for slow requests. One that still has room takes them only from a large one.
+fn standing(own: u64, urgent: bool) -> u64 {
+    if urgent { own } else { own.max(WHOLE / 4) }
+}
