@@ -282,7 +282,9 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
 
 #[test]
 fn on_the_host_of_a_module_no_other_answers_even_if_that_has_never_run() {
-    for (host, policy, status) in [("other", "", 200), ("Test", "", 403), ("test", "broken", 503)] {
+    for (host, policy, status) in
+        [("other", "", 200), ("Test", "", 403), ("test", "broken", 503), ("test", "http.routes = []", 404)]
+    {
         let folder = tempfile::tempdir().unwrap();
         guests(folder.path());
         fs::copy(folder.path().join("web.wasm"), folder.path().join("shop.wasm")).unwrap();
@@ -321,4 +323,18 @@ fn the_one_that_wants_a_neighbours_files_or_secrets_is_refused_though_it_is_load
         let args = ["run", "--http", "127.0.0.1:0", "--datastore-path", elsewhere.path().to_str().unwrap()];
         run(folder.path(), &args).expect(3, &["web cannot be given the folder"]);
     }
+}
+
+#[test]
+fn links_among_the_files_of_one_module_keep_no_other_from_its_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    fs::create_dir(folder.path().join("own")).unwrap();
+    for link in ["reactor.public", "other.wasm"] {
+        numax_os::files::symlink("/", folder.path().join(link)).unwrap();
+    }
+    let policy = "[capabilities]\nnetwork.serve = true\nfs = [{ host = 'own', guest = '/a', write = true }]";
+    fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
+    let args = ["run", "reactor.wasm", "other.wasm", "web.wasm", "--http", "127.0.0.1:0"];
+    Running::start(folder.path(), "node", &args).line("listening on");
 }

@@ -17,6 +17,8 @@ use crate::config::{ByteSize, ModuleConfig, NodeConfig};
 #[derive(Default)]
 pub(super) struct Http {
     datastore: PathBuf,
+    /// The hosts of all modules as routes without a path: they keep others off, whatever has become of their owners.
+    hosts: Vec<KeyPattern>,
     server: Mutex<Option<HttpServer>>,
     address: OnceLock<SocketAddr>,
     /// Versions that answer, or will when their `init` has run.
@@ -44,8 +46,10 @@ impl Awaited {
 }
 
 impl Http {
-    pub(super) fn new(datastore: PathBuf) -> Self {
-        Self { datastore, ..Self::default() }
+    pub(super) fn new(config: &NodeConfig) -> Self {
+        let hosts = config.modules.iter().flat_map(|module| &module.hosts);
+        let hosts = hosts.flat_map(|host| KeyPattern::parse(host)).collect();
+        Self { datastore: config.datastore.value.clone(), hosts, ..Self::default() }
     }
 
     /// Keeps the requests for a module from other modules until it has [`arrived`](Self::arrived): those of the routes that it last had,
@@ -60,11 +64,11 @@ impl Http {
         let last = LastRoutes::of(&self.datastore, &name);
         // What is wrong with the policy is said when the module is loaded.
         let routes = move || Awaited {
-            last: last.read(),
-            meant: match &policy {
-                Some(policy) => KeyPattern::on_hosts(Policy::meant_routes(policy), &hosts),
-                None => hosts.iter().map(|host| KeyPattern::below(&format!("{host}/"))).collect(),
-            },
+            last: last.read().into_iter().filter(|route| is_on(route, &hosts)).collect(),
+            meant: KeyPattern::on_hosts(
+                policy.as_deref().map(Policy::meant_routes).unwrap_or_default(),
+                &hosts,
+            ),
             is_valid: policy.is_some_and(|path| Policy::load_regular(&path).is_ok()),
         };
         async move {
@@ -107,6 +111,7 @@ impl Http {
             .await
             .values()
             .flat_map(|routes| routes.last.iter().chain(&routes.meant))
+            .chain(&self.hosts)
             .cloned()
             .collect()
     }
@@ -174,6 +179,14 @@ impl Http {
 
     pub(super) async fn take(&self) -> Option<HttpServer> {
         self.server.lock().await.take()
+    }
+}
+
+/// Whether a module with these hosts can have a route. Its operator may have taken one from it.
+fn is_on(route: &KeyPattern, hosts: &[String]) -> bool {
+    match route.start().split('/').next() {
+        Some("") | None => hosts.is_empty(),
+        Some(host) => hosts.iter().any(|given| given == host),
     }
 }
 

@@ -126,13 +126,14 @@ pub async fn load(
 ) -> Result<Module, ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
-    let (verifier, guarded) = (Verifier::new(node), guarded(node, &config));
+    let (verifier, node) = (Verifier::new(node), node.clone());
     let loading = blocking(move || {
         let name = config.name();
         let (policy, policy_path) = (config.read_policy(), config.policy_path());
         if let Some(warning) = config.policy_warning() {
             tracing::warn!("{name}: {warning}");
         }
+        let guarded = guarded(&node, &config);
         let options = ModuleOptions {
             name: name.clone(),
             env: config.env,
@@ -166,7 +167,7 @@ pub async fn load(
     }
 }
 
-/// The files of a node and of its modules that no folder may lay open.
+/// The files of a node and of its modules that no folder may lay open. Blocking.
 fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
     let snapshots = match &node.snapshot_dir.value {
         Some(Location::Folder(folder)) => Some(folder),
@@ -183,12 +184,23 @@ fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
     let settings = [&node.tls_cert, &node.tls_ca, &node.http_cert, &node.discovery_file, &node.audit_log];
     let settings =
         settings.into_iter().filter_map(|setting| setting.value.clone()).chain(node.compiler.clone());
-    let files = |of: &ModuleConfig| [of.policy_path(), of.path.clone(), of.path.with_extension("public")];
+    // A link that comes with a module can lead anywhere, and would keep all others from their folders. So a name
+    // beside it stands for it, which no file can have.
+    let unlinked = |path: PathBuf| if path.is_symlink() { path.with_file_name("\0") } else { path };
+    let files =
+        |of: &ModuleConfig| [of.policy_path(), of.path.clone(), unlinked(of.path.with_extension("public"))];
     Guarded {
         secret: secret.into_iter().filter_map(|(what, path)| Some((what, path?.clone()))).collect(),
         own: files(module).into(),
         // Also of modules that are not loaded yet, so that the writer is refused and not its victim.
-        trusted: node.modules.iter().flat_map(files).chain([node.file.clone()]).chain(settings).collect(),
+        trusted: node
+            .modules
+            .iter()
+            .flat_map(files)
+            .map(unlinked)
+            .chain([node.file.clone()])
+            .chain(settings)
+            .collect(),
     }
 }
 

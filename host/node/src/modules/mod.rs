@@ -55,7 +55,7 @@ impl Modules {
     pub fn new(node: &Node, config: &NodeConfig, cache: Option<PathBuf>) -> Self {
         Self(Arc::new(Inner {
             loader: Arc::new(Loader::new(node.clone(), config.clone(), cache)),
-            http: Arc::new(Http::new(config.datastore.value.clone())),
+            http: Arc::new(Http::new(config)),
             kept: Mutex::default(),
             commands: Mutex::default(),
             started: SystemTime::now(),
