@@ -323,6 +323,11 @@ impl Shares {
         self.places.part(&grant.held().places).max(self.memory.part(&grant.held().memory))
     }
 
+    /// The same of the memory alone, with so many bytes `more`.
+    pub(crate) fn memory_part(&self, grant: &ModuleGrant, more: u64) -> u64 {
+        self.memory.part(&grant.held().memory.load(Ordering::Relaxed).saturating_add(more).into())
+    }
+
     /// They are free again.
     pub(crate) fn give_back_memory(&self, grant: &ModuleGrant, bytes: u64) {
         self.memory.give_back(&grant.held().memory, bytes);

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 /// How often it is seen whether the line is what holds the streams up.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// After so many looks in vain one more begins all the same: those under way may be long downloads.
+/// After so many looks in vain there is room for one more: those under way may be long downloads, or streams of events.
 const PATIENCE: u32 = 20;
 
 /// Those of one connection, the most urgent first.
@@ -19,13 +19,15 @@ pub(super) struct Backlog<T> {
     waiting: Vec<(u8, Deferred, T)>,
     /// Streams under way that do not count. They wait for something else than the line, perhaps for hours.
     excused: usize,
+    /// Those that do not count even while the line is busy.
+    lasting: usize,
     next_look: Instant,
     looks: u32,
 }
 
 impl<T> Backlog<T> {
     pub(super) fn new() -> Self {
-        Backlog { waiting: Vec::new(), excused: 0, next_look: Instant::now(), looks: 0 }
+        Backlog { waiting: Vec::new(), excused: 0, lasting: 0, next_look: Instant::now(), looks: 0 }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -46,10 +48,9 @@ impl<T> Backlog<T> {
 
     /// One that can begin beside so many that are `running`.
     pub(super) fn pop(&mut self, running: usize) -> Option<T> {
-        let (counted, is_overdue) = (running.saturating_sub(self.excused), self.looks >= PATIENCE);
-        let Some(at) = self.waiting.iter().position(|(_, room, _)| is_overdue || counted < room.at_once())
-        else {
-            self.excused = self.excused.min(running);
+        let counted = running.saturating_sub(self.excused.max(self.lasting));
+        let Some(at) = self.waiting.iter().position(|(_, room, _)| counted < room.at_once()) else {
+            (self.excused, self.lasting) = (self.excused.min(running), self.lasting.min(running));
             if self.waiting.is_empty() {
                 self.waiting = Vec::new();
             }
@@ -73,6 +74,9 @@ impl<T> Backlog<T> {
     pub(super) fn look(&mut self, is_backed_up: bool, running: usize) {
         self.excused = if is_backed_up { 0 } else { running };
         (self.next_look, self.looks) = (Instant::now() + LOOK, self.looks + 1);
+        if let Some((_, first, _)) = self.waiting.first().filter(|_| self.looks >= PATIENCE) {
+            self.lasting = (running + 1).saturating_sub(first.at_once());
+        }
     }
 }
 
@@ -96,7 +100,7 @@ mod tests {
         let grant =
             Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
         let (socket, mut backlog) = (Connections::new(20).admit([127, 0, 0, 1].into()).await, Backlog::new());
-        for (stream, urgency) in [3, 3, 1, 3].into_iter().enumerate() {
+        for (stream, urgency) in [3, 3, 1, 3, 3].into_iter().enumerate() {
             backlog.push(urgency, socket.defer(grant.clone(), 1000).unwrap(), stream);
         }
         assert_eq!([2, 3].map(|running| backlog.pop(running)), [Some(2), None]);
@@ -104,8 +108,8 @@ mod tests {
             assert_eq!(backlog.pop(3), None);
             backlog.look(true, 3);
         }
-        assert_eq!([3, 4].map(|running| backlog.pop(running)), [Some(0), None]);
+        assert_eq!([3, 4, 3].map(|running| backlog.pop(running)), [Some(0), None, Some(1)]);
         backlog.look(false, 4);
-        assert_eq!([4, 5].map(|running| backlog.pop(running)), [Some(1), Some(3)]);
+        assert_eq!([4, 5].map(|running| backlog.pop(running)), [Some(3), Some(4)]);
     }
 }

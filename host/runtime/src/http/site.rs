@@ -14,6 +14,7 @@ use crate::wasi::Stdio;
 use http::Request;
 use numax_crdt::Dot;
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -245,14 +246,20 @@ impl Site {
                 }
             }
         }
+        let mut reliefs = 0..RELIEF;
         loop {
             let fresh = self.fresh(asker).await;
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };
-            if !asker.make_room(grant, shares.has_place(grant)).await {
+            if asker.make_room(grant, shares.has_place(grant)).await {
+                continue;
+            }
+            let is_first = grant.held().places.load(Relaxed) == 0 && reliefs.next().is_some();
+            if !(is_first && asker.relieve_growth(shares, grant, grant.held().largest.load(Relaxed))) {
                 return fresh;
             }
+            tokio::time::sleep(RETRY).await;
         }
     }
 

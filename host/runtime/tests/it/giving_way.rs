@@ -419,20 +419,30 @@ async fn a_visitor_gets_an_instance_before_clients_that_have_just_had_one() {
 }
 
 #[tokio::test]
-async fn event_streams_of_another_module_give_way_to_a_request_that_grows() {
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
-    let modules = ["events", "keep"].map(|path| {
-        let policy = format!("{OPEN}[http]\nroutes = ['/{path}']");
-        load_with(&engine, Guest::Web, &format!("limits-grows-{path}"), &policy, ModuleOptions::default())
-    });
-    let (server, mut clients) = (serve_on(engine, &node, modules.into(), |_| {}).await, Vec::new());
-    for _ in 0..100 {
+async fn event_streams_and_long_polls_of_another_module_give_way_to_a_request_that_grows() {
+    for lasting in ["/events", "/stall"] {
+        let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+        let modules = [lasting, "/keep"].map(|path| {
+            let policy = format!("{OPEN}[http]\nroutes = ['{path}']");
+            load_with(
+                &engine,
+                Guest::Web,
+                &format!("limits-grows-{}", &path[1..]),
+                &policy,
+                ModuleOptions::default(),
+            )
+        });
+        let (server, mut clients) = (serve_on(engine, &node, modules.into(), |_| {}).await, Vec::new());
+        for host in 10..110 {
+            let mut client = Client::connect_from(host, server.addr()).await;
+            client.request("GET", lasting).await;
+            if client.head().await.unwrap().status != 200 {
+                break;
+            }
+            clients.push(client);
+        }
         let mut client = Client::connect(server.addr()).await;
-        client.request("GET", "/events").await;
-        assert_eq!(client.head().await.unwrap().status, 200);
-        clients.push(client);
+        client.begin("POST", "/keep?25").await;
+        assert_eq!(client.head().await.unwrap().status, 200, "{lasting}");
     }
-    let mut client = Client::connect_as_another(server.addr()).await;
-    client.begin("POST", "/keep?35").await;
-    assert_eq!(client.head().await.unwrap().status, 200);
 }

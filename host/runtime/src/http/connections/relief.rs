@@ -1,6 +1,6 @@
 //! Who gives way in other modules when the node has no room for a request.
 
-use super::asker::{Asker, burst};
+use super::asker::{Asker, BRIEF, burst};
 use super::client::FEW;
 use super::searches::Need;
 use super::{BUSY, NEXT_TRY, RETRY, State};
@@ -15,6 +15,9 @@ const LARGE_PART: u64 = WHOLE / 32;
 
 /// Guests that are ended at a time for one that grows.
 const AT_A_TIME: usize = 16;
+
+/// Instances up to which a module has next to none.
+const FIRST: u64 = 2;
 
 /// Memory is being freed for a guest that grows: until when, and the part of the node that its module has.
 #[derive(Default)]
@@ -33,7 +36,11 @@ impl Asker {
             let ending = open.values().filter(|state| state.closing.load(Relaxed) && holds(state));
             ending.map(|state| state.memory.load(Relaxed)).sum::<u64>()
         };
-        let ends_one = |_: &_| ending() < lacking && self.relieve(grant, |of| shares.part(of), holds, true);
+        let ends_one = |_: &_| {
+            ending() < lacking
+                && (self.relieve(grant, |of| shares.part(of), holds, true)
+                    || self.evict_for_first(shares, grant, wants))
+        };
         let ends = lacking > 0
             && self.search(Need::Growth, grant, || {
                 (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() > 0
@@ -43,6 +50,19 @@ impl Asker {
             self.all.freeing.until.store(self.all.now() + NEXT_TRY, Relaxed);
         }
         ends
+    }
+
+    /// Ends any guest that is not brief for one of a module's first instances, which `wants` so many bytes: long polls of a crowd would shut it
+    /// for as long as they last. Only in a module that has a quarter of the memory, and twice what this one will.
+    fn evict_for_first(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
+        let (now, least) = (self.all.now(), (2 * shares.memory_part(grant, wants)).max(WHOLE / 4));
+        let part = |state: &State| state.module(|of| shares.memory_part(of, 0)).unwrap_or(0);
+        let may = |state: &State| {
+            state.has_guest() && state.guest_began.load(Relaxed) + BRIEF <= now && part(state) > least
+        };
+        grant.held().places.load(Relaxed) <= FIRST
+            && shares.lacking(grant, wants) > 0
+            && self.across(&part).evict(may).is_some()
     }
 
     /// Whether a new instance would take memory that is being freed for a smaller module: who has lost it is back at once.
