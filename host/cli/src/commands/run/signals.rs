@@ -19,18 +19,20 @@ impl Signals {
     pub(crate) fn take(format: LogFormat) -> Result<Self, Failure> {
         let cannot = |error| Failure::failed(format!("cannot listen for signals: {error}"));
         let mut signals = Listener::new(&[Signal::INTERRUPT, Signal::TERMINATE]).map_err(cannot)?;
-        // Never the second: a terminal that closes sends two. Under `nohup` it stays ignored.
+        // It does not count: a terminal that closes sends two, and systemd can send one with SIGTERM. Under `nohup` it stays ignored.
         let hangup = (!Signal::HANGUP.is_ignored()).then_some(Signal::HANGUP);
         let mut hangup = Listener::new(hangup.as_slice()).map_err(cannot)?;
         let (ask, asked) = watch::channel(false);
         tokio::spawn(async move {
-            tokio::select! {
-                _ = signals.recv() => {}
-                _ = hangup.recv() => {}
-            }
+            let until_abort = tokio::select! {
+                _ = signals.recv() => 1,
+                _ = hangup.recv() => 2,
+            };
             announce(format, "shutting down; once more to end at once");
             let _ = ask.send(true);
-            signals.recv().await;
+            for _ in 0..until_abort {
+                signals.recv().await;
+            }
             announce(format, "ended at once; nothing acknowledged is lost, open requests are");
             std::process::exit(i32::from(FAILED));
         });
