@@ -249,10 +249,11 @@ pub(super) async fn remove_all<N>(
     mut remove: impl FnMut(&mut Draft, &N) -> Result<(), DraftError>,
 ) -> Answer<bool> {
     for name in names {
-        let done = match session.grant().authorise(Capability::Write(values), subject, Cost::Write(0)) {
+        let done = match session.authorise(Capability::Write(values), subject, Cost::Write(0)) {
             Ok(()) => session.step(|draft| remove(draft, name)).await,
             Err(e) => Err(e),
         };
+        session.charge_batch();
         match done {
             Ok(()) => *removed += 1,
             // The batch is full.

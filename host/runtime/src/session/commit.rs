@@ -63,6 +63,14 @@ impl Session {
         Box::pin(self.append(holder, charged, (locks, held))).await
     }
 
+    /// Charges what its batch has beyond what the guest has passed in. Were that left to the commit, any number of turns could grow at once.
+    pub(crate) fn charge_batch(&mut self) {
+        let charged = self.charged.get_mut();
+        let more = self.open.as_ref().map_or(0, |open| open.draft.bytes()).saturating_sub(*charged);
+        self.grant.owe(more);
+        *charged += more;
+    }
+
     /// Makes final what the turn has been charged, so that no rollback gives it back. Says how many bytes that is.
     pub(super) fn settle(&mut self) -> usize {
         *self.writes.get_mut() = 0;

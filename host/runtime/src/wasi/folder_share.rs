@@ -15,6 +15,9 @@ use tokio::sync::RwLock;
 /// Bytes that a call can add beside those that it writes: a block at each end, or one for a new folder and one for its name.
 const BLOCKS: u64 = 8 << 10;
 
+/// Bytes of a quota for each file: on tmpfs an empty one takes none, but more than a kilobyte of the system's memory.
+const FILE: u64 = 4 << 10;
+
 /// After a count within its share a module may add a part of what it has, and at least so much, without another. Near the limit each
 /// write would wait for one.
 const PARTS_FOR_GRACE: u64 = 32;
@@ -129,7 +132,8 @@ impl Count {
             let has = of(self.has).saturating_add(of(now.booked).saturating_sub(of(self.booked)));
             has < largest_share(has.saturating_add(of(now.left))).min(quota)
         };
-        fits(|usage| usage.bytes, now.quota) && fits(|usage| usage.files, u64::MAX)
+        fits(|usage| usage.bytes, now.quota)
+            && fits(|usage| usage.files, now.quota.div_ceil(FILE).max(GRACE.files))
     }
 
     pub(super) fn rests(&self) -> bool {
@@ -158,6 +162,8 @@ mod tests {
         // Whatever others have freed.
         let with_quota = |bytes| Standing { left: usage(5000, 90), quota: 300, ..after(bytes, 0) };
         assert_eq!([199, 200].map(|bytes| count.fits(with_quota(bytes))), [true, false]);
+        let empty = |files| Standing { quota: 50 * FILE, ..after(0, files) };
+        assert_eq!([39, 40].map(|files| count.fits(empty(files))), [true, false]);
     }
 
     #[test]

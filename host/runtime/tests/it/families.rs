@@ -217,6 +217,9 @@ async fn everything_that_one_call_removes_is_a_write() {
     tell(&families(&node, "families-adding").await, adds.collect()).await;
     let server = serve(&node, load(Guest::Families, "families-owing-sets", &policy)).await;
     told!(&server, ["sets.clear", "many", {}] => false);
+    let policy = format!("{FAMILIES}\n[quotas]\nbytes_written_per_sec = 100\n");
+    let server = serve(&node, load(Guest::Families, "families-owing-bytes", &policy)).await;
+    told!(&server, ["sets.clear", "many", {}] => false);
 }
 
 #[tokio::test]
@@ -237,9 +240,9 @@ async fn clearing_that_fails_has_removed_nothing() {
 async fn what_a_batch_takes_beyond_its_arguments_is_paid_for() {
     let node = Node::new();
     fill(&node, 5000).await;
-    let policy = format!("{FAMILIES}\n[quotas]\nbytes_written_per_sec = 100\n");
+    let policy = format!("{FAMILIES}\n[quotas]\nbytes_written_per_sec = 1\n");
     let server = serve(&node, load(Guest::Families, "families-bytes", &policy)).await;
-    told!(&server, ["local.clear", {}] => true);
+    told!(&server, ["local.clear", {}] => false);
     let next = tell(&server, json!([["local.set", "k", "v"]])).await.to_string();
     assert!(next.contains("bytes_written_per_sec"), "{next}");
 }
