@@ -295,7 +295,7 @@ fn on_the_host_of_a_module_no_other_answers_even_if_that_has_never_run() {
         let mut node = Running::start(
             folder.path(),
             "node",
-            &["run", "--http", "127.0.0.1:0", "--http-first-body", "0B"],
+            &["run", "./shop.wasm", "web.wasm", "--http", "127.0.0.1:0", "--http-first-body", "0B"],
         );
         let answer = loop {
             let (answer, _) = ask(&mut node, "POST /instance");

@@ -14,7 +14,7 @@ use http::header::COOKIE;
 use http::{Request, Response, StatusCode, Uri};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// Fields with cookies that count as one header. Browsers keep up to 180 for a site, and send each in a field of its own.
@@ -92,8 +92,10 @@ impl<'a, M: Fn(&Request<RecvStream>) -> Option<Arc<ModuleGrant>>> Arrivals<'a, M
         let mut next = self.ready.pop_front();
         while next.is_none() {
             self.ready.shrink_to(AT_ONCE);
-            let stream = self.backlog.pop(running)?;
-            next = self.with_room(stream);
+            let (request, mut respond) = self.backlog.pop(running)?;
+            if respond.poll_reset(&mut Context::from_waker(Waker::noop())).is_pending() {
+                next = self.with_room((request, respond));
+            }
         }
         next
     }

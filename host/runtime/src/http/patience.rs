@@ -189,7 +189,8 @@ impl Caller for Served {
         if patience.is_over(grant) {
             return false;
         }
-        if patience.asker.relieve_growth(shares, grant, wants) {
+        let has_time = !self.meter.is_holder() || patience.waited < ENDING;
+        if has_time && patience.asker.relieve_growth(shares, grant, wants) {
             patience.inherit(grant).await;
             return true;
         }

@@ -16,7 +16,7 @@ use crate::exit::Failure;
 pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleConfig>, Failure> {
     let mut list: Vec<ModuleConfig> = match args.modules.is_empty() {
         true => config.modules.clone(),
-        false => args.modules.iter().map(ModuleConfig::file).collect(),
+        false => args.modules.iter().map(|path| named(path, config)).collect(),
     };
     if args.policy.is_some() && list.len() != 1 {
         return Err(Failure::usage(format!(
@@ -41,6 +41,16 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
         }
     }
     distinct(&list).map(|()| list)
+}
+
+/// A module of the command line. It keeps the hosts that `numax.toml` gives to that file, on which no other answers.
+fn named(path: &Path, config: &NodeConfig) -> ModuleConfig {
+    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let entry = config.modules.iter().find(|entry| real(&entry.path) == real(path));
+    ModuleConfig {
+        hosts: entry.map(|entry| entry.hosts.clone()).unwrap_or_default(),
+        ..ModuleConfig::file(path)
+    }
 }
 
 /// No two have one name.

@@ -28,7 +28,8 @@ impl Signals {
                 _ = signals.recv() => 1,
                 _ = hangup.recv() => 2,
             };
-            announce(format, "shutting down; once more to end at once");
+            let how = if until_abort == 1 { "; once more to end at once" } else { "" };
+            announce(format, &format!("shutting down{how}"));
             let _ = ask.send(true);
             for _ in 0..until_abort {
                 signals.recv().await;

@@ -42,10 +42,11 @@ impl Asker {
                     || self.evict_for_first(shares, grant, wants))
         };
         let ends = lacking > 0
-            && self.search(Need::Growth, grant, || {
-                (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() > 0
+            && self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
+                (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() >= lacking
             });
-        if ends {
+        // What is being freed for a smaller module stays that one's.
+        if ends && !self.would_take_freed(shares, grant) {
             self.all.freeing.part.store(shares.part(grant), Relaxed);
             self.all.freeing.until.store(self.all.now() + NEXT_TRY, Relaxed);
         }

@@ -40,7 +40,9 @@ pub(super) enum Need {
         has_waited: bool,
     },
     /// Memory of other modules, for a guest that has begun.
-    Growth,
+    Growth {
+        wants: Option<u32>,
+    },
     Relief {
         urgent: bool,
     },
@@ -62,7 +64,7 @@ impl Search {
 
     /// One packet brings a hundred streams, from any address, and each can search for its room and for its place in a module.
     fn is_rationed(self) -> bool {
-        self.size >= LARGE || matches!(self.need, Need::Stream | Need::Connection)
+        self.size >= LARGE || matches!(self.need, Need::Stream | Need::Connection | Need::Growth { .. })
     }
 }
 
