@@ -1,7 +1,7 @@
 //! Exit codes and how a failure is shown.
 
 use std::fmt;
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -96,7 +96,8 @@ impl Failure {
     /// Shows it on stderr, in colour if that is a terminal.
     pub(crate) fn report(self) -> ExitCode {
         if !matches!(self.message, Message::Said) {
-            eprintln!("{}", self.text(coloured()));
+            // `eprintln!` would panic on a full disk, and end the modules that still run.
+            let _ = writeln!(std::io::stderr(), "{}", self.text(coloured()));
         }
         ExitCode::from(self.code)
     }

@@ -330,6 +330,9 @@ fn links_among_the_files_of_one_module_keep_no_other_from_its_folder() {
     let folder = tempfile::tempdir().unwrap();
     guests(folder.path());
     fs::create_dir(folder.path().join("own")).unwrap();
+    fs::create_dir(folder.path().join("own/sub")).unwrap();
+    fs::rename(folder.path().join("reactor.wasm"), folder.path().join("real")).unwrap();
+    numax_os::files::symlink("own/sub/../../real", folder.path().join("reactor.wasm")).unwrap();
     for link in ["reactor.public", "other.wasm"] {
         numax_os::files::symlink("/", folder.path().join(link)).unwrap();
     }
@@ -337,4 +340,11 @@ fn links_among_the_files_of_one_module_keep_no_other_from_its_folder() {
     fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
     let args = ["run", "reactor.wasm", "other.wasm", "web.wasm", "--http", "127.0.0.1:0"];
     Running::start(folder.path(), "node", &args).line("listening on");
+}
+
+#[test]
+fn a_failure_that_cannot_be_shown_is_no_panic() {
+    let (folder, (_, broken)) = (tempfile::tempdir().unwrap(), std::io::pipe().unwrap());
+    let ended = crate::program::numax(folder.path()).args(["run", "none.wasm"]).stderr(broken).status();
+    assert_eq!(ended.unwrap().code(), Some(1));
 }

@@ -187,20 +187,16 @@ fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
     // A link that comes with a module can lead anywhere, and would keep all others from their folders. So a name
     // beside it stands for it, which no file can have.
     let unlinked = |path: PathBuf| if path.is_symlink() { path.with_file_name("\0") } else { path };
-    let files =
-        |of: &ModuleConfig| [of.policy_path(), of.path.clone(), unlinked(of.path.with_extension("public"))];
+    let files = |of: &ModuleConfig| {
+        [of.policy_path(), of.path.clone(), of.path.with_extension("public")].map(unlinked)
+    };
+    // These two count only once they have been loaded, so they are no chance files of a neighbour.
+    let targets = [module.policy_path(), module.path.clone()].into_iter().flat_map(std::fs::canonicalize);
     Guarded {
         secret: secret.into_iter().filter_map(|(what, path)| Some((what, path?.clone()))).collect(),
-        own: files(module).into(),
+        own: files(module).into_iter().chain(targets).collect(),
         // Also of modules that are not loaded yet, so that the writer is refused and not its victim.
-        trusted: node
-            .modules
-            .iter()
-            .flat_map(files)
-            .map(unlinked)
-            .chain([node.file.clone()])
-            .chain(settings)
-            .collect(),
+        trusted: node.modules.iter().flat_map(files).chain([node.file.clone()]).chain(settings).collect(),
     }
 }
 

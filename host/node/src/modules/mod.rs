@@ -138,11 +138,13 @@ impl Modules {
         let status = Arc::new(Status { module: Some(module.clone()), ..Status::new(State::Running) });
         self.0.commands().push(status.clone());
         let _running = Command { modules: &self.0, status };
+        let is_alone = self.0.kept().keys().all(|name| name == module.name());
         let command = async {
             let runtime = self.0.loader.runtime().await?;
             let ended = match output {
                 Some(output) => runtime.run_command_for(module, output).await,
-                None => runtime.run_command(module).await,
+                None if is_alone => runtime.run_command(module).await,
+                None => runtime.run_command_beside(module).await,
             };
             ended.map_err(|source| ModuleError::Run { name: module.name().to_owned(), source })
         };

@@ -99,6 +99,14 @@ impl Runtime {
         self.command(module, Stdio::Inherit).await
     }
 
+    /// The same beside other modules: its standard output goes no faster than they may log.
+    ///
+    /// # Errors
+    /// See [`RunError`].
+    pub async fn run_command_beside(&self, module: &Module) -> Result<i32, RunError> {
+        self.command(module, Stdio::Shared).await
+    }
+
     /// The same for somebody elsewhere, who gets its standard output, and error.
     ///
     /// # Errors

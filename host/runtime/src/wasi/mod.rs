@@ -53,6 +53,8 @@ pub(crate) enum Stdio {
     Log,
     /// To this process's own: a command's output is its result.
     Inherit,
+    /// The same where that is the log of other modules too, and may lie on their disk.
+    Shared,
     /// To somebody elsewhere: standard output, and error.
     To([Sender<Bytes>; 2]),
 }
@@ -82,8 +84,11 @@ pub(crate) fn context(
         Stdio::Inherit if deterministic.is_none() => {
             b.inherit_stdout().stderr(Throttled::new(std::io::stderr()));
         }
+        Stdio::Shared if deterministic.is_none() => {
+            b.stdout(Throttled::new(std::io::stdout())).stderr(Throttled::new(std::io::stderr()));
+        }
         // A guest can tell whether it has to wait, so that would differ from run to run.
-        Stdio::Inherit => {
+        Stdio::Inherit | Stdio::Shared => {
             b.inherit_stdout().inherit_stderr();
         }
     }

@@ -1,4 +1,4 @@
-//! Standard error of a command that shares it with the node's log. A command that writes too much has to wait; dropping
+//! An output of a command that shares it with the node's log. A command that writes too much has to wait; dropping
 //! instead would lose its last words, which say why it failed.
 
 use bytes::Bytes;
