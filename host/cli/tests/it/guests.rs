@@ -321,7 +321,7 @@ fn the_one_that_wants_a_neighbours_files_or_secrets_is_refused_though_it_is_load
         let policy = format!("capabilities.fs = [{{ host = '{host}', guest = '/a', write = {write} }}]");
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
         let args = ["run", "--http", "127.0.0.1:0", "--datastore-path", elsewhere.path().to_str().unwrap()];
-        run(folder.path(), &args).expect(3, &["web cannot be given the folder"]);
+        Running::start(folder.path(), "node", &args).line("web cannot be given the folder");
     }
 }
 

@@ -147,8 +147,9 @@ fn a_running_node_stops_trusting_a_key_that_is_taken_from_its_file() {
     folder.write("numax.toml", format!("policy.trusted_keys = ['{id}']"));
     let mut node = Running::start(folder.0.path(), "node", &["run", "web.wasm", "--http", "127.0.0.1:0"]);
     node.line("listening on");
-    folder.write("numax.toml", "policy.trusted_keys = []");
+    folder.write("numax.toml", "policy.trusted_keys = []\n[[module]]\npath = 'web.wasm'");
     node.line("is in force");
+    node.line("a [[module]] has changed");
     while folder.numax("modules").code != Some(0) {
         node.alive();
     }

@@ -54,5 +54,8 @@ fn take_over(in_force: &watch::Sender<NodeConfig>, new: &NodeConfig) -> Vec<Stri
             _ => warnings.push(format!("`{section}.{name}` has changed in {file}; that needs a restart")),
         }
     }
+    if in_force.borrow().modules != new.modules {
+        warnings.push(format!("a [[module]] has changed in {file}; that needs a restart"));
+    }
     warnings
 }

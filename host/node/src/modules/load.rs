@@ -173,8 +173,11 @@ fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
         Some(Location::Folder(folder)) => Some(folder),
         _ => None,
     };
+    // It has the datastores of all nodes of `numax dev`, and what a project is built with.
+    let own = node.datastore.value.parent().filter(|above| above.ends_with(".numax")).map(PathBuf::from);
     let secret = [
         ("the datastore, which has the node's key", Some(&node.datastore.value)),
+        ("numax's own folder", own.as_ref()),
         ("the snapshots", snapshots),
         ("the settings, with the variables of all modules", Some(&node.file).filter(|file| file.is_file())),
         ("the node's memory", Some(&PathBuf::from("/proc"))),

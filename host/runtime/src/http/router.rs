@@ -82,6 +82,10 @@ impl Router {
         Ok(Router { hosts: hosts.map(str::to_owned).collect(), routes })
     }
 
+    pub(super) fn has_hosts(&self) -> bool {
+        !self.hosts.is_empty()
+    }
+
     /// The module for a request.
     pub(super) fn route<B>(&self, request: &Request<B>) -> Option<usize> {
         let path = request.uri().path();

@@ -136,7 +136,11 @@ impl Routes {
         worker: usize,
     ) -> Result<Arc<Site>, (StatusCode, &'static str)> {
         let table = self.table.load();
-        let module = table.router.route(request).ok_or((StatusCode::NOT_FOUND, "no module has this path"))?;
+        let why = match table.router.has_hosts() {
+            true => "no module has this path on this host; see `hosts` in numax.toml",
+            false => "no module has this path",
+        };
+        let module = table.router.route(request).ok_or((StatusCode::NOT_FOUND, why))?;
         let site = table.served.get(module).and_then(|served| served.sites.get(worker));
         site.cloned()
             .ok_or((StatusCode::SERVICE_UNAVAILABLE, "the module of this path is starting or has failed"))
