@@ -131,8 +131,9 @@ pub(crate) trait IdlePool: Send + Sync {
 
 /// The requests of a server.
 pub(crate) trait Requests: Send + Sync {
-    /// Ends one whose client has far more memory than a module `wants` for itself. False if there is none.
-    fn displace(self: Arc<Self>, grant: &Arc<ModuleGrant>, wants: u64) -> bool;
+    /// Ends one whose client has far more memory than a module `wants` for itself, or some of other modules if the node lacks that.
+    /// False if there is none.
+    fn displace(self: Arc<Self>, shares: &Shares, grant: &Arc<ModuleGrant>, wants: u64) -> bool;
 }
 
 /// What the node has for instances.
@@ -183,7 +184,7 @@ impl Shares {
     /// See [`Requests::displace`].
     pub(crate) fn displace_request(&self, grant: &Arc<ModuleGrant>, wants: u64) -> bool {
         let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        requests.and_then(|it| it.upgrade()).is_some_and(|it| it.displace(grant, wants))
+        requests.and_then(|it| it.upgrade()).is_some_and(|it| it.displace(self, grant, wants))
     }
 
     /// A place for an instance, unless the node or the module has too many.
@@ -320,12 +321,13 @@ impl Shares {
 
     /// How much of [`WHOLE`] a module has, of the places or of the memory.
     pub(crate) fn part(&self, grant: &ModuleGrant) -> u64 {
-        self.places.part(&grant.held().places).max(self.memory.part(&grant.held().memory))
+        self.part_with(grant, 0)
     }
 
-    /// The same of the memory alone, with so many bytes `more`.
-    pub(crate) fn memory_part(&self, grant: &ModuleGrant, more: u64) -> u64 {
-        self.memory.part(&grant.held().memory.load(Ordering::Relaxed).saturating_add(more).into())
+    /// The same with so many bytes `more`.
+    pub(crate) fn part_with(&self, grant: &ModuleGrant, more: u64) -> u64 {
+        let memory = grant.held().memory.load(Ordering::Relaxed).saturating_add(more);
+        self.places.part(&grant.held().places).max(self.memory.part(&memory.into()))
     }
 
     /// They are free again.

@@ -255,8 +255,8 @@ impl Site {
             if asker.make_room(grant, shares.has_place(grant)).await {
                 continue;
             }
-            let is_first = grant.held().places.load(Relaxed) == 0 && reliefs.next().is_some();
-            if !(is_first && asker.relieve_growth(shares, grant, grant.held().largest.load(Relaxed))) {
+            let wants = grant.held().initial.load(Relaxed);
+            if reliefs.next().is_none() || !asker.relieve_growth(shares, grant, wants) {
                 return fresh;
             }
             tokio::time::sleep(RETRY).await;

@@ -95,6 +95,9 @@ impl MemoryLimit {
             return Err(self.shares.used_up());
         }
         raise(&self.grant.held().largest, total);
+        if self.caller.is_none() {
+            raise(&self.grant.held().initial, total);
+        }
         if !self.shares.take_instance_memory(&self.grant, more) {
             return Err(self.shares.used_up());
         }

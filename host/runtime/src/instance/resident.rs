@@ -1,4 +1,4 @@
-//! How the instance with a module's timers and handlers gets memory that requests hold. It has no client who could ask again.
+//! How the instance with a module's timers and handlers, or a command, gets memory that requests hold. It has no client who could ask again.
 
 use super::Caller;
 use crate::grant::ModuleGrant;
@@ -13,17 +13,11 @@ const TRIES: u32 = 100;
 /// Tries in which a guest that it has displaced may end.
 const ENDING: u32 = 10;
 
+#[derive(Default)]
 pub(crate) struct Resident {
-    shares: Arc<Shares>,
     tries: u32,
     /// The try before which it expects memory.
     expects: u32,
-}
-
-impl Resident {
-    pub(crate) fn of(shares: Arc<Shares>) -> Box<dyn Caller> {
-        Box::new(Resident { shares, tries: 0, expects: 0 })
-    }
 }
 
 #[async_trait::async_trait]
@@ -32,8 +26,8 @@ impl Caller for Resident {
         (self.tries, self.expects) = (0, 0);
     }
 
-    async fn wait(&mut self, _: &Shares, grant: &Arc<ModuleGrant>, wants: u64, _: bool) -> bool {
-        if self.tries < TRIES && self.shares.displace_request(grant, wants) {
+    async fn wait(&mut self, shares: &Shares, grant: &Arc<ModuleGrant>, wants: u64, _: bool) -> bool {
+        if self.tries < TRIES && shares.displace_request(grant, wants) {
             self.expects = self.tries + ENDING;
         }
         if self.tries >= self.expects {

@@ -116,7 +116,7 @@ async fn one_client_that_fills_many_modules_leaves_instances_for_another() {
             greedy.push(client);
         }
     }
-    assert_eq!(get(server.addr(), "/instance").await.status(), 503);
+    assert_eq!(server.runtime.instances(), 100);
     other.request("GET", "/instance").await;
     assert_eq!(other.head().await.unwrap().status, 200);
 }
@@ -445,4 +445,30 @@ async fn event_streams_and_long_polls_of_another_module_give_way_to_a_request_th
         client.begin("POST", "/keep?25").await;
         assert_eq!(client.head().await.unwrap().status, 200, "{lasting}");
     }
+}
+
+#[tokio::test]
+async fn long_polls_that_fill_two_modules_leave_a_third_some_instances_whatever_it_has_once_wanted() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let modules = ["a", "b", "test"].map(|host| {
+        let policy = numax_policy::Policy::parse(OPEN, host).unwrap().on_hosts(&[host.to_owned()]);
+        let options = ModuleOptions { name: format!("limits-polls-{host}"), ..ModuleOptions::default() };
+        numax_runtime::Module::load(&engine, Guest::Web.path(), policy, options).unwrap()
+    });
+    let (server, mut clients) = (serve_on(engine, &node, modules.into(), |_| {}).await, Vec::new());
+    assert_eq!(crate::client::post(server.addr(), "/keep?60", "").await.status(), 200);
+    let (mut addresses, mut served) = (2..=255, Vec::new());
+    for host in ["a", "b", "test"] {
+        let before = clients.len();
+        for address in &mut addresses {
+            let mut client = Client::connect_from(address, server.addr()).await;
+            client.send(format!("GET /stall HTTP/1.1\r\nhost: {host}\r\n\r\n")).await;
+            if client.head().await.unwrap().status != 200 {
+                break;
+            }
+            clients.push(client);
+        }
+        served.push(clients.len() - before);
+    }
+    assert!(10 * served[2] > served[0], "{served:?}");
 }

@@ -9,7 +9,7 @@ use super::victims::{By, Victims};
 use super::{Connection, Connections, Kind, NEXT_TRY, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
-use crate::shares::Requests;
+use crate::shares::{Requests, Shares};
 use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ fn places(grant: &ModuleGrant) -> usize {
 pub(in crate::http) struct Asker {
     pub(super) all: Arc<Connections>,
     pub(super) client: Arc<Client>,
-    state: Arc<State>,
+    pub(super) state: Arc<State>,
 }
 
 impl Asker {
@@ -377,9 +377,10 @@ impl Asker {
 
 impl Requests for Connections {
     /// It asks as a client that has nothing.
-    fn displace(self: Arc<Self>, grant: &Arc<ModuleGrant>, wants: u64) -> bool {
+    fn displace(self: Arc<Self>, shares: &Shares, grant: &Arc<ModuleGrant>, wants: u64) -> bool {
         let nobody = self.clients.at(Ipv4Addr::UNSPECIFIED.into());
-        Asker::of(&self.enter(Kind::Guest, nobody, None)).displace_guest(grant, wants, true)
+        let asker = Asker::of(&self.enter(Kind::Guest, nobody, None));
+        asker.relieve_growth(shares, grant, wants) || asker.displace_guest(grant, wants, true)
     }
 }
 

@@ -32,6 +32,8 @@ pub(super) struct Client {
     pub(super) open: AtomicUsize,
     /// Those of its streams that have [extra](super::extra) room. They make it no larger.
     pub(super) extra: AtomicUsize,
+    /// Bytes of its [deferred](super::deferred) streams.
+    pub(super) deferred: AtomicU64,
     /// Its connections alone.
     pub(super) sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
@@ -175,6 +177,7 @@ impl Clients {
             id: ClientId::of_hash(self.ids.hash_one(address)),
             open: 0.into(),
             extra: 0.into(),
+            deferred: 0.into(),
             sockets: 0.into(),
             requests: 0.into(),
             tallies: Mutex::default(),

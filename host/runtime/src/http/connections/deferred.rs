@@ -1,6 +1,6 @@
 //! The room of a stream in its connection's [backlog](crate::http::backlog): the bytes of its head, of which modules have shares.
 
-use super::client::PAGE;
+use super::client::Client;
 use super::{Connection, Connections};
 use crate::grant::ModuleGrant;
 use std::sync::Arc;
@@ -21,6 +21,7 @@ const PLACES: u64 = 32;
 pub(in crate::http) struct Deferred {
     all: Arc<Connections>,
     grant: Arc<ModuleGrant>,
+    client: Arc<Client>,
     bytes: u64,
 }
 
@@ -35,16 +36,20 @@ impl Deferred {
 impl Drop for Deferred {
     fn drop(&mut self) {
         self.all.deferred.give_back(&self.grant.held().deferred, self.bytes);
+        self.client.deferred.fetch_sub(self.bytes, Relaxed);
     }
 }
 
 impl Connection {
-    /// Room for one of its streams to wait, with a `head` of so many bytes. None gives way, so a client with very many sockets gets none.
+    /// Room for one of its streams to wait, with a `head` of so many bytes. None gives way, so a client leaves half as much as it has.
     pub(in crate::http) fn defer(&self, grant: Arc<ModuleGrant>, head: usize) -> Option<Deferred> {
         let (Connection { all, state, .. }, bytes) = (self, STREAM + head as u64);
-        let is_taken = state.client.sockets.load(Relaxed) < PAGE / AT_ONCE
-            && all.deferred.take(&grant, &grant.held().deferred, bytes);
-        is_taken.then(|| Deferred { all: all.clone(), grant, bytes })
+        let (client, held) = (&state.client, &grant.held().deferred);
+        let leaves_enough = client.deferred.load(Relaxed) / 2 < all.deferred.room(&grant, held.load(Relaxed));
+        (leaves_enough && all.deferred.take(&grant, held, bytes)).then(|| {
+            client.deferred.fetch_add(bytes, Relaxed);
+            Deferred { all: all.clone(), grant, client: client.clone(), bytes }
+        })
     }
 
     /// Whether it is a socket that takes no more output for now.

@@ -3,7 +3,7 @@
 use super::asker::{Asker, BRIEF, burst};
 use super::client::FEW;
 use super::searches::Need;
-use super::{BUSY, NEXT_TRY, RETRY, State};
+use super::{BUSY, Kind, NEXT_TRY, RETRY, State};
 use crate::grant::ModuleGrant;
 use crate::shares::{Shares, WHOLE};
 use std::collections::BTreeMap;
@@ -16,8 +16,9 @@ const LARGE_PART: u64 = WHOLE / 32;
 /// Guests that are ended at a time for one that grows.
 const AT_A_TIME: usize = 16;
 
-/// Instances up to which a module has next to none.
-const FIRST: u64 = 2;
+/// Up to either of these a module has little. Beside a single full one it has more than that part without ending anybody.
+const SMALL_PART: u64 = WHOLE / 7;
+const FEW_INSTANCES: u64 = 4;
 
 /// Memory is being freed for a guest that grows: until when, and the part of the node that its module has.
 #[derive(Default)]
@@ -39,7 +40,7 @@ impl Asker {
         let ends_one = |_: &_| {
             ending() < lacking
                 && (self.relieve(grant, |of| shares.part(of), holds, true)
-                    || self.evict_for_first(shares, grant, wants))
+                    || self.evict_for_small(shares, grant, wants))
         };
         let ends = lacking > 0
             && self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
@@ -53,16 +54,20 @@ impl Asker {
         ends
     }
 
-    /// Ends any guest that is not brief for one of a module's first instances, which `wants` so many bytes: long polls of a crowd would shut it
-    /// for as long as they last. Only in a module that has a quarter of the memory, and twice what this one will.
-    fn evict_for_first(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
-        let (now, least) = (self.all.now(), (2 * shares.memory_part(grant, wants)).max(WHOLE / 4));
-        let part = |state: &State| state.module(|of| shares.memory_part(of, 0)).unwrap_or(0);
+    /// Ends any guest that is not brief for a module that has little, and `wants` so many bytes: long polls of a crowd would shut it for as
+    /// long as they last. Only in a module that has twice what this one will; for timers and handlers half, since nobody asks again for those.
+    fn evict_for_small(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
+        let (now, own) = (self.all.now(), shares.part_with(grant, wants));
+        let is_resident = matches!(self.state.kind, Kind::Guest) && own <= WHOLE / 3;
+        let least = if is_resident { own / 2 } else { 2 * own };
+        let part = |state: &State| state.module(|of| shares.part(of)).unwrap_or(0);
         let may = |state: &State| {
-            state.has_guest() && state.guest_began.load(Relaxed) + BRIEF <= now && part(state) > least
+            state.has_guest()
+                && state.guest_began.load(Relaxed) + BRIEF <= now
+                && part(state) > least.max(2 * LARGE_PART)
+                && state.module(|of| of.is_of(grant)) == Some(false)
         };
-        grant.held().places.load(Relaxed) <= FIRST
-            && shares.lacking(grant, wants) > 0
+        (is_resident || own <= SMALL_PART || grant.held().places.load(Relaxed) <= FEW_INSTANCES)
             && self.across(&part).evict(may).is_some()
     }
 
@@ -92,6 +97,7 @@ impl Asker {
             self.relieve(grant, part, State::has_guest, urgent)
                 || leftovers
                 || urgent && self.shed(victims, |state| state.has_guest() && is_far_larger(state))
+                || !shares.has_place(grant) && self.evict_for_small(shares, grant, 0)
         });
         if closes {
             tokio::time::sleep(RETRY).await;

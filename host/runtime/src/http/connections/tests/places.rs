@@ -201,3 +201,12 @@ async fn heads_alone_get_half_of_the_node_in_any_number_of_modules_and_have_not_
     drop((streams, socket));
     assert_eq!([all.quiet.free(), all.arriving.free()], [60, 30]);
 }
+
+#[tokio::test]
+async fn a_proxy_defers_many_streams_and_leaves_others_room_for_that() {
+    let (all, grant) = (Connections::new(100), grant());
+    let proxy = Vec::from_iter((0..60).filter_map(|_| all.try_admit(HERE)));
+    let deferred = Vec::from_iter(proxy.iter().cycle().map_while(|socket| socket.defer(grant.clone(), 2000)));
+    assert!(deferred.len() > 700);
+    assert!(all.admit([10, 0, 0, 1].into()).await.defer(grant, 2000).is_some());
+}
