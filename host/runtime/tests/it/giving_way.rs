@@ -441,6 +441,10 @@ async fn event_streams_and_long_polls_of_another_module_give_way_to_a_request_th
             }
             clients.push(client);
         }
+        tokio::time::sleep(Duration::from_secs(if lasting == "/stall" { 5 } else { 0 })).await;
+        let before = server.runtime.instances();
+        assert_eq!(crate::client::post(server.addr(), "/keep?60", "").await.status(), 503);
+        assert!(server.runtime.instances() + 5 > before, "they have ended for more than it may take");
         let mut client = Client::connect(server.addr()).await;
         client.begin("POST", "/keep?25").await;
         assert_eq!(client.head().await.unwrap().status, 200, "{lasting}");

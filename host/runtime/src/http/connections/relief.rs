@@ -1,6 +1,6 @@
 //! Who gives way in other modules when the node has no room for a request.
 
-use super::asker::{Asker, BRIEF, burst};
+use super::asker::{Asker, BRIEF, TRANSFER, burst};
 use super::client::FEW;
 use super::searches::Need;
 use super::{BUSY, Kind, NEXT_TRY, RETRY, State};
@@ -20,6 +20,9 @@ const AT_A_TIME: usize = 16;
 const SMALL_PART: u64 = WHOLE / 7;
 const FEW_INSTANCES: u64 = 4;
 
+/// The part up to which others end for a module's growth. For more, nearly all of them would have to.
+const FAIR_PART: u64 = WHOLE / 3;
+
 /// Memory is being freed for a guest that grows: until when, and the part of the node that its module has.
 #[derive(Default)]
 pub(super) struct Freeing {
@@ -30,8 +33,20 @@ pub(super) struct Freeing {
 impl Asker {
     /// Ends guests of other modules for one that `wants` so many bytes more, if it is the node that lacks them. False if none is ending.
     pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
-        let lacking = shares.lacking(grant, wants);
-        let holds = |state: &State| state.has_guest() && state.module(|of| of.is_of(grant)) == Some(false);
+        let (lacking, own, now) =
+            (shares.lacking(grant, wants), shares.part_with(grant, wants), self.all.now());
+        if lacking == 0 || own > FAIR_PART {
+            return false;
+        }
+        // Strangers can ask a hungry handler as often as they like, so for that nothing ends that would soon by itself.
+        let is_pressing = own <= SMALL_PART || self.is_resident();
+        let lasts = |state: &State| state.stands(now) || state.guest_began.load(Relaxed) + TRANSFER <= now;
+        let holds = |state: &State| {
+            state.has_guest()
+                && (is_pressing || lasts(state))
+                && state.module(|of| of.is_of(grant)) == Some(false)
+        };
+        let part = |of: &ModuleGrant| shares.part(of).max(if of.is_of(grant) { own / 2 } else { 0 });
         let ending = || {
             let open = self.all.open();
             let ending = open.values().filter(|state| state.closing.load(Relaxed) && holds(state));
@@ -39,13 +54,11 @@ impl Asker {
         };
         let ends_one = |_: &_| {
             ending() < lacking
-                && (self.relieve(grant, |of| shares.part(of), holds, true)
-                    || self.evict_for_small(shares, grant, wants))
+                && (self.relieve(grant, part, holds, true) || self.evict_for_small(shares, grant, own, holds))
         };
-        let ends = lacking > 0
-            && self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
-                (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() >= lacking
-            });
+        let ends = self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
+            (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() >= lacking
+        });
         // What is being freed for a smaller module stays that one's.
         if ends && !self.would_take_freed(shares, grant) {
             self.all.freeing.part.store(shares.part(grant), Relaxed);
@@ -54,20 +67,28 @@ impl Asker {
         ends
     }
 
-    /// Ends any guest that is not brief for a module that has little, and `wants` so many bytes: long polls of a crowd would shut it for as
-    /// long as they last. Only in a module that has twice what this one will; for timers and handlers half, since nobody asks again for those.
-    fn evict_for_small(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
-        let (now, own) = (self.all.now(), shares.part_with(grant, wants));
-        let is_resident = matches!(self.state.kind, Kind::Guest) && own <= WHOLE / 3;
-        let least = if is_resident { own / 2 } else { 2 * own };
+    /// Whether it asks for timers and handlers, or a command.
+    fn is_resident(&self) -> bool {
+        matches!(self.state.kind, Kind::Guest)
+    }
+
+    /// Ends any guest `among` these that is not brief, for a module that has little and will have its `own` part: long polls of a crowd would shut
+    /// it for as long as they last. Only in a module with twice that part; for timers and handlers half, since nobody asks again for those.
+    fn evict_for_small(
+        &self,
+        shares: &Shares,
+        grant: &ModuleGrant,
+        own: u64,
+        among: impl Fn(&State) -> bool,
+    ) -> bool {
+        let (now, least) = (self.all.now(), if self.is_resident() { own / 2 } else { 2 * own });
         let part = |state: &State| state.module(|of| shares.part(of)).unwrap_or(0);
         let may = |state: &State| {
-            state.has_guest()
+            among(state)
                 && state.guest_began.load(Relaxed) + BRIEF <= now
                 && part(state) > least.max(2 * LARGE_PART)
-                && state.module(|of| of.is_of(grant)) == Some(false)
         };
-        (is_resident || own <= SMALL_PART || grant.held().places.load(Relaxed) <= FEW_INSTANCES)
+        (self.is_resident() || own <= SMALL_PART || grant.held().places.load(Relaxed) <= FEW_INSTANCES)
             && self.across(&part).evict(may).is_some()
     }
 
@@ -97,7 +118,8 @@ impl Asker {
             self.relieve(grant, part, State::has_guest, urgent)
                 || leftovers
                 || urgent && self.shed(victims, |state| state.has_guest() && is_far_larger(state))
-                || !shares.has_place(grant) && self.evict_for_small(shares, grant, 0)
+                || !shares.has_place(grant)
+                    && self.evict_for_small(shares, grant, part(grant), State::has_guest)
         });
         if closes {
             tokio::time::sleep(RETRY).await;
