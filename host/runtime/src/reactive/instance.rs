@@ -113,14 +113,14 @@ impl Instance {
         self.slot.store.data_mut().session.take_unavailable()
     }
 
-    /// Whether it has wanted more than a quarter of the memory of all guests.
+    /// Whether it has wanted more than a third of the memory of all guests. Up to that, requests give way to it.
     pub(super) fn is_large(&self) -> bool {
         let data = self.slot.store.data();
         let in_host = data.handles.bytes() + data.outputs.heads.values().map(Lent::bytes).sum::<u64>();
         // All that the host holds for it, as for sockets, is known only while the module has no other instance.
         let held = self.module.grant().held();
         let alone = if held.places.load(Relaxed) == 1 { held.memory.load(Relaxed) } else { 0 };
-        alone.max(data.memory.wanted + in_host) > self.module.engine().max_memory() / 4
+        alone.max(data.memory.wanted + in_host) > self.module.engine().max_memory() / 3
     }
 
     /// Whether its turn could not commit because work on a document has failed.

@@ -73,7 +73,7 @@ impl Asker {
     }
 
     /// Ends any guest `among` these that is not brief, for a module that has little and will have its `own` part: long polls of a crowd would shut
-    /// it for as long as they last. Only in a module with twice that part; for timers and handlers half, since nobody asks again for those.
+    /// it for as long as they last. Only in a module with twice that part; for timers and handlers half, and brief ones too: nobody asks again for those.
     fn evict_for_small(
         &self,
         shares: &Shares,
@@ -85,7 +85,7 @@ impl Asker {
         let part = |state: &State| state.module(|of| shares.part(of)).unwrap_or(0);
         let may = |state: &State| {
             among(state)
-                && state.guest_began.load(Relaxed) + BRIEF <= now
+                && (self.is_resident() || state.guest_began.load(Relaxed) + BRIEF <= now)
                 && part(state) > least.max(2 * LARGE_PART)
         };
         (self.is_resident() || own <= SMALL_PART || grant.held().places.load(Relaxed) <= FEW_INSTANCES)
