@@ -330,6 +330,11 @@ impl Shares {
         self.places.part(&grant.held().places).max(self.memory.part(&memory.into()))
     }
 
+    /// Bytes of memory in such a part.
+    pub(crate) fn memory_of(&self, part: u64) -> u64 {
+        self.memory.total / WHOLE * part
+    }
+
     /// They are free again.
     pub(crate) fn give_back_memory(&self, grant: &ModuleGrant, bytes: u64) {
         self.memory.give_back(&grant.held().memory, bytes);

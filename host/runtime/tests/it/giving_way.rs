@@ -476,3 +476,20 @@ async fn long_polls_that_fill_two_modules_leave_a_third_some_instances_whatever_
     }
     assert!(10 * served[2] > served[0], "{served:?}");
 }
+
+#[tokio::test]
+async fn one_client_with_most_of_the_memory_gives_way_to_a_hungry_neighbour() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let modules = ["events", "keep"].map(|path| {
+        let policy = format!("{OPEN}[http]\nroutes = ['/{path}']");
+        load_with(&engine, Guest::Web, &format!("limits-hoard-{path}"), &policy, ModuleOptions::default())
+    });
+    let (server, mut clients) = (serve_on(engine, &node, modules.into(), |_| {}).await, Vec::new());
+    for _ in 0..100 {
+        let mut client = Client::connect_as_another(server.addr()).await;
+        client.request("GET", "/events").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+        clients.push(client);
+    }
+    assert_eq!(crate::client::post(server.addr(), "/keep?33", "").await.status(), 200);
+}

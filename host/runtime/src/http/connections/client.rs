@@ -65,6 +65,16 @@ impl Client {
         self.requests.load(Ordering::Relaxed)
     }
 
+    /// Bytes of memory that its guests have in all modules.
+    pub(super) fn memory(&self) -> u64 {
+        self.tallies
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter()
+            .map(|(_, tally)| tally.memory)
+            .sum()
+    }
+
     /// What it has of a module.
     pub(super) fn tally(&self, grant: &ModuleGrant) -> Tally {
         let tallies = self.tallies.lock().unwrap_or_else(PoisonError::into_inner);

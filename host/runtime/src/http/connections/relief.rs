@@ -35,29 +35,36 @@ impl Asker {
     pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
         let (lacking, own, now) =
             (shares.lacking(grant, wants), shares.part_with(grant, wants), self.all.now());
-        if lacking == 0 || own > FAIR_PART {
+        if lacking == 0 {
             return false;
         }
-        // Strangers can ask a hungry handler as often as they like, so for that nothing ends that would soon by itself.
+        let elsewhere =
+            |state: &State| state.has_guest() && state.module(|of| of.is_of(grant)) == Some(false);
+        // A client that alone would keep a fifth of the node after it has given what lacks.
+        let hoard = lacking + shares.memory_of(WHOLE / 5);
+        let hoards = |state: &State| {
+            own <= WHOLE / 2
+                && state.client.id != self.client.id
+                && elsewhere(state)
+                && state.client.memory() > hoard
+        };
+        // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
         let is_pressing = own <= SMALL_PART || self.is_resident();
         let lasts = |state: &State| state.stands(now) || state.guest_began.load(Relaxed) + TRANSFER <= now;
-        let holds = |state: &State| {
-            state.has_guest()
-                && (is_pressing || lasts(state))
-                && state.module(|of| of.is_of(grant)) == Some(false)
-        };
+        let holds = |state: &State| elsewhere(state) && (is_pressing || lasts(state));
         let part = |of: &ModuleGrant| shares.part(of).max(if of.is_of(grant) { own / 2 } else { 0 });
-        let ending = || {
-            let open = self.all.open();
-            let ending = open.values().filter(|state| state.closing.load(Relaxed) && holds(state));
-            ending.map(|state| state.memory.load(Relaxed)).sum::<u64>()
-        };
-        let ends_one = |_: &_| {
-            ending() < lacking
+        let ends_one = || {
+            own <= FAIR_PART
                 && (self.relieve(grant, part, holds, true) || self.evict_for_small(shares, grant, own, holds))
+                || self.across(&|_| 0).evict(hoards).is_some()
+        };
+        let is_enough = || {
+            let open = self.all.open();
+            let ending = open.values().filter(|state| state.closing.load(Relaxed) && elsewhere(state));
+            ending.map(|state| state.memory.load(Relaxed)).sum::<u64>() >= lacking
         };
         let ends = self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
-            (0..AT_A_TIME).take_while(ends_one).count() > 0 || ending() >= lacking
+            (0..AT_A_TIME).take_while(|_| !is_enough() && ends_one()).count() > 0 || is_enough()
         });
         // What is being freed for a smaller module stays that one's.
         if ends && !self.would_take_freed(shares, grant) {
