@@ -20,7 +20,7 @@ const AT_A_TIME: usize = 16;
 const SMALL_PART: u64 = WHOLE / 7;
 const FEW_INSTANCES: u64 = 4;
 
-/// The part up to which others end for a module's growth. For more, nearly all of them would have to.
+/// The part up to which any client's requests end for a module's growth. Beyond half, nearly all would have to, and none does.
 const FAIR_PART: u64 = WHOLE / 3;
 
 /// Memory is being freed for a guest that grows: until when, and the part of the node that its module has.
@@ -35,27 +35,34 @@ impl Asker {
     pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
         let (lacking, own, now) =
             (shares.lacking(grant, wants), shares.part_with(grant, wants), self.all.now());
-        if lacking == 0 {
+        if lacking == 0 || own > WHOLE / 2 {
             return false;
         }
         let elsewhere =
             |state: &State| state.has_guest() && state.module(|of| of.is_of(grant)) == Some(false);
-        // A client that alone would keep a fifth of the node after it has given what lacks.
+        // A client that alone would keep a fifth of the node after it has given what lacks, and not by one hungry request.
         let hoard = lacking + shares.memory_of(WHOLE / 5);
         let hoards = |state: &State| {
-            own <= WHOLE / 2
-                && state.client.id != self.client.id
+            state.client.id != self.client.id
+                && state.client.requests() > FEW
                 && elsewhere(state)
                 && state.client.memory() > hoard
         };
         // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
         let is_pressing = own <= SMALL_PART || self.is_resident();
-        let lasts = |state: &State| state.stands(now) || state.guest_began.load(Relaxed) + TRANSFER <= now;
-        let holds = |state: &State| elsewhere(state) && (is_pressing || lasts(state));
+        let lasts = |state: &State| {
+            let age = if state.waits_for_client() { BRIEF } else { TRANSFER };
+            state.stands(now) || state.guest_began.load(Relaxed) + age <= now
+        };
+        let holds = |state: &State| match own <= FAIR_PART {
+            true => elsewhere(state) && (is_pressing || lasts(state)),
+            // Their clients connect again by themselves.
+            false => elsewhere(state) && state.had_events.load(Relaxed),
+        };
         let part = |of: &ModuleGrant| shares.part(of).max(if of.is_of(grant) { own / 2 } else { 0 });
         let ends_one = || {
-            own <= FAIR_PART
-                && (self.relieve(grant, part, holds, true) || self.evict_for_small(shares, grant, own, holds))
+            self.relieve(grant, part, holds, true)
+                || self.evict_for_small(shares, grant, own, holds)
                 || self.across(&|_| 0).evict(hoards).is_some()
         };
         let is_enough = || {
