@@ -2,6 +2,9 @@
 
 use std::{io, time::Duration};
 
+/// The folder in which the system shows the memory and the variables of processes, where it has one.
+pub const PROCESSES: &str = "/proc";
+
 /// Raises this process's own limit of open files as far as the system lets it, and returns what it is then: connections are
 /// some of them, and storage must always get another one.
 pub fn raise_open_files() -> u64 {

@@ -316,7 +316,7 @@ fn the_one_that_wants_a_neighbours_files_or_secrets_is_refused_though_it_is_load
     fs::write(folder.path().join("numax.toml"), modules).unwrap();
     let long = "apps/../".repeat(130) + "apps";
     let mut wanted = vec![("apps", true), ("apps/shop.public", true), (".", false), (&long, false)];
-    wanted.extend(cfg!(target_os = "linux").then_some(("/proc/self", false)));
+    wanted.extend(Path::new("/proc/self").exists().then_some(("/proc/self", false)));
     for (host, write) in wanted {
         let policy = format!("capabilities.fs = [{{ host = '{host}', guest = '/a', write = {write} }}]");
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();

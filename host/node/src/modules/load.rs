@@ -180,7 +180,7 @@ fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
         ("numax's own folder", own.as_ref()),
         ("the snapshots", snapshots),
         ("the settings, with the variables of all modules", Some(&node.file).filter(|file| file.is_file())),
-        ("the node's memory", Some(&PathBuf::from("/proc"))),
+        ("the node's memory", Some(&PathBuf::from(numax_os::process::PROCESSES))),
         ("the node's key", node.tls_key.value.as_ref()),
         ("the key for HTTPS", node.http_key.value.as_ref().or(node.http_cert.value.as_ref())),
     ];
