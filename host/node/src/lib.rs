@@ -20,6 +20,6 @@ mod snapshots;
 
 pub use cluster::ClusterAddress;
 pub use error::NodeError;
-pub use modules::{ModuleError, Modules, State, Status, audit_log, load};
+pub use modules::{ModuleError, Modules, State, Status, audit_log, guarded, load};
 pub use node::Node;
 pub use snapshots::cluster_of;

@@ -68,10 +68,22 @@ fn queued(_: &TcpStream) -> usize {
     0
 }
 
-/// [`undelivered`] for the connection between two addresses, also once it is closed. Zero where the system does not tell.
+/// [`undelivered`] for the connection between two addresses, also once it is closed. None when the system has forgotten it, or does not tell.
 #[must_use]
-pub fn undelivered_between(local: SocketAddr, remote: SocketAddr) -> usize {
-    send_queue(local, remote).and_then(|bytes| bytes.try_into().ok()).unwrap_or(0)
+pub fn undelivered_between(local: SocketAddr, remote: SocketAddr) -> Option<usize> {
+    send_queue(local, remote)?.try_into().ok()
+}
+
+/// How many ports the system has for connections to one server. None if it takes those of closed ones again, or does not tell.
+#[must_use]
+pub fn ports_for_one_server() -> Option<u64> {
+    let setting = |name| std::fs::read_to_string(format!("/proc/sys/net/ipv4/{name}")).unwrap_or_default();
+    let range = setting("ip_local_port_range");
+    let (first, last) = range.trim().split_once(char::is_whitespace)?;
+    last.parse::<u64>()
+        .ok()?
+        .checked_sub(first.parse().ok()?)
+        .filter(|_| setting("tcp_tw_reuse").trim() != "1")
 }
 
 /// By sock_diag(7), which needs no privilege and answers within the call that asks.

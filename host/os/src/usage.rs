@@ -40,6 +40,24 @@ pub fn of_removed(open: impl Iterator<Item = Metadata>, device: u64) -> Usage {
     }
 }
 
+/// Whether the name by which a file was opened is gone. Then it keeps the folders above that name, even if they are removed. Only Linux does.
+#[must_use]
+pub fn has_lost_its_name(file: &std::fs::File) -> bool {
+    #[cfg(target_os = "linux")]
+    {
+        match std::fs::read_link(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(file))) {
+            Ok(path) => path.as_os_str().as_encoded_bytes().ends_with(b" (deleted)"),
+            // Its path can be too long to be told.
+            Err(error) => error.kind() != io::ErrorKind::NotFound,
+        }
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = file;
+        false
+    }
+}
+
 /// What all in a folder takes of the folder's disk. No link is followed, and what may not be read counts as nothing. Blocking.
 ///
 /// # Errors

@@ -24,6 +24,10 @@ const IMPORT: u64 = 128;
 /// The same for each byte of a nested component: three make a type of resources.
 const NESTED: u64 = 16;
 
+/// The same for each byte of a core import's or export's name, and for an entry of the image from which a table is filled.
+const NAMED: u64 = 3;
+const ENTRY: u64 = 4;
+
 /// The most [`overhead`] of all instances of a component. Nothing interrupts the engine while it writes them.
 const MAX_OVERHEAD: u64 = 8 << 20;
 
@@ -81,12 +85,21 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     for payload in Parser::new(0).parse_all(module) {
         match payload? {
             Payload::ImportSection(section) => {
+                all.described += section.range().len() as u64 * NAMED;
                 imports += section.into_imports().map_while(Result::ok).count() as u64
             }
             Payload::FunctionSection(section) => all.described += u64::from(section.count()) * SLOT,
             Payload::TypeSection(section) => all.described += section.range().len() as u64 * NESTED,
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
-            Payload::ExportSection(section) => slots += u64::from(section.count()),
+            Payload::ExportSection(section) => {
+                all.described += section.range().len() as u64 * NAMED;
+                slots += u64::from(section.count());
+            }
+            Payload::TableSection(section) => {
+                for table in section {
+                    all.described += table?.ty.initial.min(MAX_DESCRIBED) * ENTRY;
+                }
+            }
             Payload::ElementSection(section) => {
                 for element in section {
                     slots += 1 + u64::from(match element?.items {
@@ -103,7 +116,9 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     let overhead = bounded(slots.saturating_mul(SLOT).saturating_add(imports * IMPORT))?;
     (all.heaviest, all.described) = (all.heaviest.max(overhead), all.described + overhead);
     if all.described > MAX_DESCRIBED {
-        return Err(NotWasm::TooLarge("its core modules have too many types, functions and globals".into()));
+        return Err(NotWasm::TooLarge(
+            "its core modules have too many types, functions, globals, names and entries of tables".into(),
+        ));
     }
     Ok(overhead)
 }
@@ -247,8 +262,14 @@ mod tests {
 
     #[test]
     fn modules_that_are_never_instantiated_count_too() {
-        let module = format!("(core module (func) (elem func {}))", "0 ".repeat(150_000));
-        assert!(checked(&module).is_ok());
-        assert!(matches!(checked(&module.repeat(8)), Err(NotWasm::TooLarge(_))));
+        for part in [
+            format!("(func) (elem func {})", "0 ".repeat(150_000)),
+            "(table 1000000 funcref)".repeat(2),
+            format!("(import \"\" {:?} (func))", "n".repeat(100_000)).repeat(25),
+        ] {
+            let module = format!("(core module {part})");
+            assert!(checked(&module).is_ok());
+            assert!(matches!(checked(&module.repeat(8)), Err(NotWasm::TooLarge(_))));
+        }
     }
 }

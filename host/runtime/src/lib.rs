@@ -52,4 +52,4 @@ pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use module::{Artifact, Module, ModuleKind, ModuleOptions};
 pub use reactive::{Prepared, Reactive};
 pub use runtime::Runtime;
-pub use wasi::Guarded;
+pub use wasi::{Guarded, Paths};

@@ -1,14 +1,17 @@
 //! `numax check`.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use numax_node::config::ModuleConfig;
+use numax_node::config::{ModuleConfig, load};
+use numax_node::guarded;
 use numax_policy::{Handler, Policy, PolicyError};
 use numax_runtime::{Artifact, LoadError, ModuleOptions};
 use serde_json::json;
 
 use super::{print, print_json};
 use crate::exit::Failure;
+use crate::settings;
 
 pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
     if !module.exists() {
@@ -24,6 +27,13 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         }
         found => found.map_err(Failure::policy)?,
     };
+    let config = ModuleConfig::file(module);
+    // Only a warning, since it may run on a node with other settings.
+    if let Ok(node) = load(&settings::inputs(None, BTreeMap::new()))
+        && let Err(refusal) = guarded(&node, &config, &policy).check(&config.name(), &policy)
+    {
+        eprintln!("warning: {refusal}");
+    }
     let module = Artifact::read(module, policy, ModuleOptions::default()).map_err(Failure::failed)?;
     let imports = module.imports();
     let legacy = module.is_legacy();

@@ -278,6 +278,34 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
         run(folder.path(), &["run", "web.wasm", "--datastore-path", datastore]).expect(1, &[why]);
     }
+    run(folder.path(), &["check", "web.wasm"]).expect(0, &["would show it the datastore"]);
+}
+
+#[test]
+fn a_module_keeps_its_folder_over_a_restart_for_as_long_as_it_wants_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let grant = |module: &str, host: &str| {
+        let policy = format!("capabilities.fs = [{{ host = '{host}', guest = '/a', write = true }}]");
+        fs::create_dir_all(folder.path().join(host)).unwrap();
+        fs::write(folder.path().join(format!("{module}.policy.toml")), policy).unwrap();
+    };
+    let says = |module: &str, line: &str| {
+        let mut node = Running::start(folder.path(), "node", &["run", module, "--http", "127.0.0.1:0"]);
+        node.line(line);
+    };
+    guests(folder.path());
+    fs::copy(folder.path().join("web.wasm"), folder.path().join("shop.wasm")).unwrap();
+    fs::write(folder.path().join("numax.toml"), "module = [{ path = 'web.wasm' }, { path = 'shop.wasm' }]")
+        .unwrap();
+    grant("shop", "files/shop");
+    says("shop.wasm", "listening on");
+    grant("web", "files");
+    says("web.wasm", "can put something in its place");
+    grant("shop", "shop");
+    says("web.wasm", "listening on");
+    grant("shop", "files/shop");
+    says("shop.wasm", "can put something in its place");
+    says("web.wasm", "listening on");
 }
 
 #[test]

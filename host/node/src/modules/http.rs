@@ -11,7 +11,7 @@ use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFile
 use tokio::sync::{Mutex, RwLock};
 
 use super::ModuleError;
-use super::last_routes::LastRoutes;
+use super::last::Last;
 use crate::config::{ByteSize, ModuleConfig, NodeConfig};
 
 #[derive(Default)]
@@ -61,10 +61,15 @@ impl Http {
     ) -> impl Future<Output = ()> + use<> {
         let (http, announcing) = (self.clone(), self.announcing.clone().try_read_owned());
         let (name, hosts) = (module.name(), module.hosts.clone());
-        let last = LastRoutes::of(&self.datastore, &name);
+        let last = Last::routes(&self.datastore, &name);
         // What is wrong with the policy is said when the module is loaded.
         let routes = move || Awaited {
-            last: last.read().into_iter().filter(|route| is_on(route, &hosts)).collect(),
+            last: last
+                .read()
+                .iter()
+                .flat_map(|route| KeyPattern::parse(route))
+                .filter(|route| is_on(route, &hosts))
+                .collect(),
             meant: KeyPattern::on_hosts(
                 policy.as_deref().map(Policy::meant_routes).unwrap_or_default(),
                 &hosts,
@@ -84,7 +89,7 @@ impl Http {
 
     /// Notes the routes of a version that runs, for the next start.
     pub(super) async fn remember(&self, module: &Module) {
-        let (last, policy) = (LastRoutes::of(&self.datastore, module.name()), module.grant().policy());
+        let (last, policy) = (Last::routes(&self.datastore, module.name()), module.grant().policy());
         let serves = module.kind().http && policy.allows(Capability::Serve, "");
         let routes = if serves { policy.http().routes.clone() } else { Vec::new() };
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || last.write(&routes)).await {

@@ -4,13 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_runtime::{
-    Allocation, Artifact, AuditLog, Engine, EngineConfig, Guarded, Module, ModuleOptions, Runtime,
-};
-use numax_snapshots::Location;
+use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
 use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
+use super::guarded::{establish, guarded};
 use crate::config::{LogFormat, ModuleConfig, NodeConfig};
 use crate::signing::{Subject, Verifier};
 use crate::{Node, NodeError};
@@ -133,16 +131,16 @@ pub async fn load(
         if let Some(warning) = config.policy_warning() {
             tracing::warn!("{name}: {warning}");
         }
-        let guarded = guarded(&node, &config);
+        let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
+        let guarded = guarded(&node, &config, &policy);
         let options = ModuleOptions {
             name: name.clone(),
-            env: config.env,
+            env: config.env.clone(),
             structured_log,
             before,
             guarded,
             ..ModuleOptions::default()
         };
-        let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
         let verified = verifier.verify(Subject {
             name: &name,
             module: &bytes,
@@ -155,6 +153,7 @@ pub async fn load(
         if let Some(verified) = verified {
             verifier.accept(verified)?;
         }
+        establish(&node, &config, module.grant().policy());
         Ok(module)
     });
     let mut loading = std::pin::pin!(loading);
@@ -164,42 +163,6 @@ pub async fn load(
             tracing::info!("loading {name}; the first time it is compiled, which takes a while");
             loading.await?
         }
-    }
-}
-
-/// The files of a node and of its modules that no folder may lay open. Blocking.
-fn guarded(node: &NodeConfig, module: &ModuleConfig) -> Guarded {
-    let snapshots = match &node.snapshot_dir.value {
-        Some(Location::Folder(folder)) => Some(folder),
-        _ => None,
-    };
-    // It has the datastores of all nodes of `numax dev`, and what a project is built with.
-    let own = node.datastore.value.parent().filter(|above| above.ends_with(".numax")).map(PathBuf::from);
-    let secret = [
-        ("the datastore, which has the node's key", Some(&node.datastore.value)),
-        ("numax's own folder", own.as_ref()),
-        ("the snapshots", snapshots),
-        ("the settings, with the variables of all modules", Some(&node.file).filter(|file| file.is_file())),
-        ("the node's memory", Some(&PathBuf::from(numax_os::process::PROCESSES))),
-        ("the node's key", node.tls_key.value.as_ref()),
-        ("the key for HTTPS", node.http_key.value.as_ref().or(node.http_cert.value.as_ref())),
-    ];
-    let settings = [&node.tls_cert, &node.tls_ca, &node.http_cert, &node.discovery_file, &node.audit_log];
-    let settings =
-        settings.into_iter().filter_map(|setting| setting.value.clone()).chain(node.compiler.clone());
-    // A link that comes with a module can lead anywhere, and would keep all others from their folders. So a name
-    // beside it stands for it, which no file can have.
-    let unlinked = |path: PathBuf| if path.is_symlink() { path.with_file_name("\0") } else { path };
-    let files = |of: &ModuleConfig| {
-        [of.policy_path(), of.path.clone(), of.path.with_extension("public")].map(unlinked)
-    };
-    // These two count only once they have been loaded, so they are no chance files of a neighbour.
-    let targets = [module.policy_path(), module.path.clone()].into_iter().flat_map(std::fs::canonicalize);
-    Guarded {
-        secret: secret.into_iter().filter_map(|(what, path)| Some((what, path?.clone()))).collect(),
-        own: files(module).into_iter().chain(targets).collect(),
-        // Also of modules that are not loaded yet, so that the writer is refused and not its victim.
-        trusted: node.modules.iter().flat_map(files).chain([node.file.clone()]).chain(settings).collect(),
     }
 }
 

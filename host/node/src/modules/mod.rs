@@ -5,9 +5,10 @@
 
 mod backoff;
 mod error;
+mod guarded;
 mod http;
 mod keeper;
-mod last_routes;
+mod last;
 mod load;
 mod watch;
 
@@ -31,6 +32,7 @@ use keeper::{First, Kept};
 use load::Loader;
 
 pub use error::ModuleError;
+pub use guarded::guarded;
 pub use keeper::{State, Status};
 pub use load::{audit_log, load};
 

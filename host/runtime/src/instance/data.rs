@@ -3,8 +3,8 @@
 use super::handles::Handles;
 use super::memory::MemoryLimit;
 use crate::deterministic::Deterministic;
-use crate::outbound::Lingering;
 use crate::outbound::sockets::Sockets;
+use crate::outbound::{Lingering, Port};
 use crate::session::Session;
 use crate::shares::{Lent, Open};
 use crate::turn::Tags;
@@ -78,9 +78,14 @@ impl Outputs {
         handle
     }
 
-    /// Keeps a socket's room beyond that, since it is connected between these `ends`.
+    /// Keeps a socket's room beyond that, since it connects.
+    pub(crate) fn connects(&mut self, handle: u32, port: Port) {
+        self.connected.extend(self.open.remove(&handle).map(|room| (handle, Lingering::new(room, port))));
+    }
+
+    /// See [`Lingering::connected`].
     pub(crate) fn connected(&mut self, handle: u32, ends: Option<(SocketAddr, SocketAddr)>) {
-        self.connected.extend(self.open.remove(&handle).map(|room| (handle, Lingering::new(room, ends))));
+        self.connected.entry(handle).and_modify(|socket| socket.connected(ends));
     }
 
     /// Forgets a handle that has been dropped.

@@ -1,6 +1,6 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
-use super::Network;
+use super::{Lingering, Network, Port};
 use crate::grant::Cost;
 use crate::sips::Sips;
 use crate::turn::Gate;
@@ -59,8 +59,9 @@ pub(crate) fn send(
         let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
         let addresses =
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
-        let (input, output) = connect(&addresses, end).await?.into_split();
-        let room = Arc::new(super::Lingering::new(room, input.local_addr().ok().zip(input.peer_addr().ok())));
+        let mut room = Lingering::new(room, Port::default());
+        let (input, output) = connect(&network, &addresses, end, &mut room).await?.into_split();
+        let room = Arc::new(room);
         let stream = tokio::io::join(Sips::of(input), output);
         let stream = if origin.tls {
             let secure = network.uplink.tls.secure(&network, &origin.host, stream);
@@ -164,12 +165,25 @@ async fn addresses(network: &Network, origin: &Outbound) -> Result<Vec<SocketAdd
 }
 
 /// Connects to the first address that answers. Each but the last gets half of the time that is left.
-async fn connect(addresses: &[SocketAddr], end: Instant) -> Result<TcpStream, Error> {
+async fn connect(
+    network: &Network,
+    addresses: &[SocketAddr],
+    end: Instant,
+    room: &mut Lingering,
+) -> Result<TcpStream, Error> {
     let mut error = Error::DestinationNotFound;
     for address in addresses {
         let left = end.saturating_duration_since(Instant::now());
         let time = if Some(address) == addresses.last() { left } else { left / 2 };
-        error = match timeout(time, TcpStream::connect(address)).await {
+        let Some(port) = network.port(*address) else {
+            error = Error::ConnectionLimitReached;
+            continue;
+        };
+        room.connects(port);
+        let attempt = timeout(time, TcpStream::connect(address)).await;
+        let stream = attempt.as_ref().ok().and_then(|stream| stream.as_ref().ok());
+        room.connected(stream.and_then(|stream| stream.local_addr().ok().zip(stream.peer_addr().ok())));
+        error = match attempt {
             Ok(Ok(stream)) => {
                 // The system would hold megabytes for a server that does not read.
                 let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(128 << 10);

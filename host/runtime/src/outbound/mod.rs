@@ -7,18 +7,20 @@
 mod http;
 mod lingering;
 pub(crate) mod lookup;
+mod ports;
 pub(crate) mod sockets;
 mod tls;
 
 pub(crate) use http::{Exchange, send};
+pub(crate) use lingering::Lingering;
+pub(crate) use ports::{Port, Ports};
 pub(crate) use tls::Tls;
 
 use crate::backend::Backend;
 use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
 use crate::shares::{Open, Shares};
-pub(crate) use lingering::Lingering;
-use numax_os::ports::{self, Protocol};
+use numax_os::ports::{Protocol, is_own};
 use numax_policy::Capability;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -32,6 +34,7 @@ const MAX_ADDRESSES: usize = 16;
 pub(crate) struct Uplink {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) shares: Arc<Shares>,
+    pub(crate) ports: Ports,
     pub(crate) tls: Tls,
     /// For a look-up, and for connecting.
     pub(crate) timeout: Duration,
@@ -60,7 +63,7 @@ impl Network {
     /// Whether this is a port of the node itself; if so, the denial is noted.
     fn is_own(&self, capability: Capability, to: SocketAddr) -> bool {
         let protocol = if capability == Capability::Udp { Protocol::Udp } else { Protocol::Tcp };
-        let own = ports::is_own(protocol, to);
+        let own = is_own(protocol, to);
         if own {
             self.grant.refuse("calls a port of its own node, which no policy can allow");
             self.grant.audit_denial(capability, &to.to_string());
@@ -70,6 +73,10 @@ impl Network {
 
     fn room(&self) -> Option<Open> {
         self.uplink.shares.open(&self.grant, self.cpu.client(), 0)
+    }
+
+    fn port(&self, server: SocketAddr) -> Option<Port> {
+        self.uplink.ports.take(&self.grant, server)
     }
 
     fn timeout(&self) -> Duration {

@@ -1,7 +1,7 @@
 //! TCP and UDP: wasmtime's sockets, with a filter on their addresses, a limit on their number and a time for connecting.
 //! Guests are clients: they neither listen nor choose their port.
 
-use super::Network;
+use super::{Network, Port};
 use crate::grant::Cost;
 use crate::instance::{Data, Direct};
 use crate::shares::{BUFFERS, Open};
@@ -56,6 +56,14 @@ impl Sockets {
             Box::pin(async move { filter.check(address, how).await })
         });
         sockets
+    }
+
+    /// A port for a connection, unless the module has too many. One that will be denied needs none.
+    pub(crate) fn port(&self, server: SocketAddr) -> Option<Port> {
+        let grants = |it: &&Arc<Filter>| {
+            it.network.grant.policy().allows(Capability::Tcp, &it.subject(Capability::Tcp, server))
+        };
+        self.filter.as_ref().filter(grants).map_or(Some(Port::default()), |it| it.network.port(server))
     }
 
     /// When [`expire`] is due, if a socket connects.
@@ -168,6 +176,7 @@ pub(crate) fn expire(data: &mut Data) -> Result<()> {
             let new = data.sockets().create_tcp_socket(family)?;
             *data.table.get_mut(&Resource::new_borrow(handle))? = data.table.delete(new)?;
             data.sockets.connecting.insert(handle, None);
+            data.outputs.connected(handle, None);
         }
     }
     Ok(())
@@ -236,6 +245,10 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
             let local = HostTcpSocket::local_address(&mut d.sockets(), Resource::new_borrow(handle));
             let remote = HostTcpSocket::remote_address(&mut d.sockets(), Resource::new_borrow(handle));
             d.outputs.connected(handle, local.ok().map(Into::into).zip(remote.ok().map(Into::into)));
+        } else if let Some(code) = streams.as_ref().err().and_then(|error| error.downcast_ref())
+            && !matches!(code, ErrorCode::WouldBlock | ErrorCode::NotInProgress | ErrorCode::InvalidState)
+        {
+            d.outputs.connected(handle, None);
         }
         answer(d, streams)
     });

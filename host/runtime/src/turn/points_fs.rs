@@ -5,7 +5,7 @@ use super::point::{Wraps, point};
 use crate::wasi::Growth;
 use crate::wasi::file_call::file_call;
 use crate::wasi::folders::{answer, counted, file_permit, may_grow, opened, room, sync_permit};
-use crate::wasi::nesting::may_nest;
+use crate::wasi::nesting::{Removal, alone, may_nest};
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::Descriptor;
@@ -17,10 +17,10 @@ use wasmtime_wasi::p2::bindings::filesystem::types::{
 
 type Fd = Resource<Descriptor>;
 
-/// In brackets stands what a change can add to the disk. A greater size alone takes nothing. Behind `nests` stands from where
-/// and to where it can bring a folder.
+/// In brackets stands what a change can add to the disk. A greater size alone takes nothing. Last stand the check
+/// for what it can do to folders, and where it can remove one.
 macro_rules! change {
-    ($l:ident, $name:literal, $method:ident, $([$growth:expr],)? |$fd:ident $(, $arg:ident : $ty:ty)*| $(nests($from:expr, $to:expr))?) => {
+    ($l:ident, $name:literal, $method:ident, $([$growth:expr],)? |$fd:ident $(, $arg:ident : $ty:ty)*| $($check:ident($($at:expr),*))? $(, removes $gone:expr)?) => {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.wait_durable().await?;
             counted(d).await;
@@ -29,12 +29,14 @@ macro_rules! change {
             $(if !may_grow(d, $growth).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
-            $(let permit = match may_nest(d, permit, $from, $to).await {
+            $(let permit = match $check(d, permit, $($at),*).await {
                 Ok(held) => held,
                 Err(e) => return answer(d, Err(e)),
             };)?
+            let (removal, permit) = Removal::at(d, permit, None $(.or(Some($gone)))?).await?;
             let changing = d.session.grant().held().files.changing.clone().read_owned().await;
             let (r, ..) = file_call!(d, (permit, changing), $method($fd $(, $arg)*));
+            removal.ended(r.is_err());
             answer(d, r)
         })
     };
@@ -66,7 +68,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "[method]descriptor.create-directory-at",
         create_directory_at,
         [Growth::Name],
-        |fd, path: String| nests(None, (&fd, &path))
+        |fd, path: String| may_nest(None, (&fd, &path))
     );
     change!(
         l,
@@ -75,13 +77,20 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         |fd, flags: PathFlags, path: String, accessed: NewTimestamp, modified: NewTimestamp|
     );
     change!(l, "[method]descriptor.link-at", link_at, [Growth::Name], |fd, flags: PathFlags, from: String, new: Fd, to: String|);
-    change!(l, "[method]descriptor.remove-directory-at", remove_directory_at, |fd, path: String|);
+    change!(
+        l,
+        "[method]descriptor.remove-directory-at",
+        remove_directory_at,
+        |fd, path: String| alone(),
+        removes(&fd, path.as_str())
+    );
     change!(
         l,
         "[method]descriptor.rename-at",
         rename_at,
         [Growth::Name],
-        |fd, from: String, new: Fd, to: String| nests(Some((&fd, &from)), (&new, &to))
+        |fd, from: String, new: Fd, to: String| may_nest(Some((&fd, &from)), (&new, &to)),
+        removes(&new, to.as_str())
     );
     // No guest gets out through a link, but other programs that read the folder would.
     point!(

@@ -27,6 +27,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
             d.session.wait_durable().await?;
             let handle = socket.rep();
+            let Some(port) = d.sockets.port(to.into()) else { return Ok((Err(ErrorCode::AddressInUse),)) };
             // Without a size the system takes megabytes for a peer that does not read. If this fails, so does connecting.
             let _ = HostTcpSocket::set_send_buffer_size(
                 &mut d.sockets(),
@@ -41,6 +42,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
             );
             let r = HostTcpSocket::start_connect(&mut d.sockets(), socket, net, to);
             if r.is_ok() {
+                d.outputs.connects(handle, port);
                 connects(d, handle)?;
             }
             answer(d, r)

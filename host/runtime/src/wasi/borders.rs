@@ -20,11 +20,23 @@ pub struct Guarded {
     pub trusted: Vec<PathBuf>,
     /// Its own files, which no other may change either.
     pub own: Vec<PathBuf>,
+    /// What other modules have had before, whether or not they are loaded now.
+    pub established: Vec<Arc<Paths>>,
+}
+
+impl Guarded {
+    /// Whether a module's folders keep off all this. Blocking.
+    ///
+    /// # Errors
+    /// Which does not.
+    pub fn check(&self, module: &str, policy: &Policy) -> Result<(), LoadError> {
+        Borders::new(None).admit(module, policy, self).map(drop)
+    }
 }
 
 /// The paths of one version of a module. Others are checked against them for as long as this is held.
 #[derive(Debug, Default)]
-pub(crate) struct Paths {
+pub struct Paths {
     module: String,
     /// As its policy names them.
     folders: Vec<PathBuf>,
@@ -34,6 +46,16 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
+    /// Those of a module with these folders, each with whether it may be written, and these files of its `own`. Blocking.
+    pub fn new(module: &str, folders: impl IntoIterator<Item = (PathBuf, bool)>, own: Vec<PathBuf>) -> Paths {
+        let mut paths = Paths { module: module.to_owned(), trusted: own, ..Paths::default() };
+        for (folder, write) in folders {
+            paths.writable.extend(folder.canonicalize().ok().filter(|_| write));
+            paths.folders.push(folder);
+        }
+        paths
+    }
+
     /// A folder of its own that lets it change something of the other's, and what.
     fn reaches<'a>(&'a self, other: &'a Paths) -> Option<(&'a PathBuf, &'a PathBuf)> {
         self.writable.first()?;
@@ -78,15 +100,18 @@ impl Borders {
                 return refuse(folder, format!("that would show it {what} ({}); {APART}", path.display()));
             }
         }
-        let writable = super::disk::writable(policy).iter().flat_map(std::fs::canonicalize).collect();
-        let new =
-            Arc::new(Paths { module: module.to_owned(), folders, writable, trusted: guarded.own.clone() });
+        let folders = policy.fs().iter().map(|folder| (folder.path(), folder.write));
+        let new = Arc::new(Paths::new(module, folders, guarded.own.clone()));
         let trusted = guarded.trusted.iter().chain(guarded.secret.iter().map(|(_, path)| path));
         let node = Paths { trusted: trusted.chain(&self.cache).cloned().collect(), ..Paths::default() };
         let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
         loaded.retain(|other| other.strong_count() > 0);
         // Its own earlier versions must not keep out one that has less.
-        let others = loaded.iter().filter_map(Weak::upgrade).filter(|other| other.module != module);
+        let others = loaded
+            .iter()
+            .filter_map(Weak::upgrade)
+            .chain(guarded.established.iter().cloned())
+            .filter(|other| other.module != module);
         for other in [new.clone(), Arc::new(node)].into_iter().chain(others) {
             if let Some((folder, path)) = new.reaches(&other) {
                 let path = path.display();

@@ -113,7 +113,7 @@ impl DiskShare {
     }
 }
 
-pub(super) fn writable(policy: &Policy) -> Vec<PathBuf> {
+fn writable(policy: &Policy) -> Vec<PathBuf> {
     policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
 }
 

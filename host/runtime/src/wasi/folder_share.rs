@@ -4,7 +4,7 @@
 
 use crate::grant::REST;
 use crate::shares::largest_share;
-use numax_os::usage::{Usage, of_folder, of_removed};
+use numax_os::usage::{Usage, has_lost_its_name, of_folder, of_removed};
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -36,9 +36,12 @@ pub(crate) enum Growth {
 pub(crate) struct FilesInUse {
     /// Read by the calls that change its folders, written by the count.
     pub(crate) changing: Arc<RwLock<()>>,
-    /// Held while one of its folders is made or moved; see [`nesting`](super::nesting).
+    /// Held while one of its folders is made, moved or removed; see [`nesting`](super::nesting).
     pub(super) nesting: Arc<tokio::sync::Mutex<()>>,
-    open: Mutex<Vec<Weak<File>>>,
+    /// Each with what had been removed before, which it cannot keep.
+    open: Mutex<Vec<(Weak<File>, Usage)>>,
+    /// All folders that it has ever removed. The system keeps those above an open file, where no count finds them.
+    removed: Mutex<Usage>,
     booked: Mutex<Usage>,
 }
 
@@ -56,25 +59,40 @@ impl FilesInUse {
         *self.booked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A file or folder that a guest has opened.
+    /// A folder of so many bytes has been removed.
+    pub(super) fn removes(&self, bytes: u64) {
+        let mut removed = self.removed.lock().unwrap_or_else(PoisonError::into_inner);
+        *removed = *removed + Usage { bytes, files: 1 };
+    }
+
+    fn removed(&self) -> Usage {
+        *self.removed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A file or folder that a guest has opened. A folder can be opened anew when it has long been removed.
     pub(super) fn add(&self, file: &Arc<File>) {
+        let before =
+            Some(self.removed()).filter(|all| all.files > 0 && !has_lost_its_name(file)).unwrap_or_default();
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if open.len() == open.capacity() {
-            open.retain(|file| file.strong_count() > 0);
+            open.retain(|(file, _)| file.strong_count() > 0);
             // So that as many new ones come before the next pass.
             let there = open.len();
             open.reserve(there);
         }
-        open.push(Arc::downgrade(file));
+        open.push((Arc::downgrade(file), before));
     }
 
-    /// What these folders take of their disk, with the files that were removed and are still open. Blocking.
+    /// What these folders take of their disk, with the files that were removed and are still open, and the folders that those may keep. Blocking.
     pub(super) fn count(&self, folders: &[PathBuf], device: u64) -> Option<Usage> {
         let open = self.open.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        Some(
-            of_removed(open.iter().filter_map(|file| file.upgrade()?.metadata().ok()), device)
-                + usage(folders)?,
-        )
+        let (open, now) =
+            (open.iter().filter_map(|(file, before)| Some((file.upgrade()?, *before))), self.removed());
+        let nameless =
+            open.clone().filter(|(file, before)| before.files < now.files && has_lost_its_name(file));
+        let before = nameless.map(|(_, before)| before).min_by_key(|before| before.files).unwrap_or(now);
+        let kept = Usage { bytes: now.bytes - before.bytes, files: now.files - before.files };
+        Some(of_removed(open.filter_map(|(file, _)| file.metadata().ok()), device) + kept + usage(folders)?)
     }
 }
 
@@ -171,11 +189,13 @@ mod tests {
         let (folder, files) = (tempfile::tempdir().unwrap(), FilesInUse::default());
         let (path, disk) = (folder.path().join("file"), numax_os::files::Space::of(folder.path()).unwrap());
         let count = || files.count(&[folder.path().to_owned()], disk.device).unwrap().files;
+        files.removes(4096);
         let open = [(); 2].map(|()| Arc::new(File::create(&path).unwrap()));
         open.iter().for_each(|file| files.add(file));
+        files.removes(4096);
         assert_eq!(count(), 1);
         std::fs::remove_file(path).unwrap();
-        assert_eq!(count(), 1);
+        assert_eq!(count(), 2, "with the folder that was removed since it was opened");
         drop(open);
         assert_eq!(count(), 0);
     }

@@ -26,8 +26,8 @@ mod pipe;
 mod stdio;
 mod throttle;
 
-pub use borders::Guarded;
-pub(crate) use borders::{Borders, Paths};
+pub(crate) use borders::Borders;
+pub use borders::{Guarded, Paths};
 pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks};
 pub(crate) use folder_share::{FilesInUse, Growth};
 pub(crate) use hooks::{Hooks, WAITING};

@@ -2,6 +2,7 @@
 //! 2 KiB each, and on the disk even after they were removed. Nothing shows what is kept so below a folder, so none moves deeper.
 
 use super::file_call::file_call;
+use crate::grant::ModuleGrant;
 use crate::instance::Data;
 use numax_os::depth::levels_above;
 use std::fs::File;
@@ -12,7 +13,7 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::filesystem::Descriptor;
 use wasmtime_wasi::p2::FsResult;
 use wasmtime_wasi::p2::bindings::filesystem::types::{
-    DescriptorFlags, ErrorCode, HostDescriptor, OpenFlags, PathFlags,
+    DescriptorFlags, DescriptorType, ErrorCode, HostDescriptor, OpenFlags, PathFlags,
 };
 
 /// Levels from the root of the system. So many take less than the [memory](crate::shares::BUFFERS) that an open file counts as.
@@ -31,7 +32,7 @@ pub(crate) async fn may_nest<H: Send + 'static>(
     from: Option<At<'_>>,
     to: At<'_>,
 ) -> FsResult<(H, OwnedMutexGuard<()>)> {
-    let held = (held, data.session.grant().held().files.nesting.clone().lock_owned().await);
+    let held = alone(data, held).await?;
     let (moved, held) = match from {
         None => (None, held),
         Some((fd, path)) => match open(data, held, fd, Path::new(path)).await? {
@@ -58,6 +59,38 @@ pub(crate) async fn may_nest<H: Send + 'static>(
         _ => {}
     }
     checked
+}
+
+/// Its module makes, moves and removes no other folder while the result is held.
+pub(crate) async fn alone<H>(data: &mut Data, held: H) -> FsResult<(H, OwnedMutexGuard<()>)> {
+    Ok((held, data.session.grant().held().files.nesting.clone().lock_owned().await))
+}
+
+/// A folder of so many bytes that a call may remove or replace. It is booked when this is dropped, since a call goes on without its guest.
+pub(crate) struct Removal(Option<(Arc<ModuleGrant>, u64)>);
+
+impl Removal {
+    pub(crate) async fn at<H: Send + 'static>(
+        data: &mut Data,
+        held: H,
+        at: Option<At<'_>>,
+    ) -> wasmtime::Result<(Removal, H)> {
+        let Some((fd, path)) = at else { return Ok((Removal(None), held)) };
+        let (fd, links, path) = (Fd::new_borrow(fd.rep()), PathFlags::empty(), path.to_owned());
+        let (there, _, held) = file_call!(data, held, stat_at(fd, links, path));
+        let folder = there.ok().filter(|there| there.type_ == DescriptorType::Directory);
+        Ok((Removal(folder.map(|folder| (data.session.grant().clone(), folder.size))), held))
+    }
+
+    pub(crate) fn ended(mut self, has_failed: bool) {
+        self.0.take_if(|_| has_failed);
+    }
+}
+
+impl Drop for Removal {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|(grant, bytes)| grant.held().files.removes(*bytes));
+    }
 }
 
 /// Opens the folder at a path, by the rules that hold for the guest.
