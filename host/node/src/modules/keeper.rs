@@ -284,7 +284,7 @@ impl Keeper {
             status.restarts += 1;
             status.trouble = Some(error.to_string());
         });
-        if self.reactive.as_mut().is_some_and(Reactive::take_dropped) {
+        if self.reactive.as_mut().is_some_and(Reactive::take_moved_on) {
             // Or whoever can store bad values would stop the handler for a minute with each.
             self.backoff = Backoff::new();
         }

@@ -42,11 +42,6 @@ impl Handles {
         Ok(())
     }
 
-    /// What has been paid.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.0.iter().map(Lent::bytes).sum()
-    }
-
     fn places(&self) -> u32 {
         u32::try_from(1 + self.0.len()).map_or(u32::MAX, |steps| steps * STEP)
     }

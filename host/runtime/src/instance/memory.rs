@@ -34,8 +34,6 @@ pub(crate) trait Caller: Send + Sync {
 pub(crate) struct MemoryLimit {
     limit: u64,
     used: u64,
-    /// What it would have had after its last growth.
-    pub(crate) wanted: u64,
     memories: u32,
     tables: u32,
     /// Its places in the engine's pool, beside the one that every instance has.
@@ -53,7 +51,6 @@ impl MemoryLimit {
         MemoryLimit {
             limit,
             used: 0,
-            wanted: 0,
             memories: 0,
             tables: 0,
             places: Vec::new(),
@@ -88,7 +85,6 @@ impl MemoryLimit {
             self.grant.exceeded(Quota::Memory);
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
-        self.wanted = total;
         // First, or the idle instances of all modules would end in vain.
         if !self.shares.could_hold(&self.grant, total) {
             self.grant.exceeded(Quota::NodeMemory);

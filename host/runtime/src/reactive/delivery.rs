@@ -3,6 +3,8 @@
 //! They do not go back into the mailbox after a failure: that may overflow meanwhile, and would forget them and how often they were tried.
 
 use super::mailbox::Letter;
+use numax_crdt::{Key, Kind};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -14,20 +16,35 @@ pub(super) const MAX_ATTEMPTS: u32 = 3;
 const MAX_PAUSES: u32 = 8;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 
+/// After those a change lets the others pass: how often, and for how long at first. That doubles too, to 17 hours in all.
+const MAX_DELAYS: u32 = 12;
+const FIRST_DELAY: Duration = Duration::from_secs(15);
+
+/// Changes that are postponed at a time. Further ones have only their attempts.
+const MAX_POSTPONED: usize = 256;
+
 /// How a call of the handler has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Handled,
     /// The node has failed, which says nothing against the changes.
     NodeFailed,
-    /// The handler has failed after it was refused something that comes back, such as a socket.
+    /// The handler has failed after it was refused something that comes back, such as memory or a socket.
     Transient,
     Failed,
+}
+
+/// What has become of a change that holds up the others no more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fate {
+    Postponed(Duration),
+    Dropped,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Delivery {
     letters: Vec<Letter>,
+    postponed: BTreeMap<(Kind, Key), (Letter, Failures)>,
     /// After any failure: to find the one that is to blame, or because together they need more than a quota or the memory has.
     one_by_one: bool,
     failures: Failures,
@@ -38,27 +55,67 @@ pub(super) struct Delivery {
 struct Failures {
     attempts: u32,
     pauses: u32,
+    delays: u32,
     paused_until: Option<Instant>,
 }
 
+impl Failures {
+    async fn pause(&self) {
+        if let Some(end) = self.paused_until {
+            tokio::time::sleep_until(end).await;
+        }
+    }
+}
+
+fn name(letter: &Letter) -> (Kind, Key) {
+    (letter.change.kind, letter.change.key.clone())
+}
+
 impl Delivery {
-    pub(super) fn of(letters: Vec<Letter>) -> Delivery {
-        Delivery { letters, ..Delivery::default() }
+    /// Goes on with these, when it is not busy. A postponed change must not come after a later one of its value, so they become one.
+    pub(super) fn begin(&mut self, letters: Vec<Letter>) {
+        let joined = |later: Letter| match self.postponed.remove(&name(&later)) {
+            Some((mut earlier, failures)) => {
+                // Or a value that changes often would hold up the others each time.
+                self.failures.pauses = failures.pauses;
+                earlier.join(later);
+                earlier
+            }
+            None => later,
+        };
+        (self.letters, self.one_by_one) = (letters.into_iter().map(joined).collect(), false);
+    }
+
+    /// Whether it has changes that come before all others.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.letters.is_empty()
     }
 
     /// How many changes are not done.
     pub(super) fn left(&self) -> usize {
-        self.letters.len()
+        self.letters.len() + self.postponed.len()
     }
 
-    /// Waits until the next call may be made.
-    pub(super) async fn ready(&self) {
-        if let Some(end) = self.failures.paused_until {
-            tokio::time::sleep_until(end).await;
+    /// Waits until the next call may be made. Cancel-safe.
+    pub(super) async fn ready(&mut self) {
+        if self.is_busy() {
+            return self.failures.pause().await;
+        }
+        let first = self.postponed.iter().min_by_key(|(_, (_, failures))| failures.paused_until);
+        let Some((name, (_, failures))) = first else { return std::future::pending().await };
+        failures.pause().await;
+        if let Some((letter, failures)) = self.postponed.remove(&name.clone()) {
+            (self.letters, self.failures) = (vec![letter], failures);
         }
     }
 
-    pub(super) fn forget_failures(&mut self) {
+    /// All changes have their attempts again, and at once.
+    pub(super) fn start_over(&mut self) {
+        self.postponed.values_mut().for_each(|(_, failures)| *failures = Failures::default());
+        self.forget_failures();
+    }
+
+    fn forget_failures(&mut self) {
         self.failures = Failures::default();
     }
 
@@ -67,6 +124,7 @@ impl Delivery {
         if !self.letters.first().is_some_and(&wants) {
             self.forget_failures();
         }
+        self.postponed.retain(|_, (letter, _)| wants(letter));
         self.letters.retain(wants);
     }
 
@@ -75,8 +133,8 @@ impl Delivery {
         self.letters.get(..1).filter(|_| self.one_by_one).unwrap_or(&self.letters)
     }
 
-    /// Notes how that call has ended. Gives the change that is dropped, if one is.
-    pub(super) fn ended(&mut self, outcome: Outcome, now: Instant) -> Option<Letter> {
+    /// Notes how that call has ended. Gives the change that makes way for the others, if one does.
+    pub(super) fn ended(&mut self, outcome: Outcome, now: Instant) -> Option<((Kind, Key), Fate)> {
         let (told, failures) = (self.next().len(), &mut self.failures);
         self.one_by_one = true;
         match outcome {
@@ -89,10 +147,18 @@ impl Delivery {
                 failures.paused_until = Some(now + FIRST_PAUSE * 2_u32.pow(failures.pauses));
                 failures.pauses += 1;
             }
+            Outcome::Transient if failures.delays < MAX_DELAYS && self.postponed.len() < MAX_POSTPONED => {
+                let (delay, letter) =
+                    (FIRST_DELAY * 2_u32.pow(failures.delays), self.letters.drain(..told).next()?);
+                (failures.paused_until, failures.delays) = (Some(now + delay), failures.delays + 1);
+                let name = name(&letter);
+                self.postponed.insert(name.clone(), (letter, std::mem::take(failures)));
+                return Some((name, Fate::Postponed(delay)));
+            }
             _ if failures.attempts + 1 < MAX_ATTEMPTS => failures.attempts += 1,
             _ => {
                 self.forget_failures();
-                return self.letters.drain(..told).next();
+                return self.letters.drain(..told).next().map(|letter| (name(&letter), Fate::Dropped));
             }
         }
         None
@@ -106,17 +172,41 @@ mod tests {
     use numax_crdt::OpKind;
 
     #[test]
-    fn only_the_change_that_fails_is_dropped_and_not_for_a_failure_of_the_node() {
+    fn only_the_change_that_fails_makes_way_and_not_for_a_failure_of_the_node() {
         use Outcome::*;
         let [good, bad, last] = ["good", "bad", "last"].map(|key| letter(key, OpKind::Add));
-        for (outcome, calls) in [(Failed, Some(3)), (Transient, Some(11)), (NodeFailed, None)] {
-            let (mut delivery, now) =
-                (Delivery::of(vec![good.clone(), bad.clone(), last.clone()]), Instant::now());
+        for (outcome, end) in [
+            (Failed, Some((3, Fate::Dropped))),
+            (Transient, Some((9, Fate::Postponed(FIRST_DELAY)))),
+            (NodeFailed, None),
+        ] {
+            let (mut delivery, now) = (Delivery::default(), Instant::now());
+            delivery.begin(vec![good.clone(), bad.clone(), last.clone()]);
             assert_eq!(delivery.next().len(), 3);
             assert_eq!([outcome, Handled].map(|outcome| delivery.ended(outcome, now)), [None, None]);
-            let dropped = (1..100).find_map(|call| Some((call, delivery.ended(outcome, now)?)));
-            assert_eq!(dropped, calls.map(|calls| (calls, bad.clone())));
-            assert_eq!(delivery.next(), [if calls.is_some() { last.clone() } else { bad.clone() }]);
+            let gone = (1..100).find_map(|call| Some((call, delivery.ended(outcome, now)?)));
+            assert_eq!(gone, end.map(|(calls, fate)| (calls, (name(&bad), fate))));
+            assert_eq!(delivery.next(), [if end.is_some() { last.clone() } else { bad.clone() }]);
         }
+    }
+
+    #[tokio::test]
+    async fn a_postponed_change_comes_for_hours_and_never_behind_a_later_one() {
+        let (mut delivery, mut delays) = (Delivery::default(), Duration::ZERO);
+        delivery.begin(vec![letter("large", OpKind::Add)]);
+        while delivery.left() > 0 {
+            if let Some((_, Fate::Postponed(delay))) = delivery.ended(Outcome::Transient, Instant::now()) {
+                delays += delay;
+                tokio::time::timeout(Duration::ZERO, delivery.ready()).await.unwrap_err();
+                delivery.postponed.values_mut().for_each(|(_, failures)| failures.paused_until = None);
+                delivery.ready().await;
+            }
+        }
+        assert_eq!(delays.as_secs() / 3600, 17);
+        delivery.begin(vec![letter("large", OpKind::Add)]);
+        while delivery.ended(Outcome::Transient, Instant::now()).is_none() {}
+        delivery.begin(vec![letter("large", OpKind::Add)]);
+        delivery.ended(Outcome::Handled, Instant::now());
+        assert_eq!(delivery.left(), 0);
     }
 }

@@ -11,12 +11,10 @@ use crate::error::RunError;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::session::Registrations;
-use crate::shares::Lent;
 use bytes::Bytes;
 use numax_crdt::{Kind, Position};
 use numax_replica::WriterId;
 use std::convert::Infallible;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Bytes of a handler's error that go to the log.
@@ -111,16 +109,6 @@ impl Instance {
     /// Whether the node has failed one of its calls since this was last asked.
     pub(super) fn take_unavailable(&mut self) -> bool {
         self.slot.store.data_mut().session.take_unavailable()
-    }
-
-    /// Whether it has wanted more than a third of the memory of all guests. Up to that, requests give way to it.
-    pub(super) fn is_large(&self) -> bool {
-        let data = self.slot.store.data();
-        let in_host = data.handles.bytes() + data.outputs.heads.values().map(Lent::bytes).sum::<u64>();
-        // All that the host holds for it, as for sockets, is known only while the module has no other instance.
-        let held = self.module.grant().held();
-        let alone = if held.places.load(Relaxed) == 1 { held.memory.load(Relaxed) } else { 0 };
-        alone.max(data.memory.wanted + in_host) > self.module.engine().max_memory() / 3
     }
 
     /// Whether its turn could not commit because work on a document has failed.

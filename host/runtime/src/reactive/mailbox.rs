@@ -36,6 +36,13 @@ impl Letter {
         entries.iter_mut().for_each(|entry| *entry = Bytes::copy_from_slice(entry));
     }
 
+    /// Takes in a `later` change of the same value.
+    pub(super) fn join(&mut self, later: Letter) {
+        self.change.join(later.change);
+        self.writer = self.writer.filter(|writer| Some(*writer) == later.writer);
+        (self.origin, self.remote) = (later.origin, later.remote);
+    }
+
     fn bytes(&self) -> usize {
         let entries = self.change.entries.iter().map(|entry| size_of::<Bytes>() + entry.len());
         self.change.key.as_bytes().len() + entries.sum::<usize>()
@@ -118,9 +125,7 @@ impl Inner {
             Entry::Occupied(mut earlier) => {
                 let earlier = earlier.get_mut();
                 self.bytes -= earlier.bytes();
-                earlier.change.join(letter.change);
-                earlier.writer = earlier.writer.filter(|writer| Some(*writer) == letter.writer);
-                (earlier.origin, earlier.remote) = (letter.origin, letter.remote);
+                earlier.join(letter);
                 earlier.bytes()
             }
         };

@@ -21,7 +21,7 @@ use crate::runtime::Runtime;
 use crate::session::{Cost, Registrations, Watch};
 use crate::turn::Gate;
 use changes::{Watches, feed};
-use delivery::{Delivery, MAX_ATTEMPTS, Outcome};
+use delivery::{Delivery, Fate, MAX_ATTEMPTS, Outcome};
 use instance::Instance;
 pub(crate) use mailbox::MAX_WAITING;
 use mailbox::{Letter, Mail, Mailbox};
@@ -64,8 +64,8 @@ pub struct Reactive {
     /// The timers of an instance that has failed, for the next one.
     stopped: Option<Schedule>,
     delivery: Delivery,
-    /// The last call has ended its instance, over a change that will not come again.
-    has_dropped: bool,
+    /// The last call has ended its instance, over a change that will not come again soon.
+    has_moved_on: bool,
     /// There while every value is delivered, because changes were missed.
     replay: Option<Replay>,
     /// Counts events, so that a replay gets its [part](SELDOM) of them.
@@ -126,7 +126,7 @@ impl Reactive {
             failure: None,
             stopped: None,
             delivery: Delivery::default(),
-            has_dropped: false,
+            has_moved_on: false,
             watches: Arc::default(),
             mailbox: Arc::default(),
             feed: None,
@@ -177,7 +177,7 @@ impl Reactive {
             self.watches.registered(&next.wanted);
             if is_new_version {
                 // It may do better, and watch something else.
-                self.delivery.forget_failures();
+                self.delivery.start_over();
                 self.replay = self.replay.take().map(|_| self.every());
             }
             self.delivery.retain(|letter| self.watches.wants(letter));
@@ -250,9 +250,9 @@ impl Reactive {
         }
     }
 
-    /// Whether the last failure was over a change that is dropped now, so that the next instance may well run. Says so once.
-    pub fn take_dropped(&mut self) -> bool {
-        std::mem::take(&mut self.has_dropped)
+    /// Whether the last failure was over a change that is dropped or postponed now, so that the next instance may well run. Says so once.
+    pub fn take_moved_on(&mut self) -> bool {
+        std::mem::take(&mut self.has_moved_on)
     }
 
     /// How many changes the handler has yet to take.
@@ -265,10 +265,10 @@ impl Reactive {
         let Prepared { schedule, peers, .. } = current;
         self.events = self.events.wrapping_add(1);
         let has_time = !self.mailbox.is_half_full() || self.events.is_multiple_of(SELDOM);
-        let retries = self.delivery.left() > 0;
+        let retries = self.delivery.is_busy();
         tokio::select! {
             Some(timer) = next_timer(schedule, &**self.runtime.backend()) => Event::Timer(timer),
-            () = self.delivery.ready(), if retries => Event::Retry,
+            () = self.delivery.ready() => Event::Retry,
             mail = self.mailbox.take(CHANGES_PER_CALL), if !retries => Event::Mail(mail),
             () = async {}, if !retries && self.replay.is_some() && has_time => Event::Replay,
             (message, dropped) = self.inbox.take() => Event::Message(message, dropped),
@@ -313,11 +313,11 @@ impl Reactive {
         Ok(())
     }
 
-    async fn deliver(&mut self, instance: &mut Instance, letters: Vec<Letter>) -> Result<(), RunError> {
-        self.delivery = Delivery::of(letters);
+    async fn deliver(&mut self, instance: &mut Instance, mut letters: Vec<Letter>) -> Result<(), RunError> {
         // Some came before it was known what the module watches.
-        self.delivery.retain(|letter| self.watches.wants(letter));
-        if self.delivery.left() > 0 { self.attempt(instance).await } else { Ok(()) }
+        letters.retain(|letter| self.watches.wants(letter));
+        self.delivery.begin(letters);
+        if self.delivery.is_busy() { self.attempt(instance).await } else { Ok(()) }
     }
 
     /// Calls the handler with the next changes of the delivery.
@@ -331,17 +331,23 @@ impl Reactive {
         let outcome = match &result {
             Ok(true) => Outcome::Handled,
             // Memory that may never be there would keep the handler from all other changes.
-            Err(RunError::Busy(_)) if instance.is_large() => Outcome::Transient,
+            Err(RunError::Busy(_)) => Outcome::Transient,
             Err(RunError::Commit(_)) if instance.has_lost_turn() => Outcome::Transient,
-            Err(RunError::Busy(_) | RunError::Commit(_) | RunError::Unavailable(_)) => Outcome::NodeFailed,
+            Err(RunError::Commit(_) | RunError::Unavailable(_)) => Outcome::NodeFailed,
             _ if instance.take_unavailable() || refusals() != before => Outcome::Transient,
             _ => Outcome::Failed,
         };
-        if let Some(Letter { change, .. }) = self.delivery.ended(outcome, tokio::time::Instant::now()) {
-            self.has_dropped = result.is_err();
-            let (kind, key) = (change.kind, format!("{:?}", change.key));
-            if grant.may_log_bytes(key.len()) {
-                tracing::error!(module = grant.name(), %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
+        if let Some(((kind, key), fate)) = self.delivery.ended(outcome, tokio::time::Instant::now()) {
+            self.has_moved_on = result.is_err();
+            let (module, key) = (grant.name(), format!("{key:?}"));
+            match fate {
+                _ if !grant.may_log_bytes(key.len()) => {}
+                Fate::Postponed(delay) => {
+                    tracing::warn!(module, %kind, %key, ?delay, "a change is postponed: the node lacks something that its handler needs");
+                }
+                Fate::Dropped => {
+                    tracing::error!(module, %kind, %key, "a change is dropped: the handler failed on it {MAX_ATTEMPTS} times");
+                }
             }
         }
         result.map(drop)
