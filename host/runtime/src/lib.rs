@@ -14,6 +14,7 @@ mod audit;
 mod backend;
 mod bindings;
 mod bus;
+mod ceiling;
 mod compat;
 mod cpu;
 #[cfg(feature = "experimental-crdts")]

@@ -1,10 +1,12 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
+use crate::ceiling::Ceiling;
 use crate::error::RunError;
 use crate::fair::ClientId;
 use crate::grant::{AllRows, ModuleGrant, Quota};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Instant;
 
 /// How many times as much as it leaves free a module may have. So one alone gets four fifths, and the next four fifths of
 /// the rest.
@@ -142,6 +144,7 @@ pub(crate) struct Shares {
     memory: Supply,
     open: Supply,
     pub(crate) rows: Arc<AllRows>,
+    pub(crate) ceiling: Ceiling,
     pools: Mutex<Vec<Weak<dyn IdlePool>>>,
     requests: Mutex<Option<Weak<dyn Requests>>>,
 }
@@ -154,6 +157,7 @@ impl Shares {
             memory: Supply::new(memory),
             open: Supply::new(open),
             rows: Arc::default(),
+            ceiling: Ceiling::default(),
             pools: Mutex::default(),
             requests: Mutex::default(),
         }
@@ -229,6 +233,30 @@ impl Shares {
         (more + for_host + (wanted + for_host) / SHARE).saturating_sub(self.memory.free())
     }
 
+    /// Whether it lacks such bytes, and other modules are made to let go of some.
+    pub(crate) fn is_draining_for(&self, grant: &ModuleGrant, more: u64) -> bool {
+        self.lacking(grant, more) > 0
+            && self.part_with(grant, more) <= WHOLE / 2
+            && self.ceiling.bytes(Instant::now).is_some()
+    }
+
+    /// Bytes by which a module is below the [`Ceiling`]. It can always have one request, whatever its handlers hold.
+    pub(crate) fn below_ceiling(&self, grant: &ModuleGrant) -> u64 {
+        let ceiling =
+            self.ceiling.bytes(Instant::now).filter(|_| grant.held().places.load(Ordering::Relaxed) > 1);
+        ceiling.map_or(u64::MAX, |bytes| bytes.saturating_sub(grant.held().memory.load(Ordering::Relaxed)))
+    }
+
+    /// Whether that is enough for another request. Its idle instances end for that.
+    pub(crate) fn may_begin(&self, grant: &ModuleGrant) -> bool {
+        while self.below_ceiling(grant) < grant.held().average_instance() {
+            if !self.let_one_go(grant, false) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Bytes of memory for an instance of a module.
     pub(crate) fn take_instance_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
         while bytes > 0
@@ -295,7 +323,7 @@ impl Shares {
             [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
         let each = has.checked_div(places).unwrap_or(largest).min(largest).max(1);
         let memory = self.memory.room(grant, has).saturating_sub(has / PARTS_FOR_HOST);
-        self.places.room(grant, places).min(memory / each)
+        self.places.room(grant, places).min(memory.min(self.below_ceiling(grant)) / each)
     }
 
     /// Whether its quota allows another place. If not, nothing that other modules give up would help it.
@@ -456,10 +484,6 @@ impl Lent {
 
     pub(crate) fn shares(&self) -> &Shares {
         &self.shares
-    }
-
-    pub(crate) fn bytes(&self) -> u64 {
-        self.bytes
     }
 
     /// The error of a run for which it could not grow.

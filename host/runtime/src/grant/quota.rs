@@ -141,6 +141,8 @@ pub(crate) struct Held {
     pub(crate) extra_streams: AtomicUsize,
     /// Bytes of those that wait for others of their connection.
     pub(crate) deferred: AtomicU64,
+    /// A token for each connection of HTTP/2, held by each of its uploads that is under way.
+    pub(crate) uploads: InUse<usize, ()>,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.

@@ -22,6 +22,10 @@ pub(super) trait Incoming:
 {
 }
 
+/// Marks a request whose body had not all arrived when it was [`begun`].
+#[derive(Clone)]
+pub(super) struct Unfinished;
+
 /// A request once enough of its body is there for a guest to begin. That ends with an error when it is too long, and when its client is
 /// too slow.
 pub(super) async fn begun(
@@ -48,6 +52,9 @@ pub(super) async fn begun(
         _ => Holding::of(usize::MAX),
     };
     head.extensions.insert(footprint);
+    if rest.is_some() {
+        head.extensions.insert(Unfinished);
+    }
     let first = (!first.is_empty()).then(|| Frame::data(first.freeze()));
     Ok(Request::from_parts(head, Begun { first, trailers, rest, holding }.boxed_unsync()))
 }

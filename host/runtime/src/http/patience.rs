@@ -1,6 +1,7 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
 use super::connections::{Asker, HasGuest, RETRY};
+use crate::ceiling::DRAIN;
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
@@ -64,7 +65,7 @@ impl<'a> InQueue<'a> {
     /// Returns when it is worth looking again; false if it is not. Only one that `is_due` ends a guest, whose room would go to another.
     pub(super) async fn wait(&mut self, is_due: bool) -> bool {
         let InQueue { grant, waiter, patience, .. } = self;
-        if patience.is_over(grant) {
+        if patience.is_over(grant, PATIENCE) {
             return false;
         }
         // Its client has to leave room to others, who must not wait behind it.
@@ -109,8 +110,8 @@ impl Patience {
     }
 
     /// A client with more requests than a page makes has none.
-    fn is_over(&self, grant: &ModuleGrant) -> bool {
-        self.waited >= PATIENCE || !self.asker.is_like_a_page(grant)
+    fn is_over(&self, grant: &ModuleGrant, longest: Duration) -> bool {
+        self.waited >= longest || !self.asker.is_like_a_page(grant)
     }
 
     /// Waits for the end of a request that it displaces for the bytes that it `wants`, or `closes`. False if there is none.
@@ -186,7 +187,7 @@ impl Caller for Served {
         let may_linger = may_linger && !self.meter.is_holder();
         let (patience, closes) =
             (&mut self.patience, |asker: &Asker| asker.close_guest_for(grant, Some(wants)));
-        if patience.is_over(grant) {
+        if patience.is_over(grant, DRAIN) {
             return false;
         }
         let has_time = !self.meter.is_holder() || patience.waited < ENDING;
@@ -194,10 +195,13 @@ impl Caller for Served {
             patience.inherit(grant).await;
             return true;
         }
-        if patience.inherits(grant, wants, may_linger, closes).await {
+        let is_patient = patience.waited < PATIENCE;
+        if is_patient && patience.inherits(grant, wants, may_linger, closes).await {
             return true;
         }
-        let waits = may_linger || patience.waited < patience.expects;
+        let waits = may_linger && is_patient
+            || patience.waited < patience.expects
+            || has_time && shares.is_draining_for(grant, wants);
         if waits {
             patience.pause(PAUSE, &grant.held().freed).await;
         }

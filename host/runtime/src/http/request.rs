@@ -1,7 +1,7 @@
 //! One request from its head to the guest's response.
 
 use super::batch;
-use super::body::{Incoming, Running, Watched, begun};
+use super::body::{Incoming, Running, Unfinished, Watched, begun};
 use super::buffers::Buffers;
 use super::config::HttpConfig;
 use super::connections::{self, Reserved, Side};
@@ -129,6 +129,12 @@ impl Worker {
         };
         if !self.claim(grant, connection, reserved).await {
             return self.full(grant);
+        }
+        let mut _upload = None;
+        if request.extensions().get::<Unfinished>().is_some() {
+            let turn = connection.connection().upload(site.runtime.shares(), grant);
+            _upload = Box::pin(site.withdrawn.run_until_cancelled(turn)).await;
+            connection.has_arrived(self.config.timeout);
         }
         if site.withdrawn.is_cancelled() {
             return self.fail(grant, &target, &withdrawn());

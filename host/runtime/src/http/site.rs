@@ -155,7 +155,10 @@ impl Site {
             error => error,
         })?;
         idle.uses += 1;
-        if idle.uses < reuse && idle.kept.pay(body, &idle.slot.store.data().memory) {
+        if idle.uses < reuse
+            && shares.below_ceiling(grant) > 0
+            && idle.kept.pay(body, &idle.slot.store.data().memory)
+        {
             idle.since = Instant::now();
             let mut waiting = self.idle();
             if waiting.len() < MAX_IDLE {
@@ -211,10 +214,6 @@ impl Site {
 
     async fn room(&self, asker: Option<&Asker>) -> Result<Idle, RunError> {
         let (shares, grant) = (self.runtime.shares(), self.module.grant());
-        for _ in (0..RETRIES).take_while(|_| asker.is_some_and(|asker| asker.would_take_freed(shares, grant)))
-        {
-            tokio::time::sleep(RETRY).await;
-        }
         // Event streams and deaf clients stay, so those of a few modules would keep all that shares allow from the others.
         for _ in 0..RELIEF {
             let Some(asker) = asker.filter(|_| shares.allows_another(grant) && shares.is_short(grant)) else {
@@ -248,7 +247,7 @@ impl Site {
         }
         let mut reliefs = 0..RELIEF;
         loop {
-            let fresh = self.fresh(asker).await;
+            let fresh = if shares.may_begin(grant) { self.fresh(asker).await } else { Err(self.full()) };
             let Some(asker) = asker.filter(|_| matches!(fresh, Err(RunError::Busy(_)))) else {
                 return fresh;
             };

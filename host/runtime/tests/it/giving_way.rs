@@ -493,3 +493,33 @@ async fn one_client_with_most_of_the_memory_gives_way_to_a_hungry_neighbour() {
     }
     assert_eq!(crate::client::post(server.addr(), "/keep?33", "").await.status(), 200);
 }
+
+#[tokio::test]
+async fn short_polls_that_are_renewed_make_room_for_a_hungry_neighbour_and_none_is_cut() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let modules = ["poll", "keep"].map(|path| {
+        let policy = format!("{OPEN}[http]\nroutes = ['/{path}']");
+        load_with(&engine, Guest::Web, &format!("limits-renewed-{path}"), &policy, ModuleOptions::default())
+    });
+    let server = serve_on(engine, &node, modules.clone().into(), |_| {}).await;
+    let (addr, mut polls) = (server.addr(), tokio::task::JoinSet::new());
+    for host in 10..130 {
+        polls.spawn(async move {
+            let mut client = Client::connect_from(host, addr).await;
+            loop {
+                client.request("GET", "/poll?1500").await;
+                client.answer().await.expect("a poll was cut");
+            }
+        });
+    }
+    soon("a full module", async {
+        while modules[0].quotas().iter().all(|quota| quota.exceeded == 0) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+    for _ in 0..3 {
+        assert_eq!(crate::client::post(addr, "/keep?33", "").await.status(), 200);
+    }
+    assert!(polls.try_join_next().is_none());
+}

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use h2::client::{Builder, SendRequest};
 use h2::{Reason, RecvStream};
 use http::{Request, Response};
-use numax_runtime::{HttpConfig, HttpServer, Runtime, TlsFiles};
+use numax_runtime::{HttpConfig, HttpServer, ModuleOptions, Runtime, TlsFiles};
 use rcgen::Certificate;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -348,5 +348,28 @@ async fn a_request_that_is_answered_before_its_body_is_read_is_the_last_of_its_c
             let all = String::from_utf8(soon("the end", client.rest()).await).unwrap();
             assert_eq!(all.matches("HTTP/1.").count(), answers, "{version} {body:?}: {all}");
         }
+    }
+}
+
+#[tokio::test]
+async fn more_uploads_on_one_connection_than_its_module_has_instances_all_arrive() {
+    let (node, engine) = (Node::new(), crate::node::new_engine(15));
+    let module = crate::node::load_with(&engine, Guest::Web, "h2-uploads", OPEN, ModuleOptions::default());
+    let server = crate::server::serve_on(engine, &node, vec![module], |config| config.first_body = 100).await;
+    let (mut client, mut uploads) = (connect(server.addr()).await, Vec::new());
+    for _ in 0..30 {
+        uploads.push(
+            client.send_request(Request::post("http://test/request").body(()).unwrap(), false).unwrap(),
+        );
+    }
+    // Longer than a request waits for an instance.
+    for piece in 1..=40 {
+        for (_, body) in &mut uploads {
+            body.send_data(vec![0; 1000].into(), piece == 40).unwrap();
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    for (answer, _) in uploads {
+        assert!(text(soon("an answer", answer).await.unwrap()).await.unwrap().ends_with("40000 bytes\n"));
     }
 }

@@ -16,6 +16,7 @@ mod silence;
 mod spared;
 mod state;
 mod tally;
+mod uploads;
 mod victims;
 
 use super::spare::Spare;
@@ -90,7 +91,6 @@ pub(super) struct Connections {
     deferred: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
-    freeing: relief::Freeing,
     next: AtomicU64,
     start: Instant,
 }
@@ -114,7 +114,6 @@ impl Connections {
             arriving: Supply::new(quiet / 2),
             deferred: Supply::new((limit as u64).saturating_mul(deferred::PER_CONNECTION)),
             open: Mutex::default(),
-            freeing: relief::Freeing::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),
             // So that something can have happened that long ago from the start.

@@ -3,12 +3,13 @@
 use super::asker::{Asker, BRIEF, TRANSFER, burst};
 use super::client::FEW;
 use super::searches::Need;
-use super::{BUSY, Kind, NEXT_TRY, RETRY, State};
+use super::{BUSY, Kind, RETRY, State};
+use crate::ceiling::freeing;
 use crate::grant::ModuleGrant;
 use crate::shares::{Shares, WHOLE};
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
 
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
@@ -23,15 +24,9 @@ const FEW_INSTANCES: u64 = 4;
 /// The part up to which any client's requests end for a module's growth. Beyond half, nearly all would have to, and none does.
 const FAIR_PART: u64 = WHOLE / 3;
 
-/// Memory is being freed for a guest that grows: until when, and the part of the node that its module has.
-#[derive(Default)]
-pub(super) struct Freeing {
-    until: AtomicU64,
-    part: AtomicU64,
-}
-
 impl Asker {
-    /// Ends guests of other modules for one that `wants` so many bytes more, if it is the node that lacks them. False if none is ending.
+    /// Lets other modules drain for a guest that `wants` so many bytes more, if it is the node that lacks them, and ends those of their guests that last.
+    /// False if none is ending.
     pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
         let (lacking, own, now) =
             (shares.lacking(grant, wants), shares.part_with(grant, wants), self.all.now());
@@ -49,7 +44,7 @@ impl Asker {
                 && state.client.memory() > hoard
         };
         // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
-        let is_pressing = own <= SMALL_PART || self.is_resident();
+        let is_pressing = own <= SMALL_PART;
         let lasts = |state: &State| {
             let age = if state.waits_for_client() { BRIEF } else { TRANSFER };
             state.stands(now) || state.guest_began.load(Relaxed) + age <= now
@@ -70,24 +65,38 @@ impl Asker {
             let ending = open.values().filter(|state| state.closing.load(Relaxed) && elsewhere(state));
             ending.map(|state| state.memory.load(Relaxed)).sum::<u64>() >= lacking
         };
-        let ends = self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
+        self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
+            self.drain(shares, grant, wants, elsewhere);
             (0..AT_A_TIME).take_while(|_| !is_enough() && ends_one()).count() > 0 || is_enough()
-        });
-        // What is being freed for a smaller module stays that one's.
-        if ends && !self.would_take_freed(shares, grant) {
-            self.all.freeing.part.store(shares.part(grant), Relaxed);
-            self.all.freeing.until.store(self.all.now() + NEXT_TRY, Relaxed);
-        }
-        ends
+        })
     }
 
-    /// Whether it asks for timers and handlers, or a command.
-    fn is_resident(&self) -> bool {
-        matches!(self.state.kind, Kind::Guest)
+    /// What other modules keep beside one that will have so much: as much, or half if it asks for timers, handlers or a command. Nobody asks again for those.
+    fn floor(&self, own: u64) -> u64 {
+        if matches!(self.state.kind, Kind::Guest) { own / 2 } else { own }
+    }
+
+    /// Lowers the [ceiling](crate::ceiling) for what it `wants`, if the modules of the guests `elsewhere` can give that.
+    fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, elsewhere: impl Fn(&State) -> bool) {
+        let (has, mut modules) = (|of: &ModuleGrant| of.held().memory.load(Relaxed), BTreeMap::new());
+        for state in self.all.open().values().filter(|state| elsewhere(state)) {
+            state.module(|of| modules.insert(of.identity(), has(of)));
+        }
+        let mut have = Vec::from_iter(modules.into_values());
+        have.sort_unstable_by(|one, other| other.cmp(one));
+        let (wanted, ceiling) = (has(grant) + wants, |more| freeing(shares.lacking(grant, more), &have));
+        // A guest grows in steps, and would wait at each.
+        let ahead = wanted
+            .min(grant.held().largest.load(Relaxed))
+            .min(shares.memory_of(FAIR_PART).saturating_sub(wanted));
+        let (needed, floor) = (ceiling(wants), self.floor(wanted));
+        if needed >= floor {
+            shares.ceiling.lower(ceiling(wants + ahead).clamp(floor, needed), Instant::now());
+        }
     }
 
     /// Ends any guest `among` these that is not brief, for a module that has little and will have its `own` part: long polls of a crowd would shut
-    /// it for as long as they last. Only in a module with twice that part; for timers and handlers half, and brief ones too: nobody asks again for those.
+    /// it for as long as they last. Only in the largest modules; for one with many instances only in those with twice its part.
     fn evict_for_small(
         &self,
         shares: &Shares,
@@ -95,22 +104,23 @@ impl Asker {
         own: u64,
         among: impl Fn(&State) -> bool,
     ) -> bool {
-        let (now, least) = (self.all.now(), if self.is_resident() { own / 2 } else { 2 * own });
-        let part = |state: &State| state.module(|of| shares.part(of)).unwrap_or(0);
+        let least =
+            if matches!(self.state.kind, Kind::Guest) || grant.held().places.load(Relaxed) <= FEW_INSTANCES {
+                self.floor(own)
+            } else if own <= SMALL_PART {
+                2 * own
+            } else {
+                return false;
+            };
+        let (now, part) = (self.all.now(), |state: &State| state.module(|of| shares.part(of)).unwrap_or(0));
+        let largest =
+            self.all.open().values().filter(|it| it.has_guest()).map(|it| part(it)).max().unwrap_or(0);
         let may = |state: &State| {
             among(state)
-                && (self.is_resident() || state.guest_began.load(Relaxed) + BRIEF <= now)
-                && part(state) > least.max(2 * LARGE_PART)
+                && state.guest_began.load(Relaxed) + BRIEF <= now
+                && part(state) > least.max(largest / 2).max(2 * LARGE_PART)
         };
-        (self.is_resident() || own <= SMALL_PART || grant.held().places.load(Relaxed) <= FEW_INSTANCES)
-            && self.across(&part).evict(may).is_some()
-    }
-
-    /// Whether a new instance would take memory that is being freed for a smaller module: who has lost it is back at once.
-    pub(in crate::http) fn would_take_freed(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
-        let Freeing { until, part } = &self.all.freeing;
-        let until = until.load(Relaxed);
-        until > 0 && self.all.now() < until && shares.part(grant) > part.load(Relaxed).max(LARGE_PART)
+        self.across(&part).evict(may).is_some()
     }
 
     /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.

@@ -52,6 +52,10 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 if path == "/keep" { hold(&request, out) } else { events("text/plain", out) }
                 drop(block);
             }
+            "/poll" => {
+                monotonic_clock::subscribe_duration(query.parse::<u64>().expect("milliseconds") * 1_000_000).block();
+                answer(out, 200, "");
+            }
             "/go-on" => {
                 answer(out, 200, "done");
                 monotonic_clock::subscribe_duration(3_600_000_000_000).block();

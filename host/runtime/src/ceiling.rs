@@ -1,0 +1,69 @@
+//! The memory beyond which no module begins a request, for a while after another has lacked some.
+//!
+//! Most requests end within seconds, so none of a full module has to be cut for a neighbour: it is enough that no new one takes its place.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long it holds. Who could not wait finds the memory when he comes back.
+const TERM: Duration = Duration::from_secs(10);
+
+/// How long a guest waits for modules to get below it. By then their requests have ended, or are old enough to give way.
+pub(crate) const DRAIN: Duration = Duration::from_secs(6);
+
+#[derive(Default)]
+pub(crate) struct Ceiling {
+    /// Its bytes, and its end.
+    set: Mutex<Option<(u64, Instant)>>,
+    /// So that a node with room takes no lock.
+    is_set: AtomicBool,
+}
+
+impl Ceiling {
+    /// Sets or renews it, unless it is lower.
+    pub(crate) fn lower(&self, bytes: u64, now: Instant) {
+        let mut set = self.set.lock().unwrap_or_else(PoisonError::into_inner);
+        *set = set.filter(|(before, end)| *before < bytes && now < *end).or(Some((bytes, now + TERM)));
+        self.is_set.store(true, Relaxed);
+    }
+
+    pub(crate) fn bytes(&self, now: impl FnOnce() -> Instant) -> Option<u64> {
+        if !self.is_set.load(Relaxed) {
+            return None;
+        }
+        let mut set = self.set.lock().unwrap_or_else(PoisonError::into_inner);
+        set.take_if(|(_, end)| *end <= now());
+        self.is_set.store(set.is_some(), Relaxed);
+        set.map(|(bytes, _)| bytes)
+    }
+}
+
+/// The highest one that frees so many bytes of modules that `have` these, the largest first.
+pub(crate) fn freeing(bytes: u64, have: &[u64]) -> u64 {
+    let mut sum = 0;
+    let levels = have.iter().zip(1..).map(|(has, modules)| {
+        sum += has;
+        u64::saturating_sub(sum, bytes) / modules
+    });
+    levels.max().unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_largest_modules_give_first_and_then_alike() {
+        assert_eq!([10, 30, 40, 66, 99].map(|bytes| freeing(bytes, &[50, 20, 5])), [40, 20, 15, 3, 0]);
+    }
+
+    #[test]
+    fn a_higher_one_neither_lifts_nor_renews_a_lower_one() {
+        let (ceiling, now) = (Ceiling::default(), Instant::now());
+        ceiling.lower(5, now);
+        ceiling.lower(7, now + TERM / 2);
+        assert_eq!([TERM / 2, TERM].map(|later| ceiling.bytes(|| now + later)), [Some(5), None]);
+    }
+}
