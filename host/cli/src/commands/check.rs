@@ -5,7 +5,7 @@ use std::path::Path;
 
 use numax_node::config::{ModuleConfig, load};
 use numax_node::guarded;
-use numax_policy::{Handler, Policy, PolicyError};
+use numax_policy::{Capability, Handler, Policy, PolicyError};
 use numax_runtime::{Artifact, LoadError, ModuleOptions};
 use serde_json::json;
 
@@ -17,24 +17,17 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
     if !module.exists() {
         return Err(super::run::modules::absent(module));
     }
-    if let Some(warning) = ModuleConfig::file(module).policy_warning() {
-        eprintln!("warning: {warning}");
-    }
+    let config = ModuleConfig::file(module);
+    let mut warnings = Vec::from_iter(config.policy_warning());
     let policy = match Policy::load_beside(module) {
         Err(missing @ PolicyError::Missing { .. }) => {
-            eprintln!("warning: {missing}");
+            warnings.push(missing.to_string());
             Policy::default_denied()
         }
         found => found.map_err(Failure::policy)?,
     };
-    let config = ModuleConfig::file(module);
-    // Only a warning, since it may run on a node with other settings.
-    if let Ok(node) = load(&settings::inputs(None, BTreeMap::new()))
-        && let Err(refusal) = guarded(&node, &config, &policy).check(&config.name(), &policy)
-    {
-        eprintln!("warning: {refusal}");
-    }
     let module = Artifact::read(module, policy, ModuleOptions::default()).map_err(Failure::failed)?;
+    warnings.extend(obstacles(&config, &module));
     let imports = module.imports();
     let legacy = module.is_legacy();
     let name = |handler: Handler| if legacy { "run or _start" } else { handler.interface() };
@@ -43,7 +36,7 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         let imports =
             imports.iter().map(|i| json!({ "name": i.name, "links": i.links(), "text": i.to_string() }));
         print_json(
-            &json!({ "legacy": legacy, "handlers": handlers, "imports": imports.collect::<Vec<_>>() }),
+            &json!({ "legacy": legacy, "handlers": handlers, "imports": imports.collect::<Vec<_>>(), "warnings": warnings }),
         );
     } else {
         if legacy {
@@ -52,6 +45,7 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         handlers.iter().for_each(|handler| print(&format!("exports {handler}")));
         imports.iter().for_each(|import| print(&format!("imports {import}")));
     }
+    warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
     match module.check() {
         // They are listed above.
         Err(LoadError::Imports { .. }) => {
@@ -60,4 +54,22 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         }
         verdict => verdict.map_err(Failure::failed),
     }
+}
+
+/// What would keep it from working here. They are no errors, since it may be meant for another machine or policy.
+fn obstacles(config: &ModuleConfig, module: &Artifact) -> Vec<String> {
+    let policy = module.policy();
+    let absent = policy.fs().iter().map(|folder| folder.path()).filter(|folder| !folder.is_dir());
+    let mut all = Vec::from_iter(
+        absent.map(|folder| format!("there is no folder {}, which its policy grants", folder.display())),
+    );
+    if let Ok(node) = load(&settings::inputs(None, BTreeMap::new()))
+        && let Err(refusal) = guarded(&node, config, policy).check(&config.name(), policy)
+    {
+        all.push(refusal.to_string());
+    }
+    if module.handlers().contains(&Handler::Http) && !policy.allows(Capability::Serve, "") {
+        all.push("every request will get 403: its policy lacks network.serve = true".to_owned());
+    }
+    all
 }

@@ -278,7 +278,10 @@ fn no_folder_is_given_that_will_have_the_key_or_lets_a_module_change_its_policy(
         fs::write(folder.path().join("web.policy.toml"), policy).unwrap();
         run(folder.path(), &["run", "web.wasm", "--datastore-path", datastore]).expect(1, &[why]);
     }
-    run(folder.path(), &["check", "web.wasm"]).expect(0, &["would show it the datastore"]);
+    run(folder.path(), &["check", "web.wasm"]).expect(0, &["would show it the datastore", "network.serve"]);
+    fs::write(folder.path().join("web.policy.toml"), "capabilities.fs = [{ host = 'no', guest = '/a' }]")
+        .unwrap();
+    assert!(run(folder.path(), &["check", "web.wasm", "--json"]).out.contains("there is no folder"));
 }
 
 #[test]
