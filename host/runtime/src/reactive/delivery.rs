@@ -74,16 +74,17 @@ fn name(letter: &Letter) -> (Kind, Key) {
 impl Delivery {
     /// Goes on with these, when it is not busy. A postponed change must not come after a later one of its value, so they become one.
     pub(super) fn begin(&mut self, letters: Vec<Letter>) {
-        let joined = |later: Letter| match self.postponed.remove(&name(&later)) {
-            Some((mut earlier, failures)) => {
-                // Or a value that changes often would hold up the others each time.
-                self.failures.pauses = failures.pauses;
-                earlier.join(later);
-                earlier
+        self.one_by_one = false;
+        for later in letters {
+            match self.postponed.get_mut(&name(&later)) {
+                // At once, but alone and without new pauses: a value that changes often would hold up the others each time.
+                Some((earlier, failures)) => {
+                    earlier.join(later);
+                    *failures = Failures { pauses: failures.pauses, ..Failures::default() };
+                }
+                None => self.letters.push(later),
             }
-            None => later,
-        };
-        (self.letters, self.one_by_one) = (letters.into_iter().map(joined).collect(), false);
+        }
     }
 
     /// Whether it has changes that come before all others.
@@ -149,7 +150,7 @@ impl Delivery {
             }
             Outcome::Transient if failures.delays < MAX_DELAYS && self.postponed.len() < MAX_POSTPONED => {
                 let (delay, letter) =
-                    (FIRST_DELAY * 2_u32.pow(failures.delays), self.letters.drain(..told).next()?);
+                    (FIRST_DELAY * 2_u32.pow(failures.delays), self.letters.drain(..told.min(1)).next()?);
                 (failures.paused_until, failures.delays) = (Some(now + delay), failures.delays + 1);
                 let name = name(&letter);
                 self.postponed.insert(name.clone(), (letter, std::mem::take(failures)));
@@ -158,7 +159,7 @@ impl Delivery {
             _ if failures.attempts + 1 < MAX_ATTEMPTS => failures.attempts += 1,
             _ => {
                 self.forget_failures();
-                return self.letters.drain(..told).next().map(|letter| (name(&letter), Fate::Dropped));
+                return self.letters.drain(..told.min(1)).next().map(|letter| (name(&letter), Fate::Dropped));
             }
         }
         None
@@ -205,8 +206,13 @@ mod tests {
         assert_eq!(delays.as_secs() / 3600, 17);
         delivery.begin(vec![letter("large", OpKind::Add)]);
         while delivery.ended(Outcome::Transient, Instant::now()).is_none() {}
-        delivery.begin(vec![letter("large", OpKind::Add)]);
-        delivery.ended(Outcome::Handled, Instant::now());
+        delivery.begin(["first", "large", "last"].map(|key| letter(key, OpKind::Add)).into());
+        assert_eq!((delivery.ended(Outcome::Transient, Instant::now()), delivery.left()), (None, 3));
+        for key in ["first", "last", "large"] {
+            delivery.ready().await;
+            assert_eq!(name(&delivery.next()[0]), name(&letter(key, OpKind::Add)));
+            delivery.ended(Outcome::Handled, Instant::now());
+        }
         assert_eq!(delivery.left(), 0);
     }
 }
