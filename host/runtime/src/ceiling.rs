@@ -1,4 +1,4 @@
-//! The memory beyond which no module begins a request, for a while after another has lacked some.
+//! The memory of its requests beyond which a module begins none, while another waits for some.
 //!
 //! Most requests end within seconds, so none of a full module has to be cut for a neighbour: it is enough that no new one takes its place.
 
@@ -7,25 +7,28 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long it holds. Who could not wait finds the memory when he comes back.
-const TERM: Duration = Duration::from_secs(10);
+/// How long it holds: until who waits has surely looked again. Any longer, and one short request would keep memory idle.
+pub(crate) const TERM: Duration = Duration::from_millis(400);
+
+/// The same for a guest that cannot wait, whose client is told to come back in a second.
+pub(crate) const UNTIL_RETRY: Duration = Duration::from_secs(2);
 
 /// How long a guest waits for modules to get below it. By then their requests have ended, or are old enough to give way.
 pub(crate) const DRAIN: Duration = Duration::from_secs(6);
 
 #[derive(Default)]
 pub(crate) struct Ceiling {
-    /// Its bytes, and its end.
-    set: Mutex<Option<(u64, Instant)>>,
+    /// Bytes, each with its end. The lowest count.
+    set: Mutex<Vec<(u64, Instant)>>,
     /// So that a node with room takes no lock.
     is_set: AtomicBool,
 }
 
 impl Ceiling {
-    /// Sets or renews it, unless it is lower.
-    pub(crate) fn lower(&self, bytes: u64, now: Instant) {
+    pub(crate) fn lower(&self, bytes: u64, until: Instant) {
         let mut set = self.set.lock().unwrap_or_else(PoisonError::into_inner);
-        *set = set.filter(|(before, end)| *before < bytes && now < *end).or(Some((bytes, now + TERM)));
+        set.retain(|(other, end)| *other < bytes || *end > until);
+        set.push((bytes, until));
         self.is_set.store(true, Relaxed);
     }
 
@@ -34,9 +37,10 @@ impl Ceiling {
             return None;
         }
         let mut set = self.set.lock().unwrap_or_else(PoisonError::into_inner);
-        set.take_if(|(_, end)| *end <= now());
-        self.is_set.store(set.is_some(), Relaxed);
-        set.map(|(bytes, _)| bytes)
+        let now = now();
+        set.retain(|(_, end)| now < *end);
+        self.is_set.store(!set.is_empty(), Relaxed);
+        set.iter().map(|(bytes, _)| *bytes).min()
     }
 }
 
@@ -62,8 +66,8 @@ mod tests {
     #[test]
     fn a_higher_one_neither_lifts_nor_renews_a_lower_one() {
         let (ceiling, now) = (Ceiling::default(), Instant::now());
-        ceiling.lower(5, now);
-        ceiling.lower(7, now + TERM / 2);
-        assert_eq!([TERM / 2, TERM].map(|later| ceiling.bytes(|| now + later)), [Some(5), None]);
+        ceiling.lower(5, now + TERM);
+        ceiling.lower(7, now + 2 * TERM);
+        assert_eq!([0, 1, 2].map(|terms| ceiling.bytes(|| now + terms * TERM)), [Some(5), Some(7), None]);
     }
 }

@@ -240,11 +240,11 @@ impl Shares {
             && self.ceiling.bytes(Instant::now).is_some()
     }
 
-    /// Bytes by which a module is below the [`Ceiling`]. It can always have one request, whatever its handlers hold.
+    /// Bytes by which a module is below the [`Ceiling`]. It can always have one request.
     pub(crate) fn below_ceiling(&self, grant: &ModuleGrant) -> u64 {
         let ceiling =
             self.ceiling.bytes(Instant::now).filter(|_| grant.held().places.load(Ordering::Relaxed) > 1);
-        ceiling.map_or(u64::MAX, |bytes| bytes.saturating_sub(grant.held().memory.load(Ordering::Relaxed)))
+        ceiling.map_or(u64::MAX, |bytes| bytes.saturating_sub(grant.held().of_requests()))
     }
 
     /// Whether that is enough for another request. Its idle instances end for that.
@@ -321,7 +321,8 @@ impl Shares {
         let held = grant.held();
         let [places, has, largest] =
             [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
-        let each = has.checked_div(places).unwrap_or(largest).min(largest).max(1);
+        let each =
+            Some(held.average_instance()).filter(|_| places > 0).unwrap_or(largest).min(largest).max(1);
         let memory = self.memory.room(grant, has).saturating_sub(has / PARTS_FOR_HOST);
         self.places.room(grant, places).min(memory.min(self.below_ceiling(grant)) / each)
     }

@@ -123,6 +123,9 @@ pub struct QuotaUse {
 pub(crate) struct Held {
     pub(crate) places: AtomicU64,
     pub(crate) memory: AtomicU64,
+    /// The instances with its handlers or a command, and their part of that.
+    pub(crate) residents: AtomicU64,
+    pub(crate) resident_memory: AtomicU64,
     /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
     /// The same before it had a caller: what a new one needs.
@@ -141,8 +144,8 @@ pub(crate) struct Held {
     pub(crate) extra_streams: AtomicUsize,
     /// Bytes of those that wait for others of their connection.
     pub(crate) deferred: AtomicU64,
-    /// A token for each connection of HTTP/2, held by each of its uploads that is under way.
-    pub(crate) uploads: InUse<usize, ()>,
+    /// Held by each of its uploads that has had its turn.
+    pub(crate) uploads: Arc<()>,
     /// Held by each of its guests that waits for memory.
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.
@@ -172,9 +175,16 @@ impl Held {
         tokio::time::sleep(time).await;
     }
 
-    /// Bytes of memory for each of its instances.
+    /// Bytes of memory that are free when its requests have ended.
+    pub(crate) fn of_requests(&self) -> u64 {
+        self.memory.load(Ordering::Relaxed).saturating_sub(self.resident_memory.load(Ordering::Relaxed))
+    }
+
+    /// The same for each of their instances.
     pub(crate) fn average_instance(&self) -> u64 {
-        self.memory.load(Ordering::Relaxed) / self.places.load(Ordering::Relaxed).max(1)
+        let instances =
+            self.places.load(Ordering::Relaxed).saturating_sub(self.residents.load(Ordering::Relaxed));
+        self.of_requests().checked_div(instances).unwrap_or_else(|| self.initial.load(Ordering::Relaxed))
     }
 }
 

@@ -1,7 +1,7 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
 use super::connections::{Asker, HasGuest, RETRY};
-use crate::ceiling::DRAIN;
+use crate::ceiling::{DRAIN, UNTIL_RETRY};
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
@@ -204,6 +204,10 @@ impl Caller for Served {
             || has_time && shares.is_draining_for(grant, wants);
         if waits {
             patience.pause(PAUSE, &grant.held().freed).await;
+        } else if shares.is_draining_for(grant, wants)
+            && let Some(bytes) = shares.ceiling.bytes(Instant::now).filter(|bytes| *bytes >= wants)
+        {
+            shares.ceiling.lower(bytes, Instant::now() + UNTIL_RETRY);
         }
         waits
     }

@@ -39,6 +39,9 @@ use wasmtime_wasi_http::WasiBody;
 /// The header of a 500 that names its line in the log.
 const ERROR_ID: &str = "numax-error-id";
 
+/// Headers of proxies, whose uploads share no line and need not take turns. Who fakes one gains only an earlier 503.
+const PROXIED: [&str; 3] = ["forwarded", "x-forwarded-for", "via"];
+
 /// How often a request looks again for a place among its module's connections: for a second, in which a dozen parts of a page get
 /// through one place.
 const TRIES: usize = 16;
@@ -132,8 +135,13 @@ impl Worker {
         }
         let mut _upload = None;
         if request.extensions().get::<Unfinished>().is_some() {
-            let turn = connection.connection().upload(site.runtime.shares(), grant);
-            _upload = Box::pin(site.withdrawn.run_until_cancelled(turn)).await;
+            let is_proxied = PROXIED.iter().any(|name| request.headers().contains_key(*name));
+            let enough = timeout(
+                if is_proxied { Duration::ZERO } else { self.config.timeout },
+                site.withdrawn.cancelled(),
+            );
+            _upload =
+                Some(Box::pin(connection.connection().upload(site.runtime.shares(), grant, enough)).await);
             connection.has_arrived(self.config.timeout);
         }
         if site.withdrawn.is_cancelled() {

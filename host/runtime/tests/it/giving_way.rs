@@ -523,3 +523,31 @@ async fn short_polls_that_are_renewed_make_room_for_a_hungry_neighbour_and_none_
     }
     assert!(polls.try_join_next().is_none());
 }
+
+#[tokio::test]
+async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
+    let (node, engine) = (Node::new(), new_engine(5));
+    let module = load_with(&engine, Guest::Web, "limits-uploads", OPEN, ModuleOptions::default());
+    let hour = Duration::from_secs(3600);
+    let server = serve_on(engine, &node, vec![module], |c| (c.timeout, c.slow_timeout) = (hour, hour)).await;
+    let begin = async |host| {
+        let mut client = Client::connect_from(host, server.addr()).await;
+        client.begin("POST", "/request").await;
+        client
+    };
+    let (mut moving, mut late) =
+        ([begin(10).await, begin(11).await, begin(12).await, begin(13).await], Vec::new());
+    for tenth in 0..30 {
+        for client in &mut moving {
+            client.send(format!("1000\r\n{}\r\n", "x".repeat(0x1000))).await;
+        }
+        if tenth == 25 {
+            late.extend([begin(20).await, begin(20).await, begin(20).await]);
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    for mut client in moving.into_iter().chain([begin(20).await]) {
+        client.send("0\r\n\r\n").await;
+        assert_eq!(client.head().await.unwrap().status, 200);
+    }
+}

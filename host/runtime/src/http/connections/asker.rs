@@ -6,7 +6,7 @@ use super::place::Place;
 use super::searches::{Need, Search};
 use super::tally::Tally;
 use super::victims::{By, Victims};
-use super::{Connection, Connections, Kind, NEXT_TRY, RETRY, State};
+use super::{BUSY, Connection, Connections, Kind, NEXT_TRY, RETRY, State};
 use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use crate::shares::{Requests, Shares};
@@ -133,7 +133,13 @@ impl Asker {
     pub(in crate::http) fn close_guest_for(&self, grant: &Arc<ModuleGrant>, wants: Option<u64>) -> bool {
         let (memory, wants) = (wants.is_some(), wants.unwrap_or(0));
         let (starving, has_waited) = (self.is_starving(grant), self.has_waited());
-        let need = Need::Instance { memory, wants: wants.checked_ilog2(), starving, has_waited };
+        let need = Need::Instance {
+            memory,
+            wants: wants.checked_ilog2(),
+            starving,
+            has_waited,
+            is_upload: self.state.is_upload.load(Ordering::Relaxed),
+        };
         self.search(need, grant, || {
             let victims = self.within(grant);
             let leftovers = memory
@@ -313,7 +319,7 @@ impl Asker {
 
     /// Closes one of these requests of a module: that which has waited longest for its client, else an endless answer of a far larger
     /// client, else any of a client that has a large part of the module, else the oldest endless answer, else any of a far larger
-    /// client, else a stalled stream, else an upload if most of them are. One that `is_spared` does not end for the size of its client
+    /// client, else a stalled stream, else, but for an upload, one of those if most of them have lasted. One that `is_spared` does not end for the size of its client
     /// alone. False if there is none.
     pub(super) fn close_request(
         &self,
@@ -331,11 +337,12 @@ impl Asker {
             // Or its next request would take the room while this one waits for it.
             evicted.inspect(|state| state.client.hold_back(grant, Instant::now() + 3 * RETRY)).is_some()
         };
+        // Or each would be cut as soon as it has lasted, and none would get to its end.
         let most_upload = || {
-            let open = self.all.open();
+            let (open, now) = (self.all.open(), self.all.now());
             open.values()
                 .filter(|state| its(state))
-                .map(|state| if state.uploads() { 1 } else { -1 })
+                .map(|state| if state.uploads_for(now) == BUSY { -1 } else { 1 })
                 .sum::<i64>()
                 > 0
         };
@@ -349,7 +356,7 @@ impl Asker {
             )
             || evict(&|has| has.fills(own, requests))
             || victims.close(its_peers, State::stalled_since)
-            || most_upload() && victims.close(its_peers, State::uploads_for)
+            || !self.state.is_upload.load(Ordering::Relaxed) && most_upload() && victims.close(its_peers, State::uploads_for)
     }
 
     /// As [`Asker::close_guest`], and lets it end.

@@ -20,6 +20,8 @@ mod uploads;
 mod victims;
 
 use super::spare::Spare;
+use crate::fair::ClientId;
+use crate::in_use::InUse;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
@@ -91,6 +93,8 @@ pub(super) struct Connections {
     deferred: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
+    /// By client, and the identity of the module.
+    uploads: InUse<(ClientId, usize), uploads::Uploads>,
     next: AtomicU64,
     start: Instant,
 }
@@ -114,6 +118,7 @@ impl Connections {
             arriving: Supply::new(quiet / 2),
             deferred: Supply::new((limit as u64).saturating_mul(deferred::PER_CONNECTION)),
             open: Mutex::default(),
+            uploads: InUse::default(),
             searches: Searches::default(),
             next: AtomicU64::new(0),
             // So that something can have happened that long ago from the start.

@@ -4,7 +4,7 @@ use super::asker::{Asker, BRIEF, TRANSFER, burst};
 use super::client::FEW;
 use super::searches::Need;
 use super::{BUSY, Kind, RETRY, State};
-use crate::ceiling::freeing;
+use crate::ceiling::{TERM, freeing};
 use crate::grant::ModuleGrant;
 use crate::shares::{Shares, WHOLE};
 use std::collections::BTreeMap;
@@ -78,20 +78,21 @@ impl Asker {
 
     /// Lowers the [ceiling](crate::ceiling) for what it `wants`, if the modules of the guests `elsewhere` can give that.
     fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, elsewhere: impl Fn(&State) -> bool) {
-        let (has, mut modules) = (|of: &ModuleGrant| of.held().memory.load(Relaxed), BTreeMap::new());
+        let mut modules = BTreeMap::new();
         for state in self.all.open().values().filter(|state| elsewhere(state)) {
-            state.module(|of| modules.insert(of.identity(), has(of)));
+            state.module(|of| modules.insert(of.identity(), of.held().of_requests()));
         }
         let mut have = Vec::from_iter(modules.into_values());
         have.sort_unstable_by(|one, other| other.cmp(one));
-        let (wanted, ceiling) = (has(grant) + wants, |more| freeing(shares.lacking(grant, more), &have));
+        let (wanted, ceiling) =
+            (grant.held().memory.load(Relaxed) + wants, |more| freeing(shares.lacking(grant, more), &have));
         // A guest grows in steps, and would wait at each.
         let ahead = wanted
             .min(grant.held().largest.load(Relaxed))
             .min(shares.memory_of(FAIR_PART).saturating_sub(wanted));
         let (needed, floor) = (ceiling(wants), self.floor(wanted));
         if needed >= floor {
-            shares.ceiling.lower(ceiling(wants + ahead).clamp(floor, needed), Instant::now());
+            shares.ceiling.lower(ceiling(wants + ahead).clamp(floor, needed), Instant::now() + TERM);
         }
     }
 

@@ -38,6 +38,7 @@ pub(super) enum Need {
         wants: Option<u32>,
         starving: bool,
         has_waited: bool,
+        is_upload: bool,
     },
     /// Memory of other modules, for a guest that has begun.
     Growth {

@@ -107,6 +107,8 @@ pub(super) struct State {
     pub(super) had_guest: AtomicBool,
     /// Its latest answer was a stream of events.
     pub(super) had_events: AtomicBool,
+    /// Its request is an [upload](super::uploads) that has had its turn.
+    pub(super) is_upload: AtomicBool,
     /// Its own room, which one of its streams may have when there is no other.
     pub(super) own: Arc<Semaphore>,
     /// Its streams that have a request.
@@ -149,6 +151,7 @@ impl State {
             guest_began: now.into(),
             had_guest: false.into(),
             had_events: false.into(),
+            is_upload: false.into(),
             own: Arc::new(Semaphore::new(1)),
             begun: 0.into(),
             carried: 0.into(),
