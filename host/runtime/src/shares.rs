@@ -49,11 +49,13 @@ const OPEN_FOR_PAGE: u64 = 64;
 pub(crate) struct Supply {
     total: u64,
     free: AtomicU64,
+    /// What a module has that does not count against what it leaves free.
+    exempt: fn(&ModuleGrant) -> u64,
 }
 
 impl Supply {
     pub(crate) fn new(total: u64) -> Supply {
-        Supply { total, free: AtomicU64::new(total) }
+        Supply { total, free: AtomicU64::new(total), exempt: |_| 0 }
     }
 
     /// Takes some for a module that has `held` of it.
@@ -62,12 +64,23 @@ impl Supply {
         if more > 0 && !self.allows(grant, has) {
             return false;
         }
-        let taken =
-            self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| left(free, has, more));
+        let taken = self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| {
+            left(self.counted(grant, has), free, more)
+        });
         if taken.is_ok() {
             held.fetch_add(more, Ordering::Relaxed);
         }
         taken.is_ok()
+    }
+
+    /// What counts against what it leaves free. Nothing is exempt beyond the largest share.
+    fn counted(&self, grant: &ModuleGrant, has: u64) -> u64 {
+        if has > largest_share(self.total) { has } else { has.saturating_sub((self.exempt)(grant)) }
+    }
+
+    /// What a module can have alone.
+    fn most(&self, grant: &ModuleGrant) -> u64 {
+        largest_share(self.total).min(quota_of(grant, self.total))
     }
 
     /// Whether so much is within a module's quota.
@@ -101,14 +114,15 @@ impl Supply {
     /// Whether [`Supply::take`] would.
     pub(crate) fn has_room(&self, grant: &ModuleGrant, held: u64, more: u64) -> bool {
         let has = held.saturating_add(more);
-        (more == 0 || self.allows(grant, has)) && left(self.free(), has, more).is_some()
+        (more == 0 || self.allows(grant, has)) && left(self.counted(grant, has), self.free(), more).is_some()
     }
 
     /// The most that [`Supply::take`] would.
     pub(crate) fn room(&self, grant: &ModuleGrant, held: u64) -> u64 {
         let free = self.free();
-        let share = free.saturating_add(1).saturating_mul(SHARE).saturating_sub(held) / (SHARE + 1);
-        share.min(free).min(quota_of(grant, self.total).saturating_sub(held))
+        let share = free.saturating_add(1).saturating_mul(SHARE).saturating_sub(self.counted(grant, held))
+            / (SHARE + 1);
+        share.min(free).min(self.most(grant).saturating_sub(held))
     }
 
     pub(crate) fn give_back(&self, held: &AtomicU64, amount: u64) {
@@ -118,8 +132,26 @@ impl Supply {
 }
 
 /// What is left of `free` if a module may take `more` of it, with which it `has` so much.
-fn left(free: u64, has: u64, more: u64) -> Option<u64> {
+fn left(has: u64, free: u64, more: u64) -> Option<u64> {
     free.checked_sub(more).filter(|left| more == 0 || has <= left.saturating_add(1).saturating_mul(SHARE))
+}
+
+/// What a module wants memory for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Request,
+    /// Its timers and handlers, or a command.
+    Resident,
+}
+
+impl Purpose {
+    /// Bytes that count then, beside those of its requests.
+    pub(crate) fn beside_requests(self, grant: &ModuleGrant) -> u64 {
+        match self {
+            Purpose::Request => 0,
+            Purpose::Resident => grant.held().resident_memory.load(Ordering::Relaxed),
+        }
+    }
 }
 
 /// Keeps instances of a module that wait for their next call.
@@ -154,7 +186,11 @@ impl Shares {
     pub(crate) fn new(instances: u32, memory: u64, open: u64) -> Shares {
         Shares {
             places: Supply::new(u64::from(instances)),
-            memory: Supply::new(memory),
+            // An instance never shrinks: beside a full neighbour, a module whose handlers have once been large would get no byte for a request.
+            memory: Supply {
+                exempt: |grant| Purpose::Resident.beside_requests(grant),
+                ..Supply::new(memory)
+            },
             open: Supply::new(open),
             rows: Arc::default(),
             ceiling: Ceiling::default(),
@@ -219,24 +255,24 @@ impl Shares {
 
     /// Whether an instance of that size would fit on an empty node.
     pub(crate) fn could_hold(&self, grant: &ModuleGrant, bytes: u64) -> bool {
-        bytes.saturating_add(bytes / PARTS_FOR_HOST)
-            <= largest_share(self.memory.total).min(quota_of(grant, self.memory.total))
+        bytes.saturating_add(bytes / PARTS_FOR_HOST) <= self.memory.most(grant)
     }
 
     /// Bytes that other modules would have to free for a module's instances to have so many `more`; none if that would not help.
-    pub(crate) fn lacking(&self, grant: &ModuleGrant, more: u64) -> u64 {
+    pub(crate) fn lacking(&self, grant: &ModuleGrant, more: u64, purpose: Purpose) -> u64 {
         let wanted = grant.held().memory.load(Ordering::Relaxed).saturating_add(more);
         if !self.could_hold(grant, wanted) {
             return 0;
         }
         let for_host = wanted / PARTS_FOR_HOST;
-        (more + for_host + (wanted + for_host) / SHARE).saturating_sub(self.memory.free())
+        let counted = grant.held().of_requests() + purpose.beside_requests(grant) + more;
+        (more + for_host + (counted + for_host) / SHARE).saturating_sub(self.memory.free())
     }
 
     /// Whether it lacks such bytes, and other modules are made to let go of some.
-    pub(crate) fn is_draining_for(&self, grant: &ModuleGrant, more: u64) -> bool {
-        self.lacking(grant, more) > 0
-            && self.part_with(grant, more) <= WHOLE / 2
+    pub(crate) fn is_draining_for(&self, grant: &ModuleGrant, more: u64, purpose: Purpose) -> bool {
+        self.lacking(grant, more, purpose) > 0
+            && self.part_with(grant, more + purpose.beside_requests(grant)) <= WHOLE / 2
             && self.ceiling.bytes(Instant::now).is_some()
     }
 
@@ -258,9 +294,15 @@ impl Shares {
     }
 
     /// Bytes of memory for an instance of a module.
-    pub(crate) fn take_instance_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
+    pub(crate) fn take_instance_memory(
+        &self,
+        grant: &Arc<ModuleGrant>,
+        bytes: u64,
+        purpose: Purpose,
+    ) -> bool {
         while bytes > 0
-            && !self.has_instance_memory(grant, grant.held().memory.load(Ordering::Relaxed), bytes)
+            && (!self.has_instance_memory(grant, grant.held().memory.load(Ordering::Relaxed), bytes)
+                || purpose == Purpose::Resident && self.lacking(grant, bytes, purpose) > 0)
         {
             let wanted = grant.held().memory.load(Ordering::Relaxed).saturating_add(bytes);
             if !self.let_one_go(grant, self.could_hold(grant, wanted)) {
@@ -285,8 +327,8 @@ impl Shares {
                 [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
             let more = largest
                 .saturating_mul(2)
-                .min(has / 4)
-                .saturating_add((others + spare.min(places / 8)).saturating_mul(has / places.max(1)));
+                .min(held.of_requests() / 4)
+                .saturating_add((others + spare.min(places / 8)).saturating_mul(held.average_instance()));
             self.has_instance_memory(grant, has, more)
                 && (others == 0 || self.places.has_room(grant, places, others + 1))
         };
@@ -348,14 +390,14 @@ impl Shares {
         false
     }
 
-    /// How much of [`WHOLE`] a module has, of the places or of the memory.
+    /// How much of [`WHOLE`] a module has, of the places or, with its requests, of the memory.
     pub(crate) fn part(&self, grant: &ModuleGrant) -> u64 {
         self.part_with(grant, 0)
     }
 
     /// The same with so many bytes `more`.
     pub(crate) fn part_with(&self, grant: &ModuleGrant, more: u64) -> u64 {
-        let memory = grant.held().memory.load(Ordering::Relaxed).saturating_add(more);
+        let memory = grant.held().of_requests().saturating_add(more);
         self.places.part(&grant.held().places).max(self.memory.part(&memory.into()))
     }
 
@@ -594,6 +636,19 @@ mod tests {
     }
 
     #[test]
+    fn large_handlers_cost_their_module_no_request_and_gain_it_no_share() {
+        let (shares, [large, neighbour]) = (Shares::new(10, 1000, 0), [""; 2].map(module));
+        let fill =
+            |grant, purpose| (0..).take_while(|_| shares.take_instance_memory(grant, 10, purpose)).count();
+        assert!(shares.take_instance_memory(&large, 500, Purpose::Resident));
+        large.held().resident_memory.store(500, Ordering::Relaxed);
+        assert_eq!(fill(&large, Purpose::Request), 27);
+        shares.give_back_memory(&large, 270);
+        assert_eq!(fill(&neighbour, Purpose::Request), 38);
+        assert_eq!([Purpose::Resident, Purpose::Request].map(|purpose| fill(&large, purpose)), [0, 7]);
+    }
+
+    #[test]
     fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
         for shares in [Shares::new(1, 1 << 40, 1000), Shares::new(1, 1000 * BUFFERS, 1 << 20)] {
             let shares = Arc::new(shares);
@@ -623,10 +678,13 @@ mod tests {
         let files: Vec<_> = std::iter::from_fn(|| shares.open(&grant, ClientId(0), 0)).collect();
         assert_eq!((places.len(), files.len()), (100, 5));
         assert!(!shares.allows_another(&grant) && shares.allows_another(neighbour.grant()));
-        assert!(shares.take_instance_memory(&grant, 90 << 20));
+        assert!(shares.take_instance_memory(&grant, 90 << 20, Purpose::Request));
         drop(places);
         grant.held().largest.store(90 << 20, Ordering::Relaxed);
         assert!(shares.allows_another(&grant) && shares.has_room(&grant), "the node lacks nothing");
-        assert!(!shares.take_instance_memory(&grant, 8 << 20) && !shares.take_memory(&grant, 10 << 20));
+        assert!(
+            !shares.take_instance_memory(&grant, 8 << 20, Purpose::Request)
+                && !shares.take_memory(&grant, 10 << 20)
+        );
     }
 }

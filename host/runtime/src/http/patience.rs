@@ -5,7 +5,7 @@ use crate::ceiling::{DRAIN, UNTIL_RETRY};
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
-use crate::shares::Shares;
+use crate::shares::{Purpose, Shares};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
@@ -201,10 +201,10 @@ impl Caller for Served {
         }
         let waits = may_linger && is_patient
             || patience.waited < patience.expects
-            || has_time && shares.is_draining_for(grant, wants);
+            || has_time && shares.is_draining_for(grant, wants, Purpose::Request);
         if waits {
             patience.pause(PAUSE, &grant.held().freed).await;
-        } else if shares.is_draining_for(grant, wants)
+        } else if shares.is_draining_for(grant, wants, Purpose::Request)
             && let Some(bytes) = shares.ceiling.bytes(Instant::now).filter(|bytes| *bytes >= wants)
         {
             shares.ceiling.lower(bytes, Instant::now() + UNTIL_RETRY);

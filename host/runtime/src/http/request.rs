@@ -42,6 +42,9 @@ const ERROR_ID: &str = "numax-error-id";
 /// Headers of proxies, whose uploads share no line and need not take turns. Who fakes one gains only an earlier 503.
 const PROXIED: [&str; 3] = ["forwarded", "x-forwarded-for", "via"];
 
+/// For how many rounds of its siblings an upload waits, each of which can take `http.timeout`: those of a page, six at a time.
+const ROUNDS: u32 = 20;
+
 /// How often a request looks again for a place among its module's connections: for a second, in which a dozen parts of a page get
 /// through one place.
 const TRIES: usize = 16;
@@ -137,7 +140,7 @@ impl Worker {
         if request.extensions().get::<Unfinished>().is_some() {
             let is_proxied = PROXIED.iter().any(|name| request.headers().contains_key(*name));
             let enough = timeout(
-                if is_proxied { Duration::ZERO } else { self.config.timeout },
+                if is_proxied { Duration::ZERO } else { self.config.timeout.saturating_mul(ROUNDS) },
                 site.withdrawn.cancelled(),
             );
             _upload =

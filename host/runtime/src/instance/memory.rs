@@ -3,7 +3,7 @@
 
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota, raise};
-use crate::shares::{Lent, Place, Shares, TABLES};
+use crate::shares::{Lent, Place, Purpose, Shares, TABLES};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use wasmtime::ResourceLimiterAsync;
@@ -18,6 +18,10 @@ const MAX_TABLE: usize = 20_000;
 /// it cannot be run again.
 #[async_trait::async_trait]
 pub(crate) trait Caller: Send + Sync {
+    fn purpose(&self) -> Purpose {
+        Purpose::Request
+    }
+
     /// The call is over, and was not dropped.
     fn returns(&mut self) {}
 
@@ -94,7 +98,8 @@ impl MemoryLimit {
         if self.caller.is_none() {
             raise(&self.grant.held().initial, total);
         }
-        if !self.shares.take_instance_memory(&self.grant, more) {
+        let purpose = self.caller.as_ref().map_or(Purpose::Request, |caller| caller.purpose());
+        if !self.shares.take_instance_memory(&self.grant, more, purpose) {
             return Err(self.shares.used_up());
         }
         self.used = total;

@@ -3,7 +3,7 @@
 use super::Caller;
 use crate::ceiling::DRAIN;
 use crate::grant::ModuleGrant;
-use crate::shares::Shares;
+use crate::shares::{Purpose, Shares};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -41,6 +41,10 @@ impl Drop for Resident {
 
 #[async_trait::async_trait]
 impl Caller for Resident {
+    fn purpose(&self) -> Purpose {
+        Purpose::Resident
+    }
+
     fn holds(&mut self, bytes: u64) {
         let more = bytes.saturating_sub(self.memory);
         self.grant.held().resident_memory.fetch_add(more, Relaxed);
@@ -49,7 +53,8 @@ impl Caller for Resident {
 
     async fn wait(&mut self, shares: &Shares, grant: &Arc<ModuleGrant>, wants: u64, _: bool) -> bool {
         if self.waited < DRAIN
-            && (shares.displace_request(grant, wants) || shares.is_draining_for(grant, wants))
+            && (shares.displace_request(grant, wants)
+                || shares.is_draining_for(grant, wants, Purpose::Resident))
         {
             self.expects = self.waited + ENDING;
         }

@@ -6,7 +6,7 @@ use super::searches::Need;
 use super::{BUSY, Kind, RETRY, State};
 use crate::ceiling::{TERM, freeing};
 use crate::grant::ModuleGrant;
-use crate::shares::{Shares, WHOLE};
+use crate::shares::{Purpose, Shares, WHOLE};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
@@ -28,8 +28,11 @@ impl Asker {
     /// Lets other modules drain for a guest that `wants` so many bytes more, if it is the node that lacks them, and ends those of their guests that last.
     /// False if none is ending.
     pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
-        let (lacking, own, now) =
-            (shares.lacking(grant, wants), shares.part_with(grant, wants), self.all.now());
+        let (lacking, own, now) = (
+            shares.lacking(grant, wants, self.purpose()),
+            shares.part_with(grant, wants + self.purpose().beside_requests(grant)),
+            self.all.now(),
+        );
         if lacking == 0 || own > WHOLE / 2 {
             return false;
         }
@@ -71,9 +74,13 @@ impl Asker {
         })
     }
 
+    fn purpose(&self) -> Purpose {
+        if matches!(self.state.kind, Kind::Guest) { Purpose::Resident } else { Purpose::Request }
+    }
+
     /// What other modules keep beside one that will have so much: as much, or half if it asks for timers, handlers or a command. Nobody asks again for those.
     fn floor(&self, own: u64) -> u64 {
-        if matches!(self.state.kind, Kind::Guest) { own / 2 } else { own }
+        if self.purpose() == Purpose::Resident { own / 2 } else { own }
     }
 
     /// Lowers the [ceiling](crate::ceiling) for what it `wants`, if the modules of the guests `elsewhere` can give that.
@@ -85,7 +92,9 @@ impl Asker {
         let mut have = Vec::from_iter(modules.into_values());
         have.sort_unstable_by(|one, other| other.cmp(one));
         let (wanted, ceiling) =
-            (grant.held().memory.load(Relaxed) + wants, |more| freeing(shares.lacking(grant, more), &have));
+            (grant.held().of_requests() + self.purpose().beside_requests(grant) + wants, |more| {
+                freeing(shares.lacking(grant, more, self.purpose()), &have)
+            });
         // A guest grows in steps, and would wait at each.
         let ahead = wanted
             .min(grant.held().largest.load(Relaxed))
@@ -106,7 +115,7 @@ impl Asker {
         among: impl Fn(&State) -> bool,
     ) -> bool {
         let least =
-            if matches!(self.state.kind, Kind::Guest) || grant.held().places.load(Relaxed) <= FEW_INSTANCES {
+            if self.purpose() == Purpose::Resident || grant.held().places.load(Relaxed) <= FEW_INSTANCES {
                 self.floor(own)
             } else if own <= SMALL_PART {
                 2 * own
