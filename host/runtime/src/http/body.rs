@@ -11,7 +11,10 @@ use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use wasmtime_wasi_http::{Error, WasiBody};
@@ -22,9 +25,23 @@ pub(super) trait Incoming:
 {
 }
 
-/// Marks a request whose body had not all arrived when it was [`begun`].
-#[derive(Clone)]
-pub(super) struct Unfinished;
+/// How many times `http.timeout` an upload can take, and wait for its siblings: those of a page, six at a time.
+pub(super) const ROUNDS: u32 = 20;
+
+/// Marks a request whose body had not all arrived when it was [`begun`], and counts the bytes that come later.
+#[derive(Clone, Default)]
+pub(super) struct Unfinished(Arc<AtomicU64>);
+
+/// Returns when a guest has had its time to answer. That begins anew while its `body` comes with a byte for each millisecond: the uploads
+/// that share a line would else all fail together.
+pub(super) async fn late(time: Duration, body: Option<Unfinished>) {
+    for _ in 0..ROUNDS {
+        tokio::time::sleep(time).await;
+        if body.as_ref().is_none_or(|body| u128::from(body.0.swap(0, Relaxed)) <= time.as_millis()) {
+            return;
+        }
+    }
+}
 
 /// A request once enough of its body is there for a guest to begin. That ends with an error when it is too long, and when its client is
 /// too slow.
@@ -52,9 +69,7 @@ pub(super) async fn begun(
         _ => Holding::of(usize::MAX),
     };
     head.extensions.insert(footprint);
-    if rest.is_some() {
-        head.extensions.insert(Unfinished);
-    }
+    let rest = rest.map(|rest| (rest, head.extensions.get_or_insert_default::<Unfinished>().clone()));
     let first = (!first.is_empty()).then(|| Frame::data(first.freeze()));
     Ok(Request::from_parts(head, Begun { first, trailers, rest, holding }.boxed_unsync()))
 }
@@ -77,7 +92,7 @@ struct Begun {
     first: Option<Frame<Bytes>>,
     /// If they have come already.
     trailers: Option<Frame<Bytes>>,
-    rest: Option<WasiBody>,
+    rest: Option<(WasiBody, Unfinished)>,
     holding: Holding,
 }
 
@@ -90,7 +105,12 @@ impl Body for Begun {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         let frame = match (self.first.take().or_else(|| self.trailers.take()), &mut self.rest) {
-            (None, Some(rest)) => ready!(Pin::new(rest).poll_frame(cx)),
+            (None, Some((rest, Unfinished(count)))) => {
+                ready!(Pin::new(rest).poll_frame(cx)).inspect(|frame| {
+                    let data = frame.as_ref().ok().and_then(Frame::data_ref);
+                    count.fetch_add(data.map_or(0, |data| data.len() as u64), Relaxed);
+                })
+            }
             (here, _) => here.map(Ok),
         };
         self.holding.had_trailers |= matches!(&frame, Some(Ok(frame)) if frame.is_trailers());

@@ -1,7 +1,7 @@
 //! One request from its head to the guest's response.
 
 use super::batch;
-use super::body::{Incoming, Running, Unfinished, Watched, begun};
+use super::body::{Incoming, ROUNDS, Running, Unfinished, Watched, begun, late};
 use super::buffers::Buffers;
 use super::config::HttpConfig;
 use super::connections::{self, Reserved, Side};
@@ -42,9 +42,6 @@ const ERROR_ID: &str = "numax-error-id";
 /// Headers of proxies, whose uploads share no line and need not take turns. Who fakes one gains only an earlier 503.
 const PROXIED: [&str; 3] = ["forwarded", "x-forwarded-for", "via"];
 
-/// For how many rounds of its siblings an upload waits, each of which can take `http.timeout`: those of a page, six at a time.
-const ROUNDS: u32 = 20;
-
 /// How often a request looks again for a place among its module's connections: for a second, in which a dozen parts of a page get
 /// through one place.
 const TRIES: usize = 16;
@@ -66,6 +63,14 @@ pub(super) struct Worker {
     pub(super) scheduler: Scheduler,
     pub(super) heavy: Option<Arc<HeavyThreads>>,
     pub(super) certificate: Option<Arc<Certificate>>,
+}
+
+/// What is kept of a request while its guest has it.
+struct Asked {
+    target: Uri,
+    /// Its answer has no body.
+    bodiless: bool,
+    body: Option<Unfinished>,
 }
 
 impl Worker {
@@ -136,8 +141,8 @@ impl Worker {
         if !self.claim(grant, connection, reserved).await {
             return self.full(grant);
         }
-        let mut _upload = None;
-        if request.extensions().get::<Unfinished>().is_some() {
+        let (body, mut _upload) = (request.extensions().get::<Unfinished>().cloned(), None);
+        if body.is_some() {
             let is_proxied = PROXIED.iter().any(|name| request.headers().contains_key(*name));
             let enough = timeout(
                 if is_proxied { Duration::ZERO } else { self.config.timeout.saturating_mul(ROUNDS) },
@@ -155,7 +160,9 @@ impl Worker {
         let run = Box::pin(schedule(self.heavy.clone(), site.clone(), asker, move |site, asker| {
             site.run(request, tls, head, Some(asker))
         }));
-        let mut answer = self.first_of(site, connection.connection(), run, response, target, bodiless).await;
+        let mut answer = self
+            .first_of(site, connection.connection(), run, response, Asked { target, bodiless, body })
+            .await;
         if missing {
             batch::forget(answer.headers_mut());
         }
@@ -224,6 +231,15 @@ impl Worker {
         (!named || has_user).then(|| plain(StatusCode::BAD_REQUEST, "the request must name one host"))
     }
 
+    /// Returns when a guest that has not answered is waited for no longer.
+    async fn given_up(&self, site: &Site, body: Option<Unfinished>) -> RunError {
+        tokio::select! {
+            biased;
+            error = drained(&site.withdrawn, self.config.drain) => error,
+            () = late(self.config.timeout, body) => RunError::Late(self.config.timeout),
+        }
+    }
+
     /// Polls the guest here until it has given its response. If it goes on after that, the rest is another task's.
     async fn first_of(
         &self,
@@ -231,11 +247,10 @@ impl Worker {
         connection: &connections::Connection,
         mut run: Pin<Box<impl Future<Output = Result<(), RunError>> + Send + 'static>>,
         response: oneshot::Receiver<Head>,
-        target: Uri,
-        bodiless: bool,
+        Asked { target, bodiless, mut body }: Asked,
     ) -> Response<WasiBody> {
         let mut response = pin!(response);
-        let (limit, mut late) = (self.config.timeout, None);
+        let (limit, mut given_up) = (self.config.timeout, None);
         let (mut ended, mut silent) = (None, false);
         let head = poll_fn(|cx| {
             if ended.is_none()
@@ -251,10 +266,8 @@ impl Worker {
                 // An instance that is kept for the next request may still have the means to answer this one.
                 _ if ended.is_some() => Poll::Ready(None),
                 _ => {
-                    let late = late.get_or_insert_with(|| {
-                        Box::pin(timeout(limit, drained(&site.withdrawn, self.config.drain)))
-                    });
-                    ended = Some(Err(ready!(late.as_mut().poll(cx)).unwrap_or(RunError::Late(limit))));
+                    let given_up = given_up.get_or_insert_with(|| Box::pin(self.given_up(site, body.take())));
+                    ended = Some(Err(ready!(given_up.as_mut().poll(cx))));
                     Poll::Ready(None)
                 }
             }

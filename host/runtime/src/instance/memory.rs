@@ -4,6 +4,7 @@
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota, raise};
 use crate::shares::{Lent, Place, Purpose, Shares, TABLES};
+use numax_policy::Capability;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use wasmtime::ResourceLimiterAsync;
@@ -80,6 +81,20 @@ impl MemoryLimit {
         Ok(())
     }
 
+    fn purpose(&self) -> Purpose {
+        self.caller.as_ref().map_or(Purpose::Request, |caller| caller.purpose())
+    }
+
+    /// Whether so many bytes would fit on an empty node. Handlers leave room for requests and for their next version: their instance
+    /// never shrinks, and would shut its module for good.
+    fn could_have(&self, bytes: u64) -> bool {
+        let mut spare = 0;
+        if self.purpose() == Purpose::Resident && self.grant.policy().allows(Capability::Serve, "") {
+            spare = (2 * self.grant.held().initial.load(Ordering::Relaxed)).clamp(bytes / 8, bytes);
+        }
+        self.shares.could_hold(&self.grant, bytes.saturating_add(spare))
+    }
+
     /// Counts more bytes as the instance's.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
         let more = u64::try_from(bytes).unwrap_or(u64::MAX);
@@ -90,7 +105,7 @@ impl MemoryLimit {
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
         // First, or the idle instances of all modules would end in vain.
-        if !self.shares.could_hold(&self.grant, total) {
+        if !self.could_have(total) {
             self.grant.exceeded(Quota::NodeMemory);
             return Err(self.shares.used_up());
         }
@@ -98,8 +113,7 @@ impl MemoryLimit {
         if self.caller.is_none() {
             raise(&self.grant.held().initial, total);
         }
-        let purpose = self.caller.as_ref().map_or(Purpose::Request, |caller| caller.purpose());
-        if !self.shares.take_instance_memory(&self.grant, more, purpose) {
+        if !self.shares.take_instance_memory(&self.grant, more, self.purpose()) {
             return Err(self.shares.used_up());
         }
         self.used = total;
@@ -119,12 +133,12 @@ impl MemoryLimit {
 
     /// Returns when it is worth asking again for bytes that the module has not had; false if it is not.
     pub(crate) async fn wait_for(&mut self, bytes: u64) -> bool {
+        let could_have = self.could_have(self.used.saturating_add(bytes));
         let (Some(caller), held) = (&mut self.caller, self.grant.held()) else { return false };
         let waiting = held.growing.clone();
         // Those that wait keep what they have. If all did, none would end.
         let are_few = 2 * (Arc::strong_count(&waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
-        self.shares.could_hold(&self.grant, self.used.saturating_add(bytes))
-            && caller.wait(&self.shares, &self.grant, bytes, are_few).await
+        could_have && caller.wait(&self.shares, &self.grant, bytes, are_few).await
     }
 
     /// Takes memory for what the host holds on the instance's behalf.
@@ -217,6 +231,17 @@ mod tests {
         while by_steps.grow(1 << 16).is_ok() {}
         (1..1024).rev().find(|pages| at_once.grow(pages << 16).is_ok()).unwrap();
         assert!(by_steps.lend(1 << 20).is_ok() && at_once.lend(1 << 20).is_ok());
+    }
+
+    #[test]
+    fn handlers_that_take_all_they_can_leave_room_for_a_request() {
+        let mut resident = limit("[capabilities]\nnetwork.serve = true", 64 << 20);
+        let (shares, grant) = (resident.shares.clone(), resident.grant.clone());
+        let request = || MemoryLimit::new(shares.clone(), grant.clone()).grow(10 << 20);
+        request().unwrap();
+        resident.set_caller(Some(super::super::Resident::of(&grant)));
+        while resident.grow(1 << 16).is_ok() {}
+        request().unwrap();
     }
 
     /// Counts how often it may linger.

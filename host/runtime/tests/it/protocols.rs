@@ -373,3 +373,21 @@ async fn more_uploads_on_one_connection_than_its_module_has_instances_all_arrive
         assert!(text(soon("an answer", answer).await.unwrap()).await.unwrap().ends_with("40000 bytes\n"));
     }
 }
+
+#[tokio::test]
+async fn an_upload_that_moves_has_its_time_again_and_one_that_trickles_has_not() {
+    let (node, module) = (Node::new(), load(Guest::Web, "h2-long-upload", OPEN));
+    let server = serve_with(&node, vec![module], |config| config.timeout = Duration::from_secs(2)).await;
+    let client = connect(server.addr()).await;
+    let upload = async |bytes| {
+        let request = Request::post("http://test/request").body(()).unwrap();
+        let (answer, mut body) = client.clone().send_request(request, false).unwrap();
+        for piece in 1..=50 {
+            // It fails behind an answer.
+            let _ = body.send_data(vec![0; bytes].into(), piece == 50);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        soon("an answer", answer).await.unwrap().status().as_u16()
+    };
+    assert_eq!(tokio::join!(upload(10_000), upload(1)), (200, 504));
+}
