@@ -358,6 +358,11 @@ impl Shares {
         self.has_place(grant) && self.memory.has_room(grant, has, more.min(allowed))
     }
 
+    /// Bytes of memory that a module's requests have, and could have now.
+    pub(crate) fn for_requests(&self, grant: &ModuleGrant) -> u64 {
+        grant.held().of_requests() + self.memory.room(grant, grant.held().memory.load(Ordering::Relaxed))
+    }
+
     /// About how many more instances a module could have now.
     pub(crate) fn vacancies(&self, grant: &ModuleGrant) -> u64 {
         let held = grant.held();

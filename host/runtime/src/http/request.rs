@@ -143,13 +143,15 @@ impl Worker {
         }
         let (body, mut _upload) = (request.extensions().get::<Unfinished>().cloned(), None);
         if body.is_some() {
+            let length = content_length(request.headers()).unwrap_or(0);
             let is_proxied = PROXIED.iter().any(|name| request.headers().contains_key(*name));
             let enough = timeout(
                 if is_proxied { Duration::ZERO } else { self.config.timeout.saturating_mul(ROUNDS) },
                 site.withdrawn.cancelled(),
             );
-            _upload =
-                Some(Box::pin(connection.connection().upload(site.runtime.shares(), grant, enough)).await);
+            _upload = Some(
+                Box::pin(connection.connection().upload(site.runtime.shares(), grant, length, enough)).await,
+            );
             connection.has_arrived(self.config.timeout);
         }
         if site.withdrawn.is_cancelled() {

@@ -367,7 +367,8 @@ async fn more_uploads_on_one_connection_than_its_module_has_instances_all_arrive
         for (_, body) in &mut uploads {
             body.send_data(vec![0; 1000].into(), piece == 40).unwrap();
         }
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        // On a slow line each is silent while the others send.
+        tokio::time::sleep(Duration::from_millis(if piece == 5 { 3000 } else { 100 })).await;
     }
     for (answer, _) in uploads {
         assert!(text(soon("an answer", answer).await.unwrap()).await.unwrap().ends_with("40000 bytes\n"));
