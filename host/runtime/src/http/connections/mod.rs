@@ -20,7 +20,6 @@ mod uploads;
 mod victims;
 
 use super::spare::Spare;
-use crate::fair::ClientId;
 use crate::in_use::InUse;
 use crate::shares::Supply;
 pub(super) use asker::{Asker, HasGuest};
@@ -93,8 +92,8 @@ pub(super) struct Connections {
     deferred: Supply,
     open: Mutex<BTreeMap<u64, Arc<State>>>,
     searches: Searches,
-    /// By client, and the identity of the module.
-    uploads: InUse<(ClientId, usize), uploads::Uploads>,
+    /// By the identities of socket and module.
+    uploads: InUse<(usize, usize), uploads::Uploads>,
     next: AtomicU64,
     start: Instant,
 }

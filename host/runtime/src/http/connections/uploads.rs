@@ -1,4 +1,4 @@
-//! The uploads of one client take turns once uploads have half of the instances that their module can have, or its own announce much of the memory.
+//! The uploads of one connection take turns once uploads have half of the instances that their module can have, or its own announce much of the memory.
 //!
 //! A browser begins dozens at once, which share its line. Each would hold an instance until nearly all have arrived.
 
@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// Milliseconds for which each other stream of its connection can keep an upload silent: a frame at half a megabit a second.
 const FRAME: u64 = 250;
 
-/// A client's uploads announce one part in so many of their module's memory. Guests begin small, and many come to hold their body twice.
+/// A connection's uploads announce one part in so many of their module's memory. Guests begin small, and many come to hold their body twice.
 const PARTS: u64 = 8;
 
-/// Those of one client to one module.
+/// Those of one connection to one module.
 #[derive(Default)]
 pub(super) struct Uploads {
     queue: tokio::sync::Mutex<()>,
@@ -62,7 +62,9 @@ impl Connection {
         enough: impl Future,
     ) -> Upload {
         let (Connection { all, state, .. }, held) = (self, grant.held());
-        let siblings = all.uploads.get((state.client.id, grant.identity()), Uploads::default);
+        // Not by client: strangers who share an address would wait for each other.
+        let socket = std::ptr::from_ref(state.kind.carrier().unwrap_or(state)).addr();
+        let siblings = all.uploads.get((socket, grant.identity()), Uploads::default);
         let are_many = || {
             2 * Arc::strong_count(&held.uploads) as u64 > held.places.load(Relaxed) + shares.vacancies(grant)
         };
