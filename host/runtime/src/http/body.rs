@@ -25,7 +25,7 @@ pub(super) trait Incoming:
 {
 }
 
-/// How many times `http.timeout` an upload can take, and wait for its siblings: those of a page, six at a time.
+/// How many times `http.timeout` an upload can take, and wait for its siblings. By default that is enough for 300 MB at a megabit a second.
 pub(super) const ROUNDS: u32 = 20;
 
 /// Marks a request whose body had not all arrived when it was [`begun`], and counts the bytes that come later.

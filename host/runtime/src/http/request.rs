@@ -39,7 +39,7 @@ use wasmtime_wasi_http::WasiBody;
 /// The header of a 500 that names its line in the log.
 const ERROR_ID: &str = "numax-error-id";
 
-/// Headers of proxies, whose uploads share no line and need not take turns. Who fakes one gains only an earlier 503.
+/// Headers of proxies, whose uploads share no line and need not take turns. Who fakes one gains no more than by further connections.
 const PROXIED: [&str; 3] = ["forwarded", "x-forwarded-for", "via"];
 
 /// How often a request looks again for a place among its module's connections: for a second, in which a dozen parts of a page get
