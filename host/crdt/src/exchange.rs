@@ -76,10 +76,12 @@ pub struct Ingested {
     pub duplicates: usize,
     /// Waiting in memory for the batches that they depend on.
     pub pending: usize,
-    /// Not taken: malformed, without room to wait, or on a row that cannot be read.
+    /// Not taken: malformed, oversized, without room to wait, or on a row that cannot be read.
     pub rejected: usize,
     /// How many of the rejected ones are malformed: the sender's fault.
     pub malformed: usize,
+    /// How many of them change more rows here than fit into memory at once. A state transfer merges those step by step.
+    pub oversized: usize,
 }
 
 impl std::ops::AddAssign for Ingested {
@@ -89,6 +91,7 @@ impl std::ops::AddAssign for Ingested {
         self.pending += more.pending;
         self.rejected += more.rejected;
         self.malformed += more.malformed;
+        self.oversized += more.oversized;
     }
 }
 

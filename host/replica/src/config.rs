@@ -61,6 +61,9 @@ pub struct CoreConfig {
     pub max_skew_ms: u64,
     /// Bytes of remote batches that wait in memory for batches before them.
     pub pending_bytes: usize,
+    /// Bytes of rows that one remote batch may meet: more than a turn may change where it is written. Only concurrent writes, as
+    /// behind a partition, make it meet more; it then has to come by a state transfer.
+    pub max_read_bytes: usize,
     /// Bytes of log, or of rows, that the engine may lag behind. Beyond, commits wait: it bounds memory and the time to open.
     pub max_lag_bytes: u64,
     /// Bytes of log that are kept, or as many as the rows take if that is more; fewer where the next checkpoint needs the
@@ -102,6 +105,7 @@ impl CoreConfig {
             segment_bytes: 64 << 20,
             max_skew_ms: 60_000,
             pending_bytes: 16 << 20,
+            max_read_bytes: 96 << 20,
             max_lag_bytes: 256 << 20,
             op_log_budget: 1 << 30,
             flush_interval: Duration::from_secs(1),

@@ -243,6 +243,11 @@ impl Cluster {
                 let detail = "one of your batches cannot be read".to_string();
                 return self.refuse(link, WireError::OpRejected { detail }, fx);
             }
+            // Its log is of no more use than one that does not reach back.
+            Ok(Ingested { oversized: 1.., .. }) if page.is_some() => {
+                self.expect(link, &needs);
+                return self.page_done(link, Some(End::Behind), false, fx);
+            }
             Ok(outcome) => (outcome.applied > 0, outcome.pending + outcome.rejected > 0),
             Err(reason) => {
                 fx.push(Effect::Report(Report::IngestFailed { reason }));

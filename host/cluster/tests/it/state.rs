@@ -3,7 +3,7 @@
 use crate::node::{Node, answer, answers, page, pulled, sent, vector};
 use bytes::Bytes;
 use numax_cluster::{Config, Effect, Event, LinkId, Millis, Report};
-use numax_crdt::{Ask, Read, Told, TransferState};
+use numax_crdt::{Ask, Ingested, Read, Told, TransferState};
 use numax_wire::{Answer, End, Message, RowsDigest, Vectors};
 
 /// The request for a page of state among effects: link, number, where it begins, and whether it tells vectors.
@@ -168,6 +168,16 @@ fn a_transfer_with_which_nobody_can_go_on_is_abandoned() {
         };
     }
     assert!((Millis(60_000)..Millis(80_000)).contains(&node.now), "{:?}", node.now);
+}
+
+#[test]
+fn a_batch_that_is_too_large_to_apply_begins_a_transfer() {
+    let mut node = Node::new(1, Config::default());
+    let (_, id, _) = pulled(&node.ready(1, 2, &[(2, 1)])).unwrap();
+    let effects = node.frame(1, page(id, vec![crate::node::batch(2, 1, 5)], End::Done));
+    let [Effect::Ask { request, .. }] = effects[..] else { panic!("{effects:?}") };
+    let outcome = Ingested { rejected: 1, oversized: 1, ..Ingested::default() };
+    assert!(asked(&node.told(request, Told::Ingested(outcome))).is_some());
 }
 
 #[test]

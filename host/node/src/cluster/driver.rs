@@ -335,7 +335,7 @@ impl Driver {
                  nodes before copying them"
             ),
             Report::TransferBegins => tracing::info!(
-                "the peers' logs no longer reach back to what is missing here; their state is transferred"
+                "what is missing here cannot come from the peers' logs; their state is transferred"
             ),
             Report::TransferStartsOver => {
                 tracing::warn!("no peer can continue the state transfer; it starts over");

@@ -44,6 +44,8 @@ pub(crate) struct Generation {
     /// What vector and heads were before the group's changes, and how many of these were there when the request began.
     undo: Vec<Undo>,
     request: usize,
+    /// The group's [`Staging::read_bytes`] beyond which no operation is applied.
+    read_limit: Option<usize>,
 }
 
 enum Undo {
@@ -76,6 +78,7 @@ impl Generation {
             saved,
             undo: Vec::new(),
             request: 0,
+            read_limit: None,
         };
         Ok((generation, notes))
     }
@@ -126,6 +129,9 @@ impl Generation {
                     continue;
                 }
             }
+            if self.read_limit.is_some_and(|limit| self.staging.read_bytes() > limit) {
+                return Err(CoreError::Oversized);
+            }
             let mut rows = StagedRows::new(&self.shared, &mut self.staging, op.kind, &op.key);
             if let Some(change) = apply(&mut rows, dot, op)? {
                 let row = if let RowName::Named(name) = &op.row { Some(name) } else { None };
@@ -133,6 +139,11 @@ impl Generation {
             }
         }
         Ok(())
+    }
+
+    /// Makes operations fail once they have read so many `more` bytes of rows. None lifts that.
+    pub(crate) fn limit_reads(&mut self, more: Option<usize>) {
+        self.read_limit = more.map(|more| self.staging.read_bytes().saturating_add(more));
     }
 
     /// Stages the heads, which are a row like all others, once for a whole group.

@@ -78,7 +78,7 @@ impl Core {
             && let Some((dot, bytes)) = first.take().or_else(|| ready.pop_front())
         {
             let (before, read) = (self.before(group), self.read_bytes());
-            let applied = self.apply_remote(group, bytes, now_ms);
+            let applied = self.apply_within_limit(group, dot, bytes, now_ms);
             group.read_for_peers += self.read_bytes() - read;
             match applied {
                 Ok(()) => out.applied += 1,
@@ -88,6 +88,7 @@ impl Core {
                         CoreError::Batch(_) => malformed(out, &error),
                         _ => out.rejected += 1,
                     }
+                    out.oversized += usize::from(matches!(error, CoreError::Oversized));
                     self.note_damage(&error);
                     tracing::debug!(%dot, %error, "a batch from a peer cannot be applied");
                     continue;
@@ -117,6 +118,34 @@ impl Core {
         let is_damaged = self.now.shared.has_damage() && self.is_distrusted();
         if let Some(incoming) = &mut self.incoming {
             incoming.alone |= is_damaged && incoming.has_begun() && matches!(error, CoreError::Apply(_));
+        }
+    }
+
+    /// Applies a batch unless it meets too many bytes of rows. Those are read once, however many peers offer it.
+    fn apply_within_limit(
+        &mut self,
+        group: &mut Group,
+        dot: Dot,
+        bytes: Bytes,
+        now_ms: u64,
+    ) -> Result<(), CoreError> {
+        if self.oversized.get(&dot.origin) == dot.seq {
+            return Err(CoreError::Oversized);
+        }
+        self.limit_reads(Some(self.config.max_read_bytes));
+        let applied = self.apply_remote(group, bytes, now_ms);
+        self.limit_reads(None);
+        if let Err(error @ CoreError::Oversized) = &applied {
+            tracing::warn!(batch = %dot, "a batch of a peer has to come by a state transfer: {error}");
+            self.oversized.set(dot.origin, dot.seq);
+        }
+        applied
+    }
+
+    fn limit_reads(&mut self, more: Option<usize>) {
+        self.now.limit_reads(more);
+        if let Some(incoming) = &mut self.incoming {
+            incoming.rows.limit_reads(more);
         }
     }
 

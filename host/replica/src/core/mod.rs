@@ -123,6 +123,8 @@ pub struct Core {
     low: low::LowSpace,
     /// Origins under which two processes have written.
     doubled: BTreeSet<Origin>,
+    /// Of each origin the last batch that has met more than [`CoreConfig::max_read_bytes`].
+    oversized: VersionVector,
     giving: give::Giving,
     saved: tidy::Saved,
     /// The text whose fold was begun last.

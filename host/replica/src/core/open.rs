@@ -105,6 +105,7 @@ impl Core {
             clocks: Default::default(),
             low: LowSpace::default(),
             doubled: BTreeSet::new(),
+            oversized: Default::default(),
             giving: Giving::default(),
             saved: Saved::default(),
             folded_last: numax_crdt::Key::EMPTY,

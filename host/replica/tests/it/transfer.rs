@@ -129,6 +129,27 @@ fn a_transfer_copies_no_more_than_its_engine_takes() {
 }
 
 #[test]
+fn a_batch_that_meets_too_many_concurrent_writes_comes_by_state() {
+    let mut one = Node::new(1);
+    let mut two = Node::with(CoreConfig { max_read_bytes: 100_000, ..config(2, Durability::Fsync) });
+    let set_all = |node: &mut Node, value: &str| {
+        let set = |draft: &mut Draft, n| draft.register_set(&key(&format!("r{n}")), bytes(value)).unwrap();
+        node.commit(|draft| (0..30).for_each(|n| set(draft, n))).bytes.clone()
+    };
+    set_all(&mut two, &"x".repeat(10_000));
+    let (small, before) = (set_all(&mut one, "y"), two.hash());
+    let ingested = two.ingest(vec![small]);
+    assert_eq!((ingested.applied, ingested.oversized, two.hash()), (0, 1, before));
+    // Its own turns have their own limit.
+    set_all(&mut two, &"z".repeat(10_000));
+    two.take_state(&mut one, 1 << 20);
+    one.pull(&mut two).unwrap();
+    assert_eq!(one.hash(), two.hash());
+    write(&mut one, 0, 1);
+    two.pull(&mut one).unwrap();
+}
+
+#[test]
 fn values_that_the_asker_has_are_not_sent_again() {
     let (mut one, mut two) = (Node::new(1), Node::new(2));
     let large = "x".repeat(50_000);
