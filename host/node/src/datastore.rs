@@ -133,9 +133,15 @@ impl Datastore {
                 Some(engine) => engine,
                 None => numax_replica::engine_of(&path).map_err(failed)?.unwrap_or_default(),
             };
+            let disk = Space::of(&path).map_or(u64::MAX, |disk| disk.total);
+            if let Some(why) = can_fill(engine, disk) {
+                tracing::warn!(
+                    "{why}, so one module can fill the disk of {} for all; `numax migrate --to redb` ends that",
+                    path.display()
+                );
+            }
             // A log that has filled its disk leaves no room for the checkpoint without which it cannot be trimmed.
-            let op_log_budget =
-                Space::of(&path).map_or(op_log_budget, |disk| op_log_budget.min(disk.total / 8));
+            let op_log_budget = op_log_budget.min(disk / 8);
             // The log goes in segments, so a budget holds some of them.
             let segment_bytes = (op_log_budget / 8).clamp(64 << 10, 64 << 20);
             let core = CoreConfig::new(node).resized(numax_os::memory::for_storage);
@@ -176,6 +182,15 @@ impl Datastore {
             Ok(opened) => opened,
             Err(error) => Err(NodeError::Internal(format!("opening the datastore did not end: {error}"))),
         }
+    }
+}
+
+/// Why an engine's files can outgrow a disk of so many bytes, though all modules keep their quotas.
+fn can_fill(engine: Engine, disk: u64) -> Option<&'static str> {
+    match engine {
+        Engine::Sled => Some("sled keeps overwritten values that no quota counts"),
+        Engine::Fjall if disk < 512 << 20 => Some("fjall takes up to 130 MB that no quota counts"),
+        Engine::Fjall | Engine::Redb => None,
     }
 }
 
