@@ -1,5 +1,6 @@
 //! The files of a node and of its modules that no folder may lay open.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -70,10 +71,12 @@ fn paths(module: &ModuleConfig, policy: &Policy) -> Vec<String> {
         policy.fs().iter().map(|it| (if it.write { WRITE } else { READ }, std::path::absolute(it.path())));
     let links = [module.policy_path(), module.path.clone()].into_iter().filter(|path| path.is_symlink());
     let all = folders.chain(links.map(|link| (LINK, link.canonicalize())));
-    all.filter_map(|(how, path)| {
-        Some(format!("{how}{}", path.ok()?.to_str().filter(|path| !path.contains('\n'))?))
-    })
-    .collect()
+    all.filter_map(|(how, path)| line(how, path.ok()?.to_str()?)).collect()
+}
+
+/// How a path is noted. It counts only for as long as it leads the same way.
+fn line(how: &str, path: &str) -> Option<String> {
+    (!path.contains('\n')).then(|| format!("{how}{} {path}", Paths::fingerprint(path.as_ref())))
 }
 
 /// Notes the paths of a module that has been loaded. Or a neighbour that was refused for them would win by being loaded first, after a restart. Blocking.
@@ -86,16 +89,23 @@ pub(super) fn establish(node: &NodeConfig, module: &ModuleConfig, policy: &Polic
     }
 }
 
-/// Those of them that it still wants; all, if its policy cannot be read.
+/// Those of them that it still wants; all, if its policy cannot be read. That policy may be refused, so it adds nothing.
 fn established(node: &NodeConfig, module: &ModuleConfig) -> Option<Arc<Paths>> {
     let mut last = Last::paths(&node.datastore.value, &module.name()).read();
     last.first()?;
     if let Ok(wanted) = module.read_policy().map(|policy| paths(module, &policy)) {
-        let path = |line: &String| line.split_once(' ').map(|(_, path)| path.to_owned());
-        last = wanted.into_iter().filter(|now| last.iter().any(|then| path(then) == path(now))).collect();
+        let with_reading = |lines: Vec<String>| {
+            let reads = lines.iter().filter_map(|line| Some(format!("{READ}{}", line.strip_prefix(WRITE)?)));
+            BTreeSet::from_iter(reads.chain(lines.clone()))
+        };
+        last = with_reading(last).intersection(&with_reading(wanted)).cloned().collect();
     }
-    let had =
-        |how: &'static str| last.iter().filter_map(move |line| line.strip_prefix(how).map(PathBuf::from));
+    let had = |how: &'static str| {
+        last.iter().filter_map(move |noted| {
+            let (_, path) = noted.strip_prefix(how)?.split_once(' ')?;
+            (line(how, path)? == *noted).then(|| PathBuf::from(path))
+        })
+    };
     let folders = [READ, WRITE].into_iter().flat_map(|how| had(how).map(move |path| (path, how == WRITE)));
     Some(Arc::new(Paths::new(&module.name(), folders, had(LINK).collect())))
 }

@@ -56,6 +56,17 @@ impl Paths {
         paths
     }
 
+    /// Changes when a link is put in the way to a path, and not when the path is missing. Blocking.
+    #[must_use]
+    pub fn fingerprint(path: &Path) -> String {
+        let mut hash = blake3::Hasher::new();
+        // With a name behind it, the way has the path's own end.
+        for folder in way_to(&path.join("\0")).unwrap_or_default() {
+            hash.update(folder.as_os_str().as_encoded_bytes()).update(b"\0");
+        }
+        hash.finalize().to_string()
+    }
+
     /// A folder of its own that lets it change something of the other's, and what.
     fn reaches<'a>(&'a self, other: &'a Paths) -> Option<(&'a PathBuf, &'a PathBuf)> {
         self.writable.first()?;
