@@ -79,6 +79,10 @@ impl CpuMeter {
         self.client.store(client.0, Ordering::Relaxed);
     }
 
+    pub(crate) fn has_client(&self) -> bool {
+        ClientId(self.client.load(Ordering::Relaxed)) != ClientId::default()
+    }
+
     pub(crate) fn set_holder(&self, is_holder: bool) {
         self.is_holder.store(is_holder, Ordering::Relaxed);
     }

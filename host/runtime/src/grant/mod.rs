@@ -1,6 +1,7 @@
 //! What a module is granted, and what its instances share: policy, quotas, counters.
 
 mod all_rows;
+mod blocked;
 mod bucket;
 mod error;
 mod holders;

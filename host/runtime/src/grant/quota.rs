@@ -1,5 +1,6 @@
 //! Everything that a module can have too much of, and how much of it it has.
 
+use super::blocked::Blocked;
 use super::waiters::Waiters;
 use crate::fair::ClientId;
 use crate::in_use::InUse;
@@ -151,6 +152,7 @@ pub(crate) struct Held {
     /// Wakes one of those.
     pub(crate) freed: Notify,
     pub(crate) waiters: Waiters,
+    pub(crate) blocked: Blocked,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.
@@ -173,6 +175,11 @@ impl Held {
         let _counted = self.heirs.0.clone();
         self.waiters.wake(|| Arc::strong_count(&self.heirs.0));
         tokio::time::sleep(time).await;
+    }
+
+    /// Whether most of its instances wait for a lock or a document.
+    pub(crate) fn is_mostly_blocked(&self) -> bool {
+        2 * self.blocked.count() > self.places.load(Ordering::Relaxed)
     }
 
     /// Bytes of memory that are free when its requests have ended.

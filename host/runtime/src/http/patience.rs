@@ -199,6 +199,10 @@ impl Caller for Served {
         if is_patient && patience.inherits(grant, wants, may_linger, closes).await {
             return true;
         }
+        if is_patient && self.meter.is_holder() && turns_blocked_away(shares, grant, wants) {
+            patience.inherit(grant).await;
+            return true;
+        }
         let waits = may_linger && is_patient
             || patience.waited < patience.expects
             || has_time && shares.is_draining_for(grant, wants, Purpose::Request);
@@ -211,6 +215,13 @@ impl Caller for Served {
         }
         waits
     }
+}
+
+/// Makes guests give up that wait for a lock or a document, if they have the bytes that a holder `wants`.
+fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
+    let held = grant.held();
+    let lacking = (held.of_requests() + wants).saturating_sub(shares.for_requests(grant));
+    held.blocked.turn_away(lacking / held.average_instance().max(1) + 1)
 }
 
 impl Drop for Served {

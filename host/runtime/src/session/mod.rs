@@ -68,14 +68,23 @@ pub(crate) fn no_memory() -> SessionError {
     SessionError::Unavailable("the module's share of the node's memory is used up; try again".to_owned())
 }
 
-/// Waits for something that others hold, but not for ever.
-async fn patiently<T>(what: &str, name: &str, wait: impl Future<Output = T>) -> Result<T, SessionError> {
-    tokio::time::timeout(PATIENCE, wait).await.map_err(|_| {
-        let seconds = PATIENCE.as_secs();
-        SessionError::Unavailable(format!(
-            "the {what} {name:?} was not to be had for {seconds} s: others hold it, or this client holds too many; try again"
-        ))
-    })
+/// Waits for something that others hold, but not for ever. The guest of a `request` to a module may have to give up before.
+async fn patiently<T>(
+    request: Option<Arc<ModuleGrant>>,
+    what: &str,
+    name: &str,
+    wait: impl Future<Output = T>,
+) -> Result<T, SessionError> {
+    let why = tokio::select! {
+        biased;
+        got = wait => return Ok(got),
+        () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many", PATIENCE.as_secs()),
+        Some(()) = async {
+            request?.held().blocked.turned_away().await;
+            Some(())
+        } => ": those who wait take the memory that a holder needs".to_owned(),
+    };
+    Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}; try again")))
 }
 
 /// One instance's way to everything that numax offers.
@@ -249,14 +258,20 @@ impl Session {
             }
             // Before the wait, so the count lags by this name.
             self.count_memory()?;
+            let request = self.request();
             let taking = async {
                 self.admit(&name).await;
                 self.grant.locks().take(self.writer, name.clone()).await
             };
-            let lock = patiently("lock", &name, taking).await??;
+            let lock = patiently(request, "lock", &name, taking).await??;
             self.locks.insert(name, lock);
         }
         Ok(())
+    }
+
+    /// Its module, if it serves a request. The memory of handlers would not become free.
+    fn request(&self) -> Option<Arc<ModuleGrant>> {
+        self.cpu.has_client().then(|| self.grant.clone())
     }
 
     /// Waits until the turn may ask for something of this name that others need too.
@@ -274,7 +289,7 @@ impl Session {
         step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Result<(), SessionError> {
         let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
-        patiently("document", name, self.admit(name)).await?;
+        patiently(self.request(), "document", name, self.admit(name)).await?;
         // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
         // loses nothing.
         self.step(|draft| draft.text_hold(&key)).await?;
@@ -561,7 +576,7 @@ impl Session {
         }
         let held =
             self.hold_bytes(if let DraftError::Miss(miss) = &error { miss.further_bytes() } else { 0 })?;
-        let (grant, client) = (self.grant.clone(), self.cpu.client());
+        let (grant, client, request) = (self.grant.clone(), self.cpu.client(), self.request());
         let draft = &mut self.open().await?.draft;
         match error {
             DraftError::Full => {
@@ -581,7 +596,8 @@ impl Session {
             // Not a commit point: what the turn holds itself stays held while it waits.
             DraftError::Busy(busy) => {
                 let key = busy.key().clone();
-                draft.admit(patiently("document", key.as_str().unwrap_or_default(), busy.wait()).await?);
+                let name = key.as_str().unwrap_or_default();
+                draft.admit(patiently(request, "document", name, busy.wait()).await?);
             }
             error => return Err(error.into()),
         }

@@ -103,10 +103,13 @@ impl wasip2::exports::http::incoming_handler::Guest for Turns {
                 incr("kept");
                 answer(out, 409, &format!("{edited:?}"));
             }
-            "/lock" => {
+            "/lock" | "/lock-grow" => {
                 turn::lock_here("lock").expect("lock");
                 let seen = Counter("locked").get().expect("value");
                 while Counter("go").get().expect("value") == 0 {}
+                if path == "/lock-grow" {
+                    std::hint::black_box(Vec::<u8>::with_capacity(12 << 20));
+                }
                 incr("locked");
                 answer(out, 200, &seen.to_string());
             }
