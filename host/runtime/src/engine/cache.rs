@@ -8,6 +8,7 @@
 
 use numax_os::files::Space;
 use numax_os::owner;
+use object::{Object, ObjectSection};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::hash::{Hash, Hasher};
@@ -28,6 +29,10 @@ const PARTS_OF_DISK: u64 = 8;
 /// part of it, and a few bytes can ask for megabytes of those.
 const CODE: usize = 32 << 20;
 const GROWTH: usize = 16;
+
+/// Bytes of wasmtime's description of code, which takes up to fifty times as much memory while that is loaded. A few hundred bytes of
+/// instances that export each other make megabytes of it; the engines of languages have a sixth of this.
+const MAX_DESCRIPTION: u64 = 2 << 20;
 
 /// Counts the changes of what is done to a module before wasmtime compiles it.
 const REVISION: u8 = 2;
@@ -84,6 +89,7 @@ macro_rules! code {
                 if bytes > most {
                     wasmtime::bail!("its code of {} MiB exceeds the configured maximum of {} MiB", bytes >> 20, most >> 20);
                 }
+                check_description(&code.code()?)?;
                 Ok(code)
             }
 
@@ -104,6 +110,19 @@ macro_rules! code {
 }
 
 code!(Component Module);
+
+fn check_description(code: &[u8]) -> Result<()> {
+    let bytes =
+        object::File::parse(code)?.section_by_name(".wasmtime.info").map_or(0, |section| section.size());
+    if bytes > MAX_DESCRIPTION {
+        wasmtime::bail!(
+            "the description of its exports, types and functions, {} KiB, exceeds the configured maximum of {} KiB",
+            bytes >> 10,
+            MAX_DESCRIPTION >> 10
+        );
+    }
+    Ok(())
+}
 
 /// A folder with compiled components and engines.
 pub(super) struct CodeCache {

@@ -367,3 +367,16 @@ fn a_few_bytes_do_not_become_hundreds_of_megabytes_of_code() {
     let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy(OPEN), named("sparse")).unwrap();
     assert!(matches!(artifact.load(&engine()), Err(LoadError::TooLarge { .. })));
 }
+
+#[test]
+fn instances_that_export_each_other_are_not_written_out_without_end() {
+    let name = "n".repeat(1000);
+    let twice =
+        |n| format!("(instance (export \"a{name}\" (instance {n})) (export \"b{name}\" (instance {n})))");
+    let levels = String::from_iter((0..11).map(twice));
+    let text = format!("(component (instance) {levels} (export \"x\" (instance 11)))");
+    let mut component = wat::parse_str(text).unwrap();
+    command(&mut component, 13);
+    let error = refused(component).to_string();
+    assert!(error.contains("the description of its exports"), "{error}");
+}
