@@ -7,6 +7,7 @@ use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
 use crate::shares::{Purpose, Shares};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
@@ -125,7 +126,8 @@ impl Patience {
         let displaces = |last_resort| self.asker.displace_guest(grant, wants, last_resort);
         // Most of a full module's guests would end each other if those that may not linger closed any.
         let inherits = may_linger && (displaces(false) || closes(&self.asker))
-            || (!may_linger || self.waited >= LAST_RESORT) && displaces(true);
+            // Where most wait for a lock, the largest is its holder.
+            || (!may_linger || self.waited >= LAST_RESORT && !grant.held().is_mostly_blocked()) && displaces(true);
         if inherits {
             self.inherit(grant).await;
         }
@@ -199,7 +201,7 @@ impl Caller for Served {
         if is_patient && patience.inherits(grant, wants, may_linger, closes).await {
             return true;
         }
-        if is_patient && self.meter.is_holder() && turns_blocked_away(shares, grant, wants) {
+        if is_patient && self.meter.is_holder() && turns_blocked_away(shares, grant, wants, patience.waited) {
             patience.inherit(grant).await;
             return true;
         }
@@ -208,18 +210,20 @@ impl Caller for Served {
             || has_time && shares.is_draining_for(grant, wants, Purpose::Request);
         if waits {
             patience.pause(PAUSE, &grant.held().freed).await;
-        } else if shares.is_draining_for(grant, wants, Purpose::Request)
-            && let Some(bytes) = shares.ceiling.bytes(Instant::now).filter(|bytes| *bytes >= wants)
-        {
-            shares.ceiling.lower(bytes, Instant::now() + UNTIL_RETRY);
+        } else if shares.is_draining_for(grant, wants, Purpose::Request) {
+            patience.asker.drain(shares, grant, wants, UNTIL_RETRY);
         }
         waits
     }
 }
 
-/// Makes guests give up that wait for a lock or a document, if they have the bytes that a holder `wants`.
-fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
+/// Makes guests give up that wait for a lock or a document, if they have the bytes that a holder `wants`. If others run, only
+/// once it has `waited` a moment for those to end.
+fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64, waited: Duration) -> bool {
     let held = grant.held();
+    if waited < ENDING / 2 && held.blocked.count() + 1 < held.places.load(Relaxed) {
+        return false;
+    }
     let lacking = (held.of_requests() + wants).saturating_sub(shares.for_requests(grant));
     held.blocked.turn_away(lacking / held.average_instance().max(1) + 1)
 }

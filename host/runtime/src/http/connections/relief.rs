@@ -9,7 +9,7 @@ use crate::grant::ModuleGrant;
 use crate::shares::{Purpose, Shares, WHOLE};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The part of the node from which on a module makes room for others.
 const LARGE_PART: u64 = WHOLE / 32;
@@ -24,6 +24,11 @@ const FEW_INSTANCES: u64 = 4;
 /// The part up to which any client's requests end for a module's growth. Beyond half, nearly all would have to, and none does.
 const FAIR_PART: u64 = WHOLE / 3;
 
+/// Whether it has a guest of another module.
+fn is_elsewhere(state: &State, grant: &ModuleGrant) -> bool {
+    state.has_guest() && state.module(|of| of.is_of(grant)) == Some(false)
+}
+
 impl Asker {
     /// Lets other modules drain for a guest that `wants` so many bytes more, if it is the node that lacks them, and ends those of their guests that last.
     /// False if none is ending.
@@ -36,8 +41,7 @@ impl Asker {
         if lacking == 0 || own > WHOLE / 2 {
             return false;
         }
-        let elsewhere =
-            |state: &State| state.has_guest() && state.module(|of| of.is_of(grant)) == Some(false);
+        let elsewhere = |state: &State| is_elsewhere(state, grant);
         // A client that alone would keep a fifth of the node after it has given what lacks, and not by one hungry request.
         let hoard = lacking + shares.memory_of(WHOLE / 5);
         let hoards = |state: &State| {
@@ -69,7 +73,7 @@ impl Asker {
             ending.map(|state| state.memory.load(Relaxed)).sum::<u64>() >= lacking
         };
         self.search(Need::Growth { wants: wants.checked_ilog2() }, grant, || {
-            self.drain(shares, grant, wants, elsewhere);
+            self.drain(shares, grant, wants, TERM);
             (0..AT_A_TIME).take_while(|_| !is_enough() && ends_one()).count() > 0 || is_enough()
         })
     }
@@ -83,10 +87,10 @@ impl Asker {
         if self.purpose() == Purpose::Resident { own / 2 } else { own }
     }
 
-    /// Lowers the [ceiling](crate::ceiling) for what it `wants`, if the modules of the guests `elsewhere` can give that.
-    fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, elsewhere: impl Fn(&State) -> bool) {
+    /// Lowers the [ceiling](crate::ceiling) for a `term`, if other modules can give what it `wants`.
+    pub(in crate::http) fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, term: Duration) {
         let mut modules = BTreeMap::new();
-        for state in self.all.open().values().filter(|state| elsewhere(state)) {
+        for state in self.all.open().values().filter(|state| is_elsewhere(state, grant)) {
             state.module(|of| modules.insert(of.identity(), of.held().of_requests()));
         }
         let mut have = Vec::from_iter(modules.into_values());
@@ -101,7 +105,7 @@ impl Asker {
             .min(shares.memory_of(FAIR_PART).saturating_sub(wanted));
         let (needed, floor) = (ceiling(wants), self.floor(wanted));
         if needed >= floor {
-            shares.ceiling.lower(ceiling(wants + ahead).clamp(floor, needed), Instant::now() + TERM);
+            shares.ceiling.lower(ceiling(wants + ahead).clamp(floor, needed), Instant::now() + term);
         }
     }
 
