@@ -58,8 +58,10 @@ pub(crate) struct Link {
     pub(crate) dropped: bool,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
-    /// Until when we write slowly because it has asked for that.
+    /// Until when we write slowly because it has asked for that, or the link has stayed full.
     pub(crate) slow_until: Millis,
+    /// When that is prolonged, if batches go on filling the link until then.
+    pub(crate) slows_at: Option<Millis>,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -150,6 +152,7 @@ impl Link {
             dropped: false,
             lags_until: Millis(0),
             slow_until: Millis(0),
+            slows_at: None,
             ingesting: 0,
             serving: Serving::default(),
         }

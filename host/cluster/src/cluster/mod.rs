@@ -154,6 +154,7 @@ impl Cluster {
                 for (link, bytes) in links {
                     if let Some(state) = self.links.get_mut(&link) {
                         (state.backlog, state.fleeting) = (bytes, state.fleeting.min(bytes));
+                        self.slow_down_if_full(link);
                         self.send_pieces(link, fx);
                     }
                 }

@@ -29,6 +29,9 @@ const SLOW_MS: u64 = 800;
 const HALVING_MS: u64 = 2_000;
 const HALVINGS: u64 = 4;
 
+/// A link that batches have filled for so long carries less than is written, and not only a burst.
+const FULL_MS: u64 = 3_000;
+
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
@@ -211,6 +214,18 @@ impl Cluster {
         if let Some(state) = self.links.get_mut(&link) {
             let longest = self.now.plus((HALVINGS + 1) * HALVING_MS - 1);
             state.slow_until = state.slow_until.max(self.now).plus(SLOW_MS).min(longest);
+        }
+    }
+
+    /// The same for a slow link, of which its peer sees nothing.
+    pub(super) fn slow_down_if_full(&mut self, link: LinkId) {
+        let Some(state) = self.links.get_mut(&link) else { return };
+        let is_full = state.backlog.saturating_sub(state.fleeting) > self.config.backlog_bytes / 4;
+        if !(is_full || state.dropped && state.serving.has_more()) {
+            state.slows_at = None;
+        } else if *state.slows_at.get_or_insert(self.now.plus(FULL_MS)) <= self.now {
+            state.slows_at = Some(self.now.plus(SLOW_MS / 4));
+            self.slow_down(link);
         }
     }
 

@@ -211,6 +211,19 @@ fn a_node_that_does_not_keep_up_slows_the_writer_for_a_while() {
 }
 
 #[test]
+fn a_link_that_stays_full_slows_writers_further_and_a_burst_does_not() {
+    let mut writer = Node::new(1, Config::default());
+    writer.ready(2, 2, &[]);
+    for (ticks, bytes, slowdown) in [(12, 3 << 20, 1), (1, 0, 1), (12, 3 << 20, 1), (20, 3 << 20, 16)] {
+        for _ in 0..ticks {
+            writer.pass(200);
+            writer.step(Event::Backlog(vec![(LinkId(2), bytes)]));
+        }
+        assert_eq!(writer.core.slowdown(), slowdown);
+    }
+}
+
+#[test]
 fn frames_that_keep_waiting_slow_those_who_write_many() {
     let mut slow = Node::new(1, Config::default());
     slow.ready(2, 2, &[]);
