@@ -306,6 +306,35 @@ pub fn files_left(path: &Path) -> Option<u64> {
     }
 }
 
+/// Whether a path is on btrfs, ZFS or bcachefs, as far as the system tells. Their free space shows a write only when that has reached the disk.
+#[must_use]
+pub fn is_copy_on_write(path: &Path) -> bool {
+    #[cfg(target_os = "linux")]
+    return rustix::fs::statfs(path).is_ok_and(|stat| {
+        // The number's width and sign differ between processors.
+        matches!(i128::from(stat.f_type) & 0xFFFF_FFFF, 0x9123_683E | 0x2FC1_2FC1 | 0xCA45_1A4E)
+    });
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = path;
+        false
+    }
+}
+
+/// Writes all to the disk that the file system of a path has in memory.
+///
+/// # Errors
+/// The system's; [`ErrorKind::Unsupported`] but on Linux.
+pub fn sync_file_system(path: &Path) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    return Ok(rustix::fs::syncfs(File::open(path)?)?);
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = path;
+        Err(ErrorKind::Unsupported.into())
+    }
+}
+
 /// The error of a full disk, with the system's number for it.
 #[must_use]
 pub fn disk_full() -> io::Error {

@@ -26,6 +26,7 @@ macro_rules! change {
             counted(d).await;
             // First, or all that wait for it would have found the same room.
             let permit = file_permit(d).await;
+            let turn = d.session.grant().held().files.turn_for(None $(.or(Some($growth)))?).await;
             $(if !may_grow(d, $growth).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
@@ -35,7 +36,7 @@ macro_rules! change {
             };)?
             let (removal, permit) = Removal::at(d, permit, None $(.or(Some($gone)))?).await?;
             let changing = d.session.grant().held().files.changing.clone().read_owned().await;
-            let (r, ..) = file_call!(d, (permit, changing), $method($fd $(, $arg)*));
+            let (r, ..) = file_call!(d, (permit, changing, turn), $method($fd $(, $arg)*));
             removal.ended(r.is_err());
             answer(d, r)
         })

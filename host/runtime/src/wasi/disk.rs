@@ -7,7 +7,7 @@ use super::folder_share::{Count, Standing, usage};
 use crate::backend::Backend;
 use crate::grant::{ModuleGrant, Quota, REST};
 use crate::shares::quota_of;
-use numax_os::files::{Space, files_left};
+use numax_os::files::{Space, files_left, is_copy_on_write, sync_file_system};
 use numax_os::usage::Usage;
 use numax_policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +20,11 @@ const RESERVE: u64 = 4 << 30;
 
 /// Files that can still be made. Empty ones use these up, and no bytes.
 const FILES: u64 = 1000;
+
+/// Where free space [shows writes late](is_copy_on_write), a module adds one part in so many of what is left before they are synced, and at
+/// least so many bytes.
+const PARTS_FOR_UNSYNCED: u64 = 16;
+const UNSYNCED: u64 = 1 << 20;
 
 /// What guests' files leave free.
 #[derive(Clone, Copy, Debug)]
@@ -72,13 +77,18 @@ pub(crate) struct FolderDisks(Mutex<BTreeMap<u64, BTreeSet<String>>>);
 impl FolderDisks {
     /// Blocking.
     pub(crate) fn add(&self, module: &str, policy: &Policy) {
-        for device in by_disk(&writable(policy)).into_keys() {
-            self.0
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .entry(device)
-                .or_default()
-                .insert(module.to_owned());
+        for (device, (_, folders)) in by_disk(&writable(policy)) {
+            let mut disks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let writers = disks.entry(device).or_default();
+            if writers.insert(module.to_owned())
+                && writers.len() == 2
+                && let Some(folder) = folders.iter().find(|folder| is_copy_on_write(folder))
+            {
+                tracing::warn!(
+                    "several modules write to the disk of {}, where parts of files that were cut off or overwritten count in no share; give each folder a quota of the file system",
+                    folder.display()
+                );
+            }
         }
     }
 
@@ -101,6 +111,8 @@ pub(crate) struct DiskShare {
     stored: Mutex<Option<(u64, Instant)>>,
     /// By device.
     counts: Mutex<BTreeMap<u64, Count>>,
+    /// By device, the bytes that were booked when its free space last showed them all.
+    shown: Mutex<BTreeMap<u64, u64>>,
 }
 
 impl DiskShare {
@@ -110,6 +122,23 @@ impl DiskShare {
         let began = Instant::now();
         known.take_if(|(_, until)| *until <= began);
         known.get_or_insert_with(|| (backend.stored(), Instant::now() + REST * began.elapsed())).0
+    }
+
+    /// The disk as it is after a `sync`, if that may hide much of what is `left`, now that so many bytes are `booked`. Blocking.
+    fn settled(
+        &self,
+        disk: Space,
+        left: u64,
+        booked: u64,
+        sync: impl FnOnce() -> Option<Space>,
+    ) -> Option<Space> {
+        // Held meanwhile, so that the module's other calls wait.
+        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let shown = shown.entry(disk.device).or_default();
+        if booked.saturating_sub(*shown) <= UNSYNCED.max(left / PARTS_FOR_UNSYNCED) {
+            return Some(disk);
+        }
+        sync().inspect(|_| *shown = booked)
     }
 }
 
@@ -178,7 +207,13 @@ fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) ->
     let counts = || grant.disk_share().counts.lock().unwrap_or_else(PoisonError::into_inner);
     for (device, (disk, folders)) in by_disk(&writable(grant.policy())) {
         let files = folders.iter().find_map(|folder| files_left(folder)).unwrap_or(u64::MAX);
-        let bytes = disk.free.checked_sub(reserve(disk)).ok_or(Lack::Room)?;
+        let left = |disk: Space| disk.free.checked_sub(reserve(disk)).ok_or(Lack::Room);
+        let sync = || match folders.iter().find(|folder| is_copy_on_write(folder)) {
+            Some(folder) => sync_file_system(folder).and_then(|()| Space::of(folder)).ok(),
+            None => Some(disk),
+        };
+        let settled = grant.disk_share().settled(disk, left(disk)?, grant.held().files.booked().bytes, sync);
+        let bytes = left(settled.ok_or(Lack::Room)?)?;
         let files = files.checked_sub(FILES).ok_or(Lack::Room)?;
         let (own, quota) = (&grant.held().files, quota_of(grant, disk.total));
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
@@ -221,6 +256,17 @@ mod tests {
         assert_eq!(reserve.of(disk, 700, 0), 350);
         assert_eq!(reserve.of(Space { device: 2, ..disk }, 700, 0), 100);
         assert_eq!(DiskReserve { set: Some(7), ..reserve }.of(disk, 700, 0), 7);
+    }
+
+    #[test]
+    fn a_disk_that_shows_writes_late_is_not_filled() {
+        let (share, mut disk) = (DiskShare::default(), Space { free: 1000 << 20, total: 0, device: 1 });
+        let written = (0..1000).take_while(|mib| {
+            let synced = Space { free: (1000 - mib) << 20, ..disk };
+            disk = share.settled(disk, disk.free - (500 << 20), mib << 20, || Some(synced)).unwrap();
+            disk.free > 500 << 20
+        });
+        assert!((500..=502).contains(&written.count()));
     }
 
     #[test]

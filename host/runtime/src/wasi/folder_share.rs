@@ -10,7 +10,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Instant;
-use tokio::sync::RwLock;
+use tokio::sync::{OwnedMutexGuard, RwLock};
 
 /// Bytes that a call can add beside those that it writes: a block at each end, or one for a new folder and one for its name.
 const BLOCKS: u64 = 8 << 10;
@@ -38,6 +38,8 @@ pub(crate) struct FilesInUse {
     pub(crate) changing: Arc<RwLock<()>>,
     /// Held while one of its folders is made, moved or removed; see [`nesting`](super::nesting).
     pub(super) nesting: Arc<tokio::sync::Mutex<()>>,
+    /// Held during a write of more than the grace.
+    large_write: Arc<tokio::sync::Mutex<()>>,
     /// Each with what had been removed before, which it cannot keep.
     open: Mutex<Vec<(Weak<File>, Usage)>>,
     /// All folders that it has ever removed. The system keeps those above an open file, where no count finds them.
@@ -46,6 +48,12 @@ pub(crate) struct FilesInUse {
 }
 
 impl FilesInUse {
+    /// Lets large writes go one at a time, or all would find the same room.
+    pub(crate) async fn turn_for(&self, growth: Option<Growth>) -> Option<OwnedMutexGuard<()>> {
+        growth.filter(|growth| matches!(growth, Growth::Bytes(bytes) if *bytes > GRACE.bytes))?;
+        Some(self.large_write.clone().lock_owned().await)
+    }
+
     pub(super) fn book(&self, growth: Growth) {
         let more = match growth {
             Growth::Bytes(bytes) => Usage { bytes: bytes.saturating_add(BLOCKS), files: 0 },
