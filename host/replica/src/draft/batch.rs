@@ -23,6 +23,7 @@ pub struct LocalBatch {
     pub(crate) folds: BTreeMap<Key, Fold>,
     bytes: usize,
     replaces: usize,
+    weight: usize,
 }
 
 /// One operation of a turn.
@@ -89,6 +90,7 @@ impl LocalBatch {
             folds: BTreeMap::new(),
             bytes: draft.usage.bytes(),
             replaces: draft.usage.replaces(),
+            weight: draft.usage.weight(),
         }
     }
 
@@ -126,6 +128,7 @@ impl LocalBatch {
             folds: BTreeMap::new(),
             bytes: 0,
             replaces: 0,
+            weight: 0,
         }
     }
 
@@ -143,6 +146,11 @@ impl LocalBatch {
     pub(crate) fn reads(&self) -> usize {
         const GROWTH: usize = MAX_VALUE + (64 << 10);
         self.replaces + self.bytes + GROWTH
+    }
+
+    /// About how much work it is for the committer, in bytes.
+    pub(crate) fn weight(&self) -> usize {
+        self.weight
     }
 
     /// An upper bound of its bytes in the log.

@@ -5,7 +5,7 @@ use std::{
     io,
     sync::{Arc, PoisonError, mpsc::Receiver},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::{Inner, handover, keeper, queue::Submission};
@@ -13,6 +13,16 @@ use crate::{
     core::machine::{Event, Task},
     error::OpenError,
 };
+
+/// After a group that has taken so long, light writes [go first](serve_light).
+const LONG: Duration = Duration::from_millis(10);
+
+/// A write is light beside one of so many times its weight. That of peers is not known, and taken to be this.
+const LIGHTER: usize = 8;
+const PEERS_WEIGHT: usize = 64 << 10;
+
+/// How long the committer waits for the next light write: until the last one's writer, or the next holder of its lock, has made it.
+const ANTICIPATION: Duration = Duration::from_millis(5);
 
 /// Starts the threads, those beside the committer each with the times of its task. `lock`, if there is one, is held until
 /// all of them have ended.
@@ -34,7 +44,13 @@ pub(super) fn start(
     spawn("numax-commit", move || {
         let _ended = Ended(inner.clone());
         while let Some(group) = inner.queue.take() {
-            commit(&inner, group);
+            let light =
+                group.iter().map(|it| it.weight().unwrap_or(PEERS_WEIGHT)).max().unwrap_or(0) / LIGHTER;
+            let had_light = group.iter().any(|it| it.is_within(light));
+            let took = commit(&inner, group);
+            if took >= LONG {
+                serve_light(&inner, light, took / 2, had_light);
+            }
         }
         inner.end_tasks();
         for keeper in keepers {
@@ -107,9 +123,22 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<thread::Join
     thread::Builder::new().name(name.to_string()).spawn(run).map_err(failed)
 }
 
-/// Processes a group.
-fn commit(inner: &Inner, group: Vec<Submission>) {
+/// Commits only writes up to some weight for a `time`, while they keep coming. Handlers and holders of a lock commit one after the
+/// other, and beside a flood each would wait for a whole group of that. It waits for the first only if it `expects` one.
+fn serve_light(inner: &Inner, most: usize, time: Duration, mut expects: bool) {
+    let began = Instant::now();
+    while began.elapsed() < time
+        && let Some(group) = inner.queue.take_light(most, if expects { ANTICIPATION } else { Duration::ZERO })
+    {
+        commit(inner, group);
+        expects = true;
+    }
+}
+
+/// Processes a group, and says how long that has taken once there was room for it.
+fn commit(inner: &Inner, group: Vec<Submission>) -> Duration {
     inner.wait_for_room();
+    let began = Instant::now();
     let (requests, replies): (Vec<_>, Vec<_>) = group
         .into_iter()
         .map(|submission| (submission.request, (submission.reply, submission._held)))
@@ -120,4 +149,5 @@ fn commit(inner: &Inner, group: Vec<Submission>) {
         // The caller may be gone; the batch is in the log all the same.
         let _ = reply.send(result);
     }
+    began.elapsed()
 }

@@ -1,6 +1,9 @@
 //! What waits for the committer.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::{
+    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit, oneshot};
 
@@ -24,6 +27,23 @@ pub(super) struct Submission {
     pub reply: Reply,
     /// Its room in the queue and what its sender holds for it, free again when it is processed.
     pub _held: (OwnedSemaphorePermit, Box<dyn Send>),
+}
+
+impl Submission {
+    /// About how much work it is, in bytes. None for what the protocol asks, which keeps its order.
+    pub(super) fn weight(&self) -> Option<usize> {
+        match &self.request {
+            Request::Commit(batch) => Some(batch.weight()),
+            Request::CompareAndSet { key, field, value, .. } => {
+                Some(key.as_bytes().len() + field.len() + value.len())
+            }
+            Request::Peer(_) | Request::Page(_) => None,
+        }
+    }
+
+    pub(super) fn is_within(&self, most: usize) -> bool {
+        self.weight().is_some_and(|weight| weight <= most)
+    }
 }
 
 /// A queue bounded by bytes: whoever submits waits for room, without blocking a thread.
@@ -103,6 +123,17 @@ impl Queue {
         }
     }
 
+    /// What waits and has no more than this weight; none if nothing such comes `within` a time.
+    pub(super) fn take_light(&self, most: usize, within: Duration) -> Option<Vec<Submission>> {
+        let waited = self.filled.wait_timeout_while(self.state(), within, |state| {
+            state.idle = !state.waiting.iter().any(|it| it.is_within(most));
+            state.idle
+        });
+        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        Some(Vec::from_iter(state.waiting.extract_if(.., |it| it.is_within(most))))
+            .filter(|light| !light.is_empty())
+    }
+
     /// Drops what waits; the callers get [`CommitError::Closed`].
     pub(super) fn clear(&self) {
         let waiting = std::mem::take(&mut self.state().waiting);
@@ -114,5 +145,36 @@ impl Queue {
         self.state().closed = true;
         self.room.close();
         self.filled.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::{Context, Waker};
+
+    use numax_crdt::{Ask, Key, Kind};
+
+    use super::*;
+
+    #[test]
+    fn light_writes_pass_heavy_ones_and_peers_which_keep_their_order() {
+        let queue = Queue::new(1 << 20);
+        let write = |bytes| Request::CompareAndSet {
+            kind: Kind::Register,
+            key: Key::EMPTY,
+            field: Default::default(),
+            expected: None,
+            value: vec![0; bytes].into(),
+            writer: 0,
+        };
+        for request in [write(5000), write(10), Request::Peer(Ask::Unite), write(20)] {
+            let submitting = std::pin::pin!(queue.submit(request, 1, ()));
+            assert!(submitting.poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        }
+        let weights =
+            |group: Option<Vec<Submission>>| Vec::from_iter(group.iter().flatten().map(Submission::weight));
+        assert_eq!(weights(queue.take_light(100, Duration::ZERO)), [Some(10), Some(20)]);
+        assert!(queue.take_light(100, Duration::from_millis(1)).is_none());
+        assert_eq!(weights(queue.take()), [Some(5000), None]);
     }
 }
