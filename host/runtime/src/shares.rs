@@ -530,13 +530,14 @@ impl Lent {
         Lent { shares: self.shares.clone(), grant: self.grant.clone(), bytes: 0, free }
     }
 
-    pub(crate) fn shares(&self) -> &Shares {
-        &self.shares
-    }
-
     /// The error of a run for which it could not grow.
     pub(crate) fn used_up(&self) -> RunError {
         self.shares.used_up()
+    }
+
+    /// What it would have to take to hold so many bytes.
+    pub(crate) fn short_of(&self, bytes: u64) -> u64 {
+        bytes.saturating_sub(self.free + self.bytes)
     }
 
     /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.

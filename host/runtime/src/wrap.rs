@@ -50,7 +50,7 @@ pub(crate) fn bytes_of(argument: &dyn Any) -> usize {
 
 /// Counts large arguments as the module's memory: their call may wait for a commit, the disk or a client, in each of its instances.
 pub(crate) fn hold(data: &Data, bytes: usize) -> Result<Option<CallMemory>> {
-    Ok(data.session.hold_bytes(bytes).map_err(|_| data.memory.shares.used_up())?)
+    Ok(data.session.hold_bytes(bytes).map_err(|_| data.session.memory.shares.used_up())?)
 }
 
 /// Puts an asynchronous function in the place of one of WASI.

@@ -84,7 +84,7 @@ async fn compute<T: Send + 'static>(
 ) -> Answer<T> {
     let bytes = u64::from(kib) << 10;
     loop {
-        let mut memory = data.memory.lend(0).map_err(|_| no_memory())?;
+        let mut memory = data.session.memory.lend(0).map_err(|_| no_memory())?;
         let done = data
             .cpu
             .offload(Size::Small, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
@@ -93,7 +93,7 @@ async fn compute<T: Send + 'static>(
             Ok(done) => return Ok(done),
             Err(work) => work,
         };
-        if !data.memory.wait_for(bytes).await {
+        if !data.session.memory.wait_for(bytes).await {
             return Err(no_memory());
         }
     }

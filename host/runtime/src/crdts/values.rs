@@ -99,7 +99,7 @@ async fn merge(store: &mut Store<'_>, a: State, b: State) -> Result<State> {
     let guest = match store.data_mut().merger.take().ok_or_else(no_merger)? {
         Merger::Running(guest) => guest,
         Merger::Linked { component, overhead } => {
-            store.data_mut().memory.grow(overhead)?;
+            store.data_mut().session.memory.grow(overhead)?;
             let instance = component.instantiate_async(&mut *store).await?;
             CrdtType::of(&mut *store, instance)?
         }

@@ -123,11 +123,12 @@ impl Site {
         idle.slot
             .store
             .data_mut()
+            .session
             .memory
             .set_caller(asker.as_ref().map(|asker| Served::of(asker, grant, meter.clone())));
         let body = request.extensions_mut().remove();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
-        idle.slot.store.data_mut().memory.set_caller(None);
+        idle.slot.store.data_mut().session.memory.set_caller(None);
         let was_unavailable = idle.slot.store.data_mut().session.take_unavailable();
         let ended = call.map_err(|e| match classify(e, &self.module) {
             RunError::Trap(trap) => {
@@ -157,7 +158,7 @@ impl Site {
         idle.uses += 1;
         if idle.uses < reuse
             && shares.below_ceiling(grant) > 0
-            && idle.kept.pay(body, &idle.slot.store.data().memory)
+            && idle.kept.pay(body, &idle.slot.store.data().session.memory)
         {
             idle.since = Instant::now();
             let mut waiting = self.idle();

@@ -1,7 +1,6 @@
 //! What a store holds beside the component.
 
 use super::handles::Handles;
-use super::memory::MemoryLimit;
 use crate::deterministic::Deterministic;
 use crate::outbound::sockets::Sockets;
 use crate::outbound::{Lingering, Port};
@@ -34,7 +33,6 @@ pub(crate) struct Data {
     pub(crate) outputs: Outputs,
     /// Its standard error, where that goes to the log.
     pub(crate) errors: LineLog,
-    pub(crate) memory: MemoryLimit,
     pub(crate) disk_reserve: DiskReserve,
     pub(crate) cpu: Arc<crate::cpu::CpuMeter>,
     /// What it takes instead of the machine, in a run that repeats.

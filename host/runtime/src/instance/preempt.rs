@@ -21,8 +21,8 @@ impl CallHookHandler<Data> for Preempt {
         'hook: 'future,
         'store: 'future,
     {
-        if let (CallHook::ReturningFromHost, Data { handles, table, memory, .. }) = (event, store.data_mut())
-            && let Err(error) = handles.pay(table, memory)
+        if let (CallHook::ReturningFromHost, Data { handles, table, session, .. }) = (event, store.data_mut())
+            && let Err(error) = handles.pay(table, &session.memory)
         {
             return Box::pin(std::future::ready(Err(error.into())));
         }

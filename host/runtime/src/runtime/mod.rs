@@ -80,7 +80,7 @@ impl Runtime {
     pub(crate) fn resident_slot(&self, module: &Module) -> Result<Slot, RunError> {
         let mut slot = self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log)?;
         slot.store.data_mut().session.make_resident();
-        slot.store.data_mut().memory.set_caller(Some(Resident::of(module.grant())));
+        slot.store.data_mut().session.memory.set_caller(Some(Resident::of(module.grant())));
         Ok(slot)
     }
 
@@ -126,7 +126,7 @@ impl Runtime {
         };
         let mut slot = self.slot(module, stdio)?;
         let store = &mut slot.store;
-        store.data_mut().memory.set_caller(Some(Resident::of(module.grant())));
+        store.data_mut().session.memory.set_caller(Some(Resident::of(module.grant())));
         let (meter, gate) = (store.data().cpu.clone(), store.data().session.gate().clone());
         let run = Box::pin(async {
             match command.run(store).await? {

@@ -5,7 +5,7 @@ use super::{Runtime, too_many_instances};
 use crate::cpu::CpuMeter;
 use crate::deterministic::FUEL_PER_MS;
 use crate::error::RunError;
-use crate::instance::{Data, Handles, MAX_HANDLES, MemoryLimit, Outputs, Preempt};
+use crate::instance::{Data, Handles, MAX_HANDLES, Outputs, Preempt};
 use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
 use crate::session::{Quota, Session};
@@ -34,7 +34,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     // A command is started by the operator, who sees how long it takes. All else is asked for by others.
     let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.call_cpu()));
     let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.ticks()));
-    let session =
+    let mut session =
         Session::new(grant.clone(), runtime.backend().clone(), runtime.shares().clone(), cpu.clone());
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
@@ -45,8 +45,7 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let sockets = Sockets::new(&network, &mut context);
     let mut context = context.build();
     context.filesystem().clone_from(module.folders());
-    let mut memory = MemoryLimit::new(runtime.shares().clone(), grant.clone());
-    memory.grow(module.overhead())?;
+    session.memory.grow(module.overhead())?;
     let data = Data {
         table,
         handles: Handles::default(),
@@ -64,13 +63,12 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
             .map(|component| crate::crdts::Merger::Linked { component, overhead: module.overhead() }),
         outputs: Outputs::default(),
         errors,
-        memory,
         disk_reserve: runtime.inner.disk_reserve,
         cpu: cpu.clone(),
         deterministic,
     };
     let mut store = Store::new(engine.wasmtime(), data);
-    store.limiter_async(|data| &mut data.memory);
+    store.limiter_async(|data| &mut data.session.memory);
     // With room for resources of the guest's own, so that the host's table is full first and says why.
     store.set_max_component_handles(2 * MAX_HANDLES);
     store.set_hostcall_fuel(HOSTCALL_BYTES);

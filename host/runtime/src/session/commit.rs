@@ -134,7 +134,7 @@ impl Session {
     fn keep_outbox_memory(&mut self) {
         let bytes = self.outbox_memory();
         // The count lags by one message, for which there may be no room. Then it stays as it is.
-        self.memory.resize((bytes - bytes % SMALL_BATCH) as u64);
+        self.turn_memory.resize((bytes - bytes % SMALL_BATCH) as u64);
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it

@@ -18,6 +18,7 @@ use crate::bus::Message;
 use crate::cpu::{CpuMeter, Size};
 use crate::error::RunError;
 use crate::grant::{Holder, Lock};
+use crate::instance::MemoryLimit;
 use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
 use numax_crdt::Key;
@@ -95,8 +96,10 @@ pub struct Session {
     writer: WriterId,
     /// The replica and the batch; there from the first call that needs them.
     open: Option<Open>,
+    /// That of its instance.
+    pub(crate) memory: MemoryLimit,
     /// The batch counts as the module's memory.
-    memory: Lent,
+    turn_memory: Lent,
     /// So does the last [answer](Session::hold_answer).
     answer: CallMemory,
     /// What the turn has published.
@@ -141,10 +144,11 @@ impl Session {
         cpu: Arc<CpuMeter>,
     ) -> Session {
         let (gate, writer) = (Gate::new(), next_writer());
-        let memory = Lent::nothing(shares, grant.clone());
+        let turn_memory = Lent::nothing(shares.clone(), grant.clone());
         Session {
-            answer: CallMemory(memory.another()),
-            memory,
+            memory: MemoryLimit::new(shares, grant.clone()),
+            answer: CallMemory(turn_memory.another()),
+            turn_memory,
             grant,
             backend,
             cpu,
@@ -164,7 +168,7 @@ impl Session {
 
     /// It is that of the instance with the module's handlers, and has not done anything yet.
     pub(crate) fn make_resident(&mut self) {
-        self.memory = self.memory.another_with(RESIDENT);
+        self.turn_memory = self.turn_memory.another_with(RESIDENT);
         self.answer = self.hold();
     }
 
@@ -296,7 +300,7 @@ impl Session {
         let edited = self.step_apart(key, input, step).await;
         drop(held);
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
-        if let Err(error) = self.count_memory() {
+        if let Err(error) = self.wait_for_memory().await {
             // The edit cannot be taken back alone, and the turn must not commit without the rest.
             self.lost = Some(Lost::NoMemory);
             self.apart(Size::Small, Draft::rollback).await?;
@@ -458,7 +462,7 @@ impl Session {
         // One call may take many steps. A guest that is refused here ends at its next function or call.
         self.preempt().await.map_err(|error| SessionError::Quota(error.to_string()))?;
         // Before the step, which cannot be taken back alone: so the count lags by one write.
-        self.count_memory()?;
+        self.wait_for_memory().await?;
         let stored = self.open.as_ref().map_or(0, |open| open.draft.stored() as u64);
         let full = self.grant.storage().is_some_and(|storage| !storage.has_allowance(stored));
         let open = self.open().await?;
@@ -496,15 +500,29 @@ impl Session {
 
     /// Counts what the turn has loaded, written, locked and published as the module's memory.
     fn count_memory(&mut self) -> Result<(), SessionError> {
+        if self.turn_memory.resize(self.turn_bytes()) { Ok(()) } else { Err(no_memory()) }
+    }
+
+    /// The same, but a turn with a lock or a document gets room as its guest would to grow: all who wait for it would fail alike. Others
+    /// do not, since they may wait for seconds, and what they have is in no count meanwhile.
+    async fn wait_for_memory(&mut self) -> Result<(), SessionError> {
+        while let Err(error) = self.count_memory() {
+            let more = self.turn_memory.short_of(self.turn_bytes());
+            // Boxed, since every call holds this future and few come here.
+            if self.holder.is_none() || !Box::pin(self.memory.wait_for(more)).await {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    fn turn_bytes(&self) -> u64 {
         let rows = self.open.as_ref().map_or(0, |open| open.draft.memory());
         // The lock has its name too, and so has the module's table of them.
         let locks: usize = self.locks.keys().map(|name| 3 * name.len()).sum();
         let bytes = rows + locks + self.outbox_memory();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
-        if !self.memory.resize(texts + (bytes - bytes % SMALL_BATCH) as u64) {
-            return Err(no_memory());
-        }
-        Ok(())
+        texts + (bytes - bytes % SMALL_BATCH) as u64
     }
 
     /// Counts a call's list of arguments as the module's memory while this is held: its entries can all be one place in the guest's.
@@ -532,7 +550,7 @@ impl Session {
 
     /// The same for what grows while its call waits.
     pub(crate) fn hold(&self) -> CallMemory {
-        CallMemory(self.memory.another())
+        CallMemory(self.turn_memory.another())
     }
 
     /// Counts an answer of so many bytes as the module's memory, until the next one or the turn's end. The host still has it while the
@@ -546,7 +564,7 @@ impl Session {
 
     /// The same for a call that has no error to answer with: its guest ends.
     pub(crate) fn must_hold_answer(&mut self, bytes: usize) -> Result<(), RunError> {
-        self.hold_answer(bytes).map_err(|_| self.memory.used_up())
+        self.hold_answer(bytes).map_err(|_| self.turn_memory.used_up())
     }
 
     /// The same for an answer that is these bytes.
@@ -561,7 +579,7 @@ impl Session {
         let reader = self.open().await?.reader.clone();
         let (backend, folders) = (self.backend.clone(), self.grant.folder_disks().clone());
         let disk = move || Some(folders.left_for_rows(backend.disk()?));
-        let allowed = storage.renew(reader, self.memory.shares().rows.clone(), disk, stored as u64).await;
+        let allowed = storage.renew(reader, self.memory.shares.rows.clone(), disk, stored as u64).await;
         if let Err(SessionError::Quota(_)) = allowed {
             self.grant.exceeded(Quota::Storage);
         }
@@ -591,7 +609,7 @@ impl Session {
                 let place = grant.queues().loads.acquire(client).await;
                 let loaded = grant.processors().load(client, move || (miss.load(), (place, held))).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
-                self.count_memory()?;
+                self.wait_for_memory().await?;
             }
             // Not a commit point: what the turn holds itself stays held while it waits.
             DraftError::Busy(busy) => {

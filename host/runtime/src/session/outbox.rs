@@ -73,8 +73,8 @@ impl Session {
     pub(super) async fn send_outbox(&mut self) {
         let messages = std::mem::take(&mut self.outbox);
         // They count until they have left, also if this call is given up.
-        let nothing = self.memory.another();
-        let _memory = std::mem::replace(&mut self.memory, nothing);
+        let nothing = self.turn_memory.another();
+        let _memory = std::mem::replace(&mut self.turn_memory, nothing);
         if self.gate.wait(self.gate.tag()).await {
             for message in messages {
                 if self.backend.bus().is_clustered() {

@@ -42,7 +42,7 @@ fn gated(
     length: Option<u64>,
     body: HyperOutgoingBody,
 ) -> Result<HyperOutgoingBody> {
-    let room = data.memory.lend(WAITING)?;
+    let room = data.session.memory.lend(WAITING)?;
     let tags = Arc::<Tags>::default();
     data.outputs.bodies.insert(handle, tags.clone());
     data.outputs.bodiless.remove(&handle);

@@ -69,7 +69,12 @@ pub(crate) fn answer<T>(
 /// Room for one more handle, for which the host holds so many bytes. Streams need their own: they keep a file open after
 /// its descriptor is dropped.
 pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
-    Ok(data.memory.shares.open(data.session.grant(), data.cpu.client(), bytes).ok_or(ErrorCode::Quota)?)
+    Ok(data
+        .session
+        .memory
+        .shares
+        .open(data.session.grant(), data.cpu.client(), bytes)
+        .ok_or(ErrorCode::Quota)?)
 }
 
 /// Whether the guest may add this to its folders now.

@@ -56,7 +56,7 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
 /// Pays for the place of a set of headers, or of a request that has one.
 pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Result<Resource<T>> {
     if let Entry::Vacant(place) = data.outputs.heads.entry(fields.rep()) {
-        place.insert(data.memory.lend(HEAD)?);
+        place.insert(data.session.memory.lend(HEAD)?);
     }
     Ok(fields)
 }

@@ -90,18 +90,23 @@ async fn a_client_that_fills_a_module_with_a_few_dozen_requests_leaves_memory_fo
 
 #[tokio::test]
 async fn guests_that_fill_a_module_while_they_wait_for_a_lock_give_way_to_its_holder() {
+    holder_of_a_full_module("/lock-grow").await;
+    holder_of_a_full_module("/lock-edit").await;
+}
+
+async fn holder_of_a_full_module(target: &str) {
     let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 48 << 20));
     let module = load_with(&engine, Guest::Turns, "limits-convoy", OPEN, ModuleOptions::default());
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let mut clients = Vec::new();
     for host in 2..50 {
         let mut client = Client::connect_from(host, server.addr()).await;
-        client.request("GET", "/lock-grow").await;
+        client.request("GET", target).await;
         clients.push(client);
         tokio::time::sleep(Duration::from_millis(if host == 2 { 500 } else { 5 })).await;
     }
     node.write(|draft| draft.counter_increment(&crate::node::key("go"), 1).unwrap()).await;
-    assert_eq!(clients[0].answer().await.unwrap().status(), 200);
+    assert_eq!(clients[0].answer().await.unwrap().status(), 200, "{target}");
 }
 
 #[tokio::test]

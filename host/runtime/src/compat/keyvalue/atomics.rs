@@ -79,8 +79,10 @@ pub(super) struct Cas {
 impl Cas {
     pub(super) async fn new(data: &mut Data, bucket: Bucket, key: String) -> Answer<Cas> {
         let seen = bucket.entry(&mut data.session, &key).await?.map(|entry| (entry.id, entry.value));
-        let memory =
-            data.memory.lend((key.len() + seen.as_ref().map_or(0, |(_, value)| value.len())) as u64)?;
+        let memory = data
+            .session
+            .memory
+            .lend((key.len() + seen.as_ref().map_or(0, |(_, value)| value.len())) as u64)?;
         Ok(Cas { bucket, key, seen, _memory: memory })
     }
 

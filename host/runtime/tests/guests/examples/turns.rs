@@ -93,22 +93,20 @@ impl wasip2::exports::http::incoming_handler::Guest for Turns {
                 incr("kept");
                 answer(out, 409, "no\n");
             }
-            // An update of 55,000 clients with a letter each takes much memory.
             "/outgrow" => {
-                let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
-                let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
-                let update = number(55_000).into_iter().chain((0..55_000).flat_map(letter)).chain([0]);
-                let edited = numax::Doc("t").apply_update(&update.collect::<Vec<_>>());
+                let edited = numax::Doc("t").apply_update(&letters(55_000));
                 turn::rollback();
                 incr("kept");
                 answer(out, 409, &format!("{edited:?}"));
             }
-            "/lock" | "/lock-grow" => {
+            "/lock" | "/lock-grow" | "/lock-edit" => {
                 turn::lock_here("lock").expect("lock");
                 let seen = Counter("locked").get().expect("value");
                 while Counter("go").get().expect("value") == 0 {}
                 if path == "/lock-grow" {
                     std::hint::black_box(Vec::<u8>::with_capacity(12 << 20));
+                } else if path == "/lock-edit" {
+                    numax::Doc("t").apply_update(&letters(20_000)).expect("edit");
                 }
                 incr("locked");
                 answer(out, 200, &seen.to_string());
@@ -463,4 +461,11 @@ fn until_some(input: &InputStream) {
             Err(e) => panic!("{e:?}"),
         }
     }
+}
+
+/// An update of so many clients with a letter each, which takes much memory.
+fn letters(clients: u32) -> Vec<u8> {
+    let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
+    let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
+    number(clients).into_iter().chain((0..clients).flat_map(letter)).chain([0]).collect()
 }
