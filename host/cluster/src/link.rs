@@ -56,6 +56,8 @@ pub(crate) struct Link {
     pub(crate) overflow: Overflow,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
+    /// When its last frame came.
+    pub(crate) heard: Millis,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
     /// Until when we write slowly because it has asked for that, or the link has stayed full.
@@ -150,6 +152,7 @@ impl Link {
             fleeting: 0,
             overflow: Overflow::new(),
             dropped: false,
+            heard: Millis(0),
             lags_until: Millis(0),
             slow_until: Millis(0),
             slows_at: None,

@@ -148,7 +148,10 @@ impl Cluster {
             Event::LinkUp { link, peer, dialed } => self.link_up(link, peer, dialed, fx),
             Event::LinkDown { link } => self.forget(link, fx),
             Event::LinkRefused { link } => self.give_way(link, fx),
-            Event::Frame { link, message } => self.message(link, message, fx),
+            Event::Frame { link, message } => {
+                self.links.entry(link).and_modify(|state| state.heard = self.now);
+                self.message(link, message, fx);
+            }
             Event::BadFrame { link, error } => self.refuse(link, error, fx),
             Event::Backlog(links) => {
                 for (link, bytes) in links {

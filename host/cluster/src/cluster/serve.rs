@@ -9,8 +9,11 @@ use numax_swim::State;
 use numax_wire::{Answer, End, Vectors};
 use rand::seq::SliceRandom;
 
+/// A peer is there for so long after its last frame, whatever probes say: on a full link their answers are late.
+const HEARD_MS: u64 = 5_000;
+
 impl Cluster {
-    /// A peer that is alive, and takes batches more slowly than they come. None without [`flow_control`](crate::Config::flow_control).
+    /// A peer that is there, and takes batches more slowly than they come. None without [`flow_control`](crate::Config::flow_control).
     #[must_use]
     pub fn lagging_peer(&self) -> Option<NodeId> {
         let lags = |link: &&Link| {
@@ -19,9 +22,12 @@ impl Cluster {
             let page_waits = link.serving.sending.is_some();
             is_full || page_waits || link.lags_until.max(link.slow_until) > self.now
         };
-        let is_alive = |peer: &NodeId| self.swim.member(*peer).is_none_or(|it| it.state() == State::Alive);
+        let is_there = |link: &&Link| {
+            self.now.since(link.heard) < HEARD_MS
+                || self.swim.member(link.peer).is_none_or(|it| it.state() == State::Alive)
+        };
         let links = self.links.values().filter(|_| self.config.flow_control);
-        links.filter(lags).map(|link| link.peer).find(is_alive)
+        links.filter(lags).find(is_there).map(|link| link.peer)
     }
 
     /// A peer asks for a page.

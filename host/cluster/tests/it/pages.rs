@@ -249,3 +249,20 @@ fn a_peer_lags_while_it_reads_on_or_much_waits_for_its_link() {
         assert_eq!(node.core.lagging_peer().is_some(), lags);
     }
 }
+
+#[test]
+fn a_suspect_lags_for_as_long_as_its_frames_come() {
+    let mut node = small_pages();
+    node.ready(2, 2, &[]);
+    let peer = crate::node::origin(2).node;
+    while node.core.membership().member(peer).unwrap().state() == numax_swim::State::Alive {
+        assert!(node.now.0 < 60_000, "it has answered no probe");
+        node.pass(100);
+    }
+    node.frame(2, Message::Vector(vector(&[])));
+    node.step(Event::Backlog(vec![(LinkId(2), 3 << 20)]));
+    assert_eq!(node.core.lagging_peer(), Some(peer));
+    node.pass(5_000);
+    node.step(Event::Timer);
+    assert_eq!(node.core.lagging_peer(), None);
+}
