@@ -254,7 +254,18 @@ fn a_peer_lags_while_it_reads_on_or_much_waits_for_its_link() {
 fn a_suspect_lags_for_as_long_as_its_frames_come() {
     let mut node = small_pages();
     node.ready(2, 2, &[]);
-    let peer = crate::node::origin(2).node;
+    let (peer, mut other) = (crate::node::origin(2).node, Node::new(2, Config::default()));
+    other.ready(2, 1, &[]);
+    let tell = |from: &mut Node, to: &mut Node| {
+        from.pass(100);
+        for (link, message) in sent(&std::mem::take(&mut from.aside)) {
+            to.frame(link, message.clone());
+        }
+    };
+    for _ in 0..20 {
+        tell(&mut other, &mut node);
+        tell(&mut node, &mut other);
+    }
     while node.core.membership().member(peer).unwrap().state() == numax_swim::State::Alive {
         assert!(node.now.0 < 60_000, "it has answered no probe");
         node.pass(100);

@@ -174,7 +174,7 @@ fn a_transfer_with_which_nobody_can_go_on_is_abandoned() {
 fn a_batch_that_is_too_large_to_apply_begins_a_transfer() {
     let mut node = Node::new(1, Config::default());
     let (_, id, _) = pulled(&node.ready(1, 2, &[(2, 1)])).unwrap();
-    let effects = node.frame(1, page(id, vec![crate::node::batch(2, 1, 5)], End::Done));
+    let effects = node.frame(1, page(id, vec![crate::node::batch(2, 1, 5).1], End::Done));
     let [Effect::Ask { request, .. }] = effects[..] else { panic!("{effects:?}") };
     let outcome = Ingested { rejected: 1, oversized: 1, ..Ingested::default() };
     assert!(asked(&node.told(request, Told::Ingested(outcome))).is_some());

@@ -6,8 +6,8 @@ use numax_policy::Policy;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// Names on the way to a folder that are looked at, those in links included.
-const MAX_DEPTH: usize = 256;
+/// Names on the way to a folder that are looked at, those in links included. Each load of any module takes time by their square.
+const MAX_DEPTH: usize = 64;
 
 const APART: &str = "grant a folder beside that, or move that out";
 
@@ -157,7 +157,8 @@ fn real_path(folder: &Path) -> Option<PathBuf> {
 
 /// One of these folders in which a name on the way to a path stands.
 fn replacing<'a>(path: &Path, writable: &'a [PathBuf]) -> Option<&'a PathBuf> {
-    way_to(path)?.iter().find_map(|passed| writable.iter().find(|outer| passed.starts_with(outer)))
+    // The way passes a folder before any that lies in it.
+    way_to(path)?.iter().find_map(|passed| writable.iter().find(|outer| passed == *outer))
 }
 
 /// The folders in which the names of a path and of its links are looked up; none if those are too many.

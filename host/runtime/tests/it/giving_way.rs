@@ -96,7 +96,13 @@ async fn guests_that_fill_a_module_while_they_wait_for_a_lock_give_way_to_its_ho
 
 async fn holder_of_a_full_module(target: &str) {
     let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 48 << 20));
-    let module = load_with(&engine, Guest::Turns, "limits-convoy", OPEN, ModuleOptions::default());
+    let module = load_with(
+        &engine,
+        Guest::Turns,
+        "limits-convoy",
+        &format!("{OPEN}docs = ['*']"),
+        ModuleOptions::default(),
+    );
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
     let mut clients = Vec::new();
     for host in 2..50 {
