@@ -220,9 +220,10 @@ impl Cluster {
     /// The same for a slow link, of which its peer sees nothing.
     pub(super) fn slow_down_if_full(&mut self, link: LinkId) {
         let Some(state) = self.links.get_mut(&link) else { return };
-        let is_full = state.backlog.saturating_sub(state.fleeting) > self.config.backlog_bytes / 4;
-        if !(is_full || state.dropped && state.serving.has_more()) {
-            state.slows_at = None;
+        // Behind a dropped push they go page by page, with pauses between.
+        let most = self.config.backlog_bytes / if state.dropped { 64 } else { 4 };
+        if state.backlog.saturating_sub(state.fleeting) <= most {
+            state.slows_at.take_if(|at| !state.dropped || self.now.since(*at) > FULL_MS);
         } else if *state.slows_at.get_or_insert(self.now.plus(FULL_MS)) <= self.now {
             state.slows_at = Some(self.now.plus(SLOW_MS / 4));
             self.slow_down(link);

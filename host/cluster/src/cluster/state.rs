@@ -1,4 +1,4 @@
-//! Receives a state transfer, when no log reaches back to what this node lacks.
+//! Receives a state transfer, when no log reaches back to what this node lacks, or a batch is oversized.
 //!
 //! Pages are requested one by one, each when the last one is merged. Every page may come from another peer that
 //! covers what the pages before do, so a transfer survives lost links, restarts and its sender. Meanwhile batches are

@@ -129,24 +129,21 @@ impl Core {
         bytes: Bytes,
         now_ms: u64,
     ) -> Result<(), CoreError> {
+        // It would make the transfer start over, and two nodes could do that to each other for ever.
+        if self.incoming.as_ref().is_some_and(|incoming| incoming.has_begun()) {
+            return self.apply_remote(group, bytes, now_ms);
+        }
         if self.oversized.get(&dot.origin) == dot.seq {
             return Err(CoreError::Oversized);
         }
-        self.limit_reads(Some(self.config.max_read_bytes));
+        self.now.limit_reads(Some(self.config.max_read_bytes));
         let applied = self.apply_remote(group, bytes, now_ms);
-        self.limit_reads(None);
+        self.now.limit_reads(None);
         if let Err(error @ CoreError::Oversized) = &applied {
             tracing::warn!(batch = %dot, "a batch of a peer has to come by a state transfer: {error}");
             self.oversized.set(dot.origin, dot.seq);
         }
         applied
-    }
-
-    fn limit_reads(&mut self, more: Option<usize>) {
-        self.now.limit_reads(more);
-        if let Some(incoming) = &mut self.incoming {
-            incoming.rows.limit_reads(more);
-        }
     }
 
     /// Applies a batch whose dependencies have all been applied.

@@ -142,7 +142,10 @@ fn a_batch_that_meets_too_many_concurrent_writes_comes_by_state() {
     assert_eq!((ingested.applied, ingested.oversized, two.hash()), (0, 1, before));
     // Its own turns have their own limit.
     set_all(&mut two, &"z".repeat(10_000));
-    two.take_state(&mut one, 1 << 20);
+    // Further ones do not keep the transfer from its end.
+    while two.take_page(&mut one, 300).is_some() {
+        set_all(&mut one, "y");
+    }
     one.pull(&mut two).unwrap();
     assert_eq!(one.hash(), two.hash());
     write(&mut one, 0, 1);
