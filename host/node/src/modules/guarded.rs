@@ -76,7 +76,8 @@ fn paths(module: &ModuleConfig, policy: &Policy) -> Vec<String> {
 
 /// How a path is noted. It counts only for as long as it leads the same way.
 fn line(how: &str, path: &str) -> Option<String> {
-    (!path.contains('\n')).then(|| format!("{how}{} {path}", Paths::fingerprint(path.as_ref())))
+    let way = Paths::fingerprint(path.as_ref())?;
+    (!path.contains('\n')).then(|| format!("{how}{way} {path}"))
 }
 
 /// Notes the paths of a module that has been loaded. Or a neighbour that was refused for them would win by being loaded first, after a restart. Blocking.

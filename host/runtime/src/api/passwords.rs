@@ -90,7 +90,10 @@ async fn compute<T: Send + 'static>(
             .offload(Size::Small, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
             .await;
         work = match done.map_err(|error| SessionError::Unavailable(error.to_string()))? {
-            Ok(done) => return Ok(done),
+            Ok(done) => {
+                data.session.memory.end_wait();
+                return Ok(done);
+            }
             Err(work) => work,
         };
         if !data.session.memory.wait_for(bytes).await {

@@ -141,6 +141,11 @@ impl MemoryLimit {
         could_have && caller.wait(&self.shares, &self.grant, bytes, are_few).await
     }
 
+    /// What it has [waited for](MemoryLimit::wait_for) is there. The waits of a handler would else add up over all its turns.
+    pub(crate) fn end_wait(&mut self) {
+        self.caller.iter_mut().for_each(|caller| caller.holds(self.used));
+    }
+
     /// Takes memory for what the host holds on the instance's behalf.
     pub(crate) fn lend(&self, bytes: u64) -> Result<Lent, RunError> {
         let mut lent = Lent::nothing(self.shares.clone(), self.grant.clone());

@@ -506,14 +506,20 @@ impl Session {
     /// The same, but a turn with a lock or a document gets room as its guest would to grow: all who wait for it would fail alike. Others
     /// do not, since they may wait for seconds, and what they have is in no count meanwhile.
     async fn wait_for_memory(&mut self) -> Result<(), SessionError> {
-        while let Err(error) = self.count_memory() {
+        if self.count_memory().is_ok() {
+            return Ok(());
+        }
+        loop {
             let more = self.turn_memory.short_of(self.turn_bytes());
             // Boxed, since every call holds this future and few come here.
             if self.holder.is_none() || !Box::pin(self.memory.wait_for(more)).await {
-                return Err(error);
+                return Err(no_memory());
+            }
+            if self.count_memory().is_ok() {
+                self.memory.end_wait();
+                return Ok(());
             }
         }
-        Ok(())
     }
 
     fn turn_bytes(&self) -> u64 {

@@ -24,9 +24,9 @@ macro_rules! change {
         point!($l, "wasi:filesystem/types", $name, |d, $fd: Fd $(, $arg: $ty)*| {
             d.session.wait_durable().await?;
             counted(d).await;
+            let large = d.session.grant().held().files.lock_if_large(None $(.or(Some($growth)))?).await;
             // First, or all that wait for it would have found the same room.
             let permit = file_permit(d).await;
-            let turn = d.session.grant().held().files.turn_for(None $(.or(Some($growth)))?).await;
             $(if !may_grow(d, $growth).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             })?
@@ -36,7 +36,7 @@ macro_rules! change {
             };)?
             let (removal, permit) = Removal::at(d, permit, None $(.or(Some($gone)))?).await?;
             let changing = d.session.grant().held().files.changing.clone().read_owned().await;
-            let (r, ..) = file_call!(d, (permit, changing, turn), $method($fd $(, $arg)*));
+            let (r, ..) = file_call!(d, (permit, changing, large), $method($fd $(, $arg)*));
             removal.ended(r.is_err());
             answer(d, r)
         })

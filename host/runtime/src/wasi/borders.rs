@@ -56,15 +56,15 @@ impl Paths {
         paths
     }
 
-    /// Changes when a link is put in the way to a path, and not when the path is missing. Blocking.
+    /// Changes when a link is put in the way to a path, and not when the path is missing. None if that way is too long. Blocking.
     #[must_use]
-    pub fn fingerprint(path: &Path) -> String {
+    pub fn fingerprint(path: &Path) -> Option<String> {
         let mut hash = blake3::Hasher::new();
         // With a name behind it, the way has the path's own end.
-        for folder in way_to(&path.join("\0")).unwrap_or_default() {
+        for folder in way_to(&path.join("\0"))? {
             hash.update(folder.as_os_str().as_encoded_bytes()).update(b"\0");
         }
-        hash.finalize().to_string()
+        Some(hash.finalize().to_string())
     }
 
     /// A folder of its own that lets it change something of the other's, and what.
@@ -102,8 +102,10 @@ impl Borders {
             Err(LoadError::Folder { module: module.to_owned(), folder: folder.clone(), detail })
         };
         let folders = Vec::from_iter(policy.fs().iter().map(|folder| folder.path()));
-        if let Some(folder) = folders.iter().find(|folder| way_to(folder).is_none()) {
-            return refuse(folder, format!("the way to it has more than {MAX_DEPTH} names"));
+        if let Some(folder) =
+            folders.iter().chain(&guarded.own).find(|path| Paths::fingerprint(path).is_none())
+        {
+            return refuse(folder, format!("the way to it has about {MAX_DEPTH} names or more"));
         }
         let readable = Vec::from_iter(folders.iter().flat_map(std::fs::canonicalize));
         for (what, path) in &guarded.secret {

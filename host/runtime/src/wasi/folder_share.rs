@@ -49,7 +49,7 @@ pub(crate) struct FilesInUse {
 
 impl FilesInUse {
     /// Lets large writes go one at a time, or all would find the same room.
-    pub(crate) async fn turn_for(&self, growth: Option<Growth>) -> Option<OwnedMutexGuard<()>> {
+    pub(crate) async fn lock_if_large(&self, growth: Option<Growth>) -> Option<OwnedMutexGuard<()>> {
         growth.filter(|growth| matches!(growth, Growth::Bytes(bytes) if *bytes > GRACE.bytes))?;
         Some(self.large_write.clone().lock_owned().await)
     }
