@@ -151,6 +151,8 @@ pub(crate) struct Held {
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.
     pub(crate) freed: Notify,
+    /// Held by each of those that lacks only what the others keep while they wait, with the bytes that the last one wants.
+    pub(crate) jammed: Arc<AtomicU64>,
     pub(crate) waiters: Waiters,
     pub(crate) blocked: Blocked,
     /// Connections that are busy with its requests.
@@ -175,6 +177,11 @@ impl Held {
         let _counted = self.heirs.0.clone();
         self.waiters.wake(|| Arc::strong_count(&self.heirs.0));
         tokio::time::sleep(time).await;
+    }
+
+    /// Bytes that new requests leave to guests which keep each other from growing. Else they would take what each one frees that gives up.
+    pub(crate) fn reserved(&self) -> Option<u64> {
+        (Arc::strong_count(&self.jammed) > 1).then(|| self.jammed.load(Ordering::Relaxed))
     }
 
     /// Whether most of its instances wait for a lock or a document.

@@ -400,6 +400,10 @@ pub(in crate::http) struct HasGuest {
 }
 
 impl HasGuest {
+    pub(in crate::http) fn memory(&self) -> u64 {
+        self.memory
+    }
+
     /// The instance has grown to so many bytes.
     pub(in crate::http) fn holds(&mut self, bytes: u64) {
         let more = bytes.saturating_sub(self.memory);
