@@ -320,16 +320,6 @@ fn a_module_keeps_its_folder_over_a_restart_for_as_long_as_it_wants_it() {
     grant("shop", "files/shop");
     says("shop.wasm", "can put something in its place");
     says("web.wasm", "listening on");
-    numax_os::files::symlink("files", folder.path().join("dist")).unwrap();
-    fs::copy(folder.path().join("web.wasm"), folder.path().join("dist/new.wasm")).unwrap();
-    fs::write(folder.path().join("dist/new.policy.toml"), "").unwrap();
-    fs::write(
-        folder.path().join("numax.toml"),
-        "module = [{ path = 'web.wasm' }, { path = 'dist/new.wasm' }]",
-    )
-    .unwrap();
-    says("web.wasm", "listening on");
-    says("dist/new.wasm", "may write");
 }
 
 #[test]

@@ -60,16 +60,8 @@ pub fn guarded(node: &NodeConfig, module: &ModuleConfig, policy: &Policy) -> Gua
             .filter(|other| counts(other))
             .filter_map(|other| established(node, other))
             .collect(),
-        // Also of modules that are not loaded yet, so that a new writer is refused and not its victim. If their files come to lie in
-        // a folder that it has been given, as by a link, it is they that are refused.
-        trusted: node
-            .modules
-            .iter()
-            .filter(|_| given.is_none())
-            .flat_map(files)
-            .chain([node.file.clone()])
-            .chain(settings)
-            .collect(),
+        // Also of modules that are not loaded yet, so that the writer is refused and not its victim.
+        trusted: node.modules.iter().flat_map(files).chain([node.file.clone()]).chain(settings).collect(),
     }
 }
 
