@@ -150,7 +150,9 @@ impl LocalBatch {
 
     /// About how much work it is for the committer, in bytes.
     pub(crate) fn weight(&self) -> usize {
-        self.weight
+        /// Finding a row takes far longer than the few bytes of an operation suggest.
+        const OP: usize = 256;
+        self.weight + OP * self.len()
     }
 
     /// An upper bound of its bytes in the log.
