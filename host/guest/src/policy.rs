@@ -47,9 +47,15 @@ pub(crate) fn read_own(project: &Project, wasm: &Path) -> Result<Option<String>,
     Ok(Some(text))
 }
 
-/// Lines for people that say what the policy beside `wasm` grants, if nobody wrote it.
+/// Lines for people that say what the policy beside `wasm` grants, if nobody wrote it; or which of two counts.
 pub(crate) fn unasked(project: &Project, wasm: &Path) -> Vec<String> {
     let path = path_for(wasm);
+    if in_project(&project.dir, &project.name).iter().all(|it| it.is_file() && *it != path) {
+        let name = &project.name;
+        return vec![format!(
+            "warning: policy.toml does not count while there is {name}.policy.toml; remove one"
+        )];
+    }
     let made = own(project, wasm).is_none() && fs::read_to_string(&path).is_ok_and(|text| is_as_built(&text));
     let Some(policy) = Policy::load(&path).ok().filter(|_| made) else { return Vec::new() };
     let grants = policy.grants();
@@ -129,5 +135,7 @@ mod tests {
         fs::create_dir_all(dir.path().join("target")).unwrap();
         let beside = ensure(&project(dir.path()), &dir.path().join("target/app.wasm")).unwrap();
         assert!(fs::read_to_string(beside).unwrap().ends_with("# special\n"));
+        let said = unasked(&project(dir.path()), &dir.path().join("target/app.wasm"));
+        assert!(said.concat().contains("policy.toml does not count"), "{said:?}");
     }
 }
