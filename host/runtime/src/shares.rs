@@ -283,17 +283,9 @@ impl Shares {
         ceiling.map_or(u64::MAX, |bytes| bytes.saturating_sub(grant.held().of_requests()))
     }
 
-    /// Whether that is enough for another request, and that leaves what is reserved for its guests. Its idle instances end for that.
+    /// Whether that is enough for another request. Its idle instances end for that.
     pub(crate) fn may_begin(&self, grant: &ModuleGrant) -> bool {
-        let held = grant.held();
-        let leaves = |bytes| {
-            self.has_instance_memory(
-                grant,
-                held.memory.load(Ordering::Relaxed),
-                bytes + held.average_instance(),
-            )
-        };
-        while self.below_ceiling(grant) < held.average_instance() || !held.reserved().is_none_or(leaves) {
+        while self.below_ceiling(grant) < grant.held().average_instance() {
             if !self.let_one_go(grant, false) {
                 return false;
             }

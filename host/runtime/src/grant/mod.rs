@@ -10,6 +10,7 @@ mod queues;
 mod quota;
 mod rate;
 mod storage;
+mod thrashing;
 mod waiters;
 
 pub(crate) use all_rows::{AllRows, REST};

@@ -1,6 +1,7 @@
 //! Everything that a module can have too much of, and how much of it it has.
 
 use super::blocked::Blocked;
+use super::thrashing::Thrashing;
 use super::waiters::Waiters;
 use crate::fair::ClientId;
 use crate::in_use::InUse;
@@ -151,10 +152,9 @@ pub(crate) struct Held {
     pub(crate) growing: Arc<()>,
     /// Wakes one of those.
     pub(crate) freed: Notify,
-    /// Held by each of those that lacks only what the others keep while they wait, with the bytes that the last one wants.
-    pub(crate) jammed: Arc<AtomicU64>,
     pub(crate) waiters: Waiters,
     pub(crate) blocked: Blocked,
+    pub(crate) thrashing: Thrashing,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,
     /// Its own sockets and files.
@@ -177,11 +177,6 @@ impl Held {
         let _counted = self.heirs.0.clone();
         self.waiters.wake(|| Arc::strong_count(&self.heirs.0));
         tokio::time::sleep(time).await;
-    }
-
-    /// Bytes that new requests leave to guests which keep each other from growing. Else they would take what each one frees that gives up.
-    pub(crate) fn reserved(&self) -> Option<u64> {
-        (Arc::strong_count(&self.jammed) > 1).then(|| self.jammed.load(Ordering::Relaxed))
     }
 
     /// Whether most of its instances wait for a lock or a document.

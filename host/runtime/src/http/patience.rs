@@ -7,7 +7,6 @@ use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
 use crate::shares::{Purpose, Shares};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
@@ -125,11 +124,10 @@ impl Patience {
         closes: impl FnOnce(&Asker) -> bool,
     ) -> bool {
         let displaces = |last_resort| self.asker.displace_guest(grant, wants, last_resort);
-        // The largest guest is then the one that has got what the others wait for.
-        let is_jammed = || grant.held().is_mostly_blocked() || grant.held().reserved().is_some();
         // Most of a full module's guests would end each other if those that may not linger closed any.
         let inherits = may_linger && (displaces(false) || closes(&self.asker))
-            || (!may_linger || self.waited >= LAST_RESORT && !is_jammed()) && displaces(true);
+            // Where most wait for a lock, the largest is its holder.
+            || (!may_linger || self.waited >= LAST_RESORT && !grant.held().is_mostly_blocked()) && displaces(true);
         if inherits {
             self.inherit(grant).await;
         }
@@ -207,14 +205,15 @@ impl Caller for Served {
             patience.inherit(grant).await;
             return true;
         }
-        let waits = may_linger && is_patient
-            || patience.waited < patience.expects
+        let is_futile = grant.held().thrashing.is_on(Instant::now()) && !self.meter.is_holder();
+        let waits = !is_futile && (may_linger && is_patient || patience.waited < patience.expects)
             || has_time && shares.is_draining_for(grant, wants, Purpose::Request);
         if waits {
-            let _reserved = reserve(shares, grant, self.guest.memory(), wants);
             patience.pause(PAUSE, &grant.held().freed).await;
         } else if shares.is_draining_for(grant, wants, Purpose::Request) {
             patience.asker.drain(shares, grant, wants, UNTIL_RETRY);
+        } else if is_kept_by_waiters(shares, grant, self.guest.memory(), wants) {
+            grant.held().thrashing.note_failure(Instant::now());
         }
         waits
     }
@@ -230,14 +229,10 @@ fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64, waited: 
     held.blocked.turn_away(lacking(shares, grant, wants) / held.average_instance().max(1) + 1)
 }
 
-/// Keeps what a guest `wants` from new requests while this is held, if many wait to grow, and what it lacks is theirs. It `has` as much as each.
-fn reserve(shares: &Shares, grant: &ModuleGrant, has: u64, wants: u64) -> Option<Arc<AtomicU64>> {
-    let held = grant.held();
-    let others = (Arc::strong_count(&held.growing) as u64).saturating_sub(2);
-    (others > held.places.load(Relaxed) / 8 && others * has >= lacking(shares, grant, wants)).then(|| {
-        held.jammed.store(wants, Relaxed);
-        held.jammed.clone()
-    })
+/// Whether many other guests wait to grow, and what this one `wants` is theirs, if each `has` as much as it.
+fn is_kept_by_waiters(shares: &Shares, grant: &ModuleGrant, has: u64, wants: u64) -> bool {
+    let others = (Arc::strong_count(&grant.held().growing) as u64).saturating_sub(2);
+    others > grant.held().places.load(Relaxed) / 8 && others * has >= lacking(shares, grant, wants)
 }
 
 /// The part of so many bytes that a module's requests cannot have now.
@@ -248,24 +243,5 @@ fn lacking(shares: &Shares, grant: &ModuleGrant, wants: u64) -> u64 {
 impl Drop for Served {
     fn drop(&mut self) {
         self.patience.asker.was_served(&self.guest, self.has_returned);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use numax_policy::Policy;
-
-    #[test]
-    fn new_requests_leave_room_to_guests_that_keep_each_other_from_growing() {
-        let shares = Arc::new(Shares::new(1000, 100 << 20, 10));
-        let grant = Arc::new(ModuleGrant::new("test".into(), Policy::parse("", "test").unwrap(), None));
-        let _places = [(); 60].map(|()| shares.place(&grant));
-        assert!(shares.take_instance_memory(&grant, 60 << 20, Purpose::Request));
-        for (waiting, mib, may_begin) in [(30, 30, false), (5, 22, true), (30, 70, true), (30, 5, true)] {
-            let _growing = vec![grant.held().growing.clone(); waiting];
-            let _reserved = reserve(&shares, &grant, 1 << 20, mib << 20);
-            assert_eq!(shares.may_begin(&grant), may_begin, "{waiting} want {mib} MiB");
-        }
     }
 }

@@ -1,0 +1,56 @@
+//! Whether a module's guests keep failing for the memory that they themselves hold while they wait to grow.
+//!
+//! Waiting gets most of a burst through. But it makes each guest stay longer, so half of the usual traffic can keep a module full for
+//! good. Without it, a module holds no more than its traffic of the moment does.
+
+use std::ops::RangeInclusive;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Failures that go on for longer are not those of one burst.
+const BURST: Duration = Duration::from_secs(3);
+
+/// For how long after the last one it counts as thrashing. Within as long again, the next belongs to the same run.
+const TERM: Duration = Duration::from_secs(15);
+
+/// From the first to the last of a run of such failures.
+#[derive(Debug, Default)]
+pub(crate) struct Thrashing(Mutex<Option<RangeInclusive<Instant>>>);
+
+impl Thrashing {
+    pub(crate) fn note_failure(&self, now: Instant) {
+        let mut run = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let first = run.take().filter(|run| now < *run.end() + 2 * TERM).map_or(now, |run| *run.start());
+        *run = Some(first..=now);
+    }
+
+    pub(crate) fn is_on(&self, now: Instant) -> bool {
+        let run = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        run.as_ref().is_some_and(|run| *run.start() + BURST <= *run.end() && now < *run.end() + TERM)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_takes_more_than_a_burst_and_ends_by_itself() {
+        let (thrashing, start) = (Thrashing::default(), Instant::now());
+        for (second, fails, is_on) in [
+            (0, true, false),
+            (2, true, false),
+            (4, true, true),
+            (18, false, true),
+            (19, false, false),
+            (25, true, true),
+            (60, true, false),
+        ] {
+            let now = start + Duration::from_secs(second);
+            if fails {
+                thrashing.note_failure(now);
+            }
+            assert_eq!(thrashing.is_on(now), is_on, "{second}");
+        }
+    }
+}
