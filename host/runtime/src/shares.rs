@@ -363,6 +363,12 @@ impl Shares {
         grant.held().of_requests() + self.memory.room(grant, grant.held().memory.load(Ordering::Relaxed))
     }
 
+    /// Whether they have less than one of so many `parts` of that, and none waits to grow.
+    pub(crate) fn is_below(&self, grant: &ModuleGrant, parts: u64) -> bool {
+        Arc::strong_count(&grant.held().growing) == 1
+            && parts * grant.held().of_requests() < self.for_requests(grant)
+    }
+
     /// About how many more instances a module could have now.
     pub(crate) fn vacancies(&self, grant: &ModuleGrant) -> u64 {
         let held = grant.held();

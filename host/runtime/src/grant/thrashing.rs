@@ -4,6 +4,8 @@
 //! good. Without it, a module holds no more than its traffic of the moment does.
 
 use std::ops::RangeInclusive;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -13,19 +15,34 @@ const BURST: Duration = Duration::from_secs(3);
 /// For how long after the last one it counts as thrashing. Within as long again, the next belongs to the same run.
 const TERM: Duration = Duration::from_secs(15);
 
-/// From the first to the last of a run of such failures.
 #[derive(Debug, Default)]
-pub(crate) struct Thrashing(Mutex<Option<RangeInclusive<Instant>>>);
+pub(crate) struct Thrashing {
+    /// From the first to the last of such failures.
+    run: Mutex<Option<RangeInclusive<Instant>>>,
+    /// So that a module with room takes no lock.
+    has_run: AtomicBool,
+}
 
 impl Thrashing {
     pub(crate) fn note_failure(&self, now: Instant) {
-        let mut run = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut run = self.run.lock().unwrap_or_else(PoisonError::into_inner);
         let first = run.take().filter(|run| now < *run.end() + 2 * TERM).map_or(now, |run| *run.start());
         *run = Some(first..=now);
+        self.has_run.store(true, Relaxed);
+    }
+
+    /// Forgets the failures if the module `is_below` one part in so many of its room: they were those of a burst then, or it is well
+    /// again. Half is not enough right after one, since guests that have queued together fail together.
+    pub(crate) fn end_if(&self, is_below: impl FnOnce(u64) -> bool, now: impl FnOnce() -> Instant) {
+        if self.has_run.load(Relaxed) {
+            let mut run = self.run.lock().unwrap_or_else(PoisonError::into_inner);
+            run.take_if(|run| is_below(if now() < *run.end() + BURST { 8 } else { 2 }));
+            self.has_run.store(run.is_some(), Relaxed);
+        }
     }
 
     pub(crate) fn is_on(&self, now: Instant) -> bool {
-        let run = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let run = self.run.lock().unwrap_or_else(PoisonError::into_inner);
         run.as_ref().is_some_and(|run| *run.start() + BURST <= *run.end() && now < *run.end() + TERM)
     }
 }
@@ -52,5 +69,9 @@ mod tests {
             }
             assert_eq!(thrashing.is_on(now), is_on, "{second}");
         }
+        let next_burst = start + Duration::from_secs(65);
+        thrashing.end_if(|parts| parts == 2, || next_burst);
+        thrashing.note_failure(next_burst);
+        assert!(!thrashing.is_on(next_burst));
     }
 }

@@ -206,6 +206,9 @@ impl Caller for Served {
             return true;
         }
         let is_futile = grant.held().thrashing.is_on(Instant::now()) && !self.meter.is_holder();
+        if is_futile && is_patient && patience.inherits(grant, wants, false, |_| false).await {
+            return true;
+        }
         let waits = !is_futile && (may_linger && is_patient || patience.waited < patience.expects)
             || has_time && shares.is_draining_for(grant, wants, Purpose::Request);
         if waits {

@@ -174,6 +174,10 @@ impl Site {
         let (shares, grant) = (self.runtime.shares(), self.module.grant());
         let enter = |asker| InQueue::of(asker, shares, grant);
         let mut queued = asker.filter(|_| !grant.held().waiters.is_empty()).map(enter);
+        grant
+            .held()
+            .thrashing
+            .end_if(|parts| queued.is_none() && shares.is_below(grant, parts), Instant::now);
         loop {
             let is_due = queued.as_ref().is_none_or(|queued| queued.is_due(self.idle().len()));
             let room = match (is_due && reuses).then(|| self.waiting()).flatten() {
