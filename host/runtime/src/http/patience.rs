@@ -153,6 +153,8 @@ impl Patience {
 pub(super) struct Served {
     patience: Patience,
     has_returned: bool,
+    /// Its module, if it has waited for memory there and not given up.
+    waited_in: Option<Arc<ModuleGrant>>,
     guest: HasGuest,
     meter: Arc<CpuMeter>,
 }
@@ -162,6 +164,7 @@ impl Served {
         Box::new(Served {
             patience: Patience::of(asker),
             has_returned: false,
+            waited_in: None,
             guest: asker.has_guest(grant),
             meter,
         })
@@ -172,6 +175,7 @@ impl Served {
 impl Caller for Served {
     fn returns(&mut self) {
         self.has_returned = true;
+        self.waited_in.iter().for_each(|grant| grant.held().thrashing.note_success());
     }
 
     fn holds(&mut self, bytes: u64) {
@@ -185,6 +189,7 @@ impl Caller for Served {
         wants: u64,
         may_linger: bool,
     ) -> bool {
+        self.waited_in = None;
         // All who want its locks and documents would wait with it.
         let may_linger = may_linger && !self.meter.is_holder();
         let (patience, closes) =
@@ -212,6 +217,7 @@ impl Caller for Served {
         let waits = !is_futile && (may_linger && is_patient || patience.waited < patience.expects)
             || has_time && shares.is_draining_for(grant, wants, Purpose::Request);
         if waits {
+            self.waited_in = Some(grant.clone());
             patience.pause(PAUSE, &grant.held().freed).await;
         } else if shares.is_draining_for(grant, wants, Purpose::Request) {
             patience.asker.drain(shares, grant, wants, UNTIL_RETRY);
