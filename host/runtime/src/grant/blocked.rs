@@ -5,15 +5,23 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
-/// Each waits until its sender is dropped.
-type ByArrival = BTreeMap<u64, oneshot::Sender<()>>;
+/// A queue that has not been empty for so long is not that of one burst.
+const STANDING: Duration = Duration::from_secs(5);
+
+/// Nor is one that forms within this time after that was cleared: the requests that have waited for an instance come next.
+const AFTERMATH: Duration = Duration::from_secs(2);
+
+/// Each waits until its sender is dropped, and knows since when somebody always has.
+type ByArrival = BTreeMap<u64, (oneshot::Sender<()>, Instant)>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Blocked {
     all: Mutex<ByArrival>,
     arrivals: AtomicU64,
+    cleared: Mutex<Option<Instant>>,
 }
 
 struct Entry<'a>(&'a Blocked, u64);
@@ -37,9 +45,29 @@ impl Blocked {
     pub(crate) async fn turned_away(&self) {
         let (sender, dropped) = oneshot::channel();
         let entry = Entry(self, self.arrivals.fetch_add(1, Ordering::Relaxed));
-        self.all().insert(entry.1, sender);
+        {
+            let mut all = self.all();
+            let since = all.values().next().map_or_else(Instant::now, |(_, since)| *since);
+            all.insert(entry.1, (sender, since));
+        }
         // Nothing is sent.
         let _ = dropped.await;
+    }
+
+    /// Makes all give up if they are at least so many, and their queue stands: holders that each wait a little for its memory are too
+    /// slow to ever work it off.
+    pub(crate) fn clear_if_standing(&self, least: u64, now: Instant) -> bool {
+        let mut all = self.all();
+        let mut cleared = self.cleared.lock().unwrap_or_else(PoisonError::into_inner);
+        let stands = all.values().next().is_some_and(|(_, since)| {
+            *since + STANDING <= now || cleared.is_some_and(|at| *since < at + AFTERMATH)
+        });
+        let clears = stands && all.len() as u64 >= least;
+        if clears {
+            all.clear();
+            *cleared = Some(now);
+        }
+        clears
     }
 
     /// Makes so many of the youngest give up, and an eighth of the rest, since guests grow in steps. False if there are not so many.
@@ -48,5 +76,24 @@ impl Blocked {
         let Some(rest) = (all.len() as u64).checked_sub(count) else { return false };
         (0..count + rest / 8).for_each(|_| drop(all.pop_last()));
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::{Context, Waker};
+
+    #[test]
+    fn only_a_standing_queue_that_has_what_lacks_is_cleared() {
+        let (blocked, before) = (Blocked::default(), Instant::now());
+        let mut all = [(); 3].map(|()| Box::pin(blocked.turned_away()));
+        let mut gone =
+            || all.each_mut().map(|it| it.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready());
+        assert_eq!(gone(), [false; 3]);
+        let later = Instant::now() + STANDING;
+        assert!(!blocked.clear_if_standing(1, before) && !blocked.clear_if_standing(4, later));
+        assert!(blocked.clear_if_standing(1, later));
+        assert_eq!(gone(), [true; 3]);
     }
 }

@@ -232,10 +232,9 @@ impl Caller for Served {
 /// once it has `waited` a moment for those to end.
 fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64, waited: Duration) -> bool {
     let held = grant.held();
-    if waited < ENDING / 2 && held.blocked.count() + 1 < held.places.load(Relaxed) {
-        return false;
-    }
-    held.blocked.turn_away(lacking(shares, grant, wants) / held.average_instance().max(1) + 1)
+    let needed = lacking(shares, grant, wants) / held.average_instance().max(1) + 1;
+    let has_waited = waited >= ENDING / 2 || held.blocked.count() + 1 >= held.places.load(Relaxed);
+    held.blocked.clear_if_standing(needed, Instant::now()) || has_waited && held.blocked.turn_away(needed)
 }
 
 /// Whether many other guests wait to grow, and what this one `wants` is theirs, if each `has` as much as it.
