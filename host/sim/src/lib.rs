@@ -82,7 +82,7 @@ pub fn run_with(plan: &Plan, bug: Option<Bug>) -> Outcome {
         pending_bytes: plan.pending_bytes,
         op_log_budget: plan.op_log_budget,
         max_lag_bytes: if plan.seed.is_multiple_of(4) { 16 << 10 } else { 256 << 20 },
-        max_read_bytes: if plan.seed % 5 == 3 { 400 } else { 96 << 20 },
+        max_read_bytes: if plan.has_oversized_batches() { 400 } else { 96 << 20 },
         flush_interval: Duration::from_millis(100 + plan.seed % 1_900),
         ..CoreConfig::new(NodeId::default())
     };

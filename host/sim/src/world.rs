@@ -109,7 +109,8 @@ impl<'a> World<'a> {
 
     /// Faults are over: runs until all agree, something is broken, or they had their time.
     pub(crate) fn finish(mut self) -> Outcome {
-        let quiet = QUIET_MS * self.plan.slower;
+        // Along a ring, each node's transfer has to end before the next one's begins.
+        let quiet = QUIET_MS * self.plan.slower * if self.plan.has_oversized_batches() { 2 } else { 1 };
         self.run_until(self.now + quiet);
         if !self.done && self.oracle.violations.is_empty() {
             let state = self.disagreement();

@@ -339,6 +339,11 @@ fn is_once(times: &u64) -> bool {
 }
 
 impl Plan {
+    /// Whether its nodes take many batches only by a state transfer.
+    pub(crate) fn has_oversized_batches(&self) -> bool {
+        self.seed % 5 == 3
+    }
+
     /// A plan without nodes in which nothing happens.
     pub(crate) fn bare(seed: u64) -> Self {
         Self {
