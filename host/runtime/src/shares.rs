@@ -365,8 +365,7 @@ impl Shares {
 
     /// Whether they have less than one of so many `parts` of that, and none waits to grow.
     pub(crate) fn is_below(&self, grant: &ModuleGrant, parts: u64) -> bool {
-        Arc::strong_count(&grant.held().growing) == 1
-            && parts * grant.held().of_requests() < self.for_requests(grant)
+        grant.held().waiting_to_grow() == 0 && parts * grant.held().of_requests() < self.for_requests(grant)
     }
 
     /// About how many more instances a module could have now.

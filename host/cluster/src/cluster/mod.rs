@@ -148,10 +148,7 @@ impl Cluster {
             Event::LinkUp { link, peer, dialed } => self.link_up(link, peer, dialed, fx),
             Event::LinkDown { link } => self.forget(link, fx),
             Event::LinkRefused { link } => self.give_way(link, fx),
-            Event::Frame { link, message } => {
-                self.links.entry(link).and_modify(|state| state.heard = self.now);
-                self.message(link, message, fx);
-            }
+            Event::Frame { link, message } => self.message(link, message, fx),
             Event::BadFrame { link, error } => self.refuse(link, error, fx),
             Event::Backlog(links) => {
                 for (link, bytes) in links {
@@ -250,6 +247,7 @@ impl Cluster {
     fn message(&mut self, link: LinkId, message: Message, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         let peer = state.peer;
+        state.heard = self.now;
         state.requests += match &message {
             Message::Digest(_)
             | Message::Rows(_)

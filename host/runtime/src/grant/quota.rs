@@ -179,6 +179,11 @@ impl Held {
         tokio::time::sleep(time).await;
     }
 
+    /// How many of its guests wait for memory.
+    pub(crate) fn waiting_to_grow(&self) -> u64 {
+        Arc::strong_count(&self.growing) as u64 - 1
+    }
+
     /// Whether most of its instances wait for a lock or a document.
     pub(crate) fn is_mostly_blocked(&self) -> bool {
         2 * self.blocked.count() > self.places.load(Ordering::Relaxed)

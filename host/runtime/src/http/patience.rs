@@ -34,8 +34,8 @@ pub(super) struct Handover<'a>(pub(super) &'a Shares, pub(super) &'a ModuleGrant
 impl Drop for Handover<'_> {
     fn drop(&mut self) {
         let Handover(shares, grant) = self;
-        match Arc::strong_count(&grant.held().growing) {
-            1 => grant.held().waiters.wake(|| due(shares, grant)),
+        match grant.held().waiting_to_grow() {
+            0 => grant.held().waiters.wake(|| due(shares, grant)),
             // A guest that has begun has more to lose. The queue finds out by itself what that leaves.
             _ => grant.held().freed.notify_one(),
         }
@@ -229,22 +229,22 @@ impl Caller for Served {
 }
 
 /// Makes guests give up that wait for a lock or a document, if they have the bytes that a holder `wants`. If others run, only
-/// once it has `waited` a moment for those to end.
+/// once it has `waited` a moment for those to end, or their queue stands.
 fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64, waited: Duration) -> bool {
     let held = grant.held();
-    let needed = lacking(shares, grant, wants) / held.average_instance().max(1) + 1;
+    let needed = shortfall(shares, grant, wants) / held.average_instance().max(1) + 1;
     let has_waited = waited >= ENDING / 2 || held.blocked.count() + 1 >= held.places.load(Relaxed);
     held.blocked.clear_if_standing(needed, Instant::now()) || has_waited && held.blocked.turn_away(needed)
 }
 
 /// Whether many other guests wait to grow, and what this one `wants` is theirs, if each `has` as much as it.
 fn is_kept_by_waiters(shares: &Shares, grant: &ModuleGrant, has: u64, wants: u64) -> bool {
-    let others = (Arc::strong_count(&grant.held().growing) as u64).saturating_sub(2);
-    others > grant.held().places.load(Relaxed) / 8 && others * has >= lacking(shares, grant, wants)
+    let others = grant.held().waiting_to_grow().saturating_sub(1);
+    others > grant.held().places.load(Relaxed) / 8 && others * has >= shortfall(shares, grant, wants)
 }
 
 /// The part of so many bytes that a module's requests cannot have now.
-fn lacking(shares: &Shares, grant: &ModuleGrant, wants: u64) -> u64 {
+fn shortfall(shares: &Shares, grant: &ModuleGrant, wants: u64) -> u64 {
     (grant.held().of_requests() + wants).saturating_sub(shares.for_requests(grant))
 }
 

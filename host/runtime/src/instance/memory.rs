@@ -135,9 +135,9 @@ impl MemoryLimit {
     pub(crate) async fn wait_for(&mut self, bytes: u64) -> bool {
         let could_have = self.could_have(self.used.saturating_add(bytes));
         let (Some(caller), held) = (&mut self.caller, self.grant.held()) else { return false };
-        let waiting = held.growing.clone();
+        let _waiting = held.growing.clone();
         // Those that wait keep what they have. If all did, none would end.
-        let are_few = 2 * (Arc::strong_count(&waiting) as u64 - 1) <= held.places.load(Ordering::Relaxed);
+        let are_few = 2 * held.waiting_to_grow() <= held.places.load(Ordering::Relaxed);
         could_have && caller.wait(&self.shares, &self.grant, bytes, are_few).await
     }
 
