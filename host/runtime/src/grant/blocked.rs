@@ -11,8 +11,9 @@ use tokio::sync::oneshot;
 /// A queue that has not been empty for so long is not that of one burst.
 const STANDING: Duration = Duration::from_secs(5);
 
-/// Nor is one that forms within this time after that was cleared: the requests that have waited for an instance come next.
-const AFTERMATH: Duration = Duration::from_secs(2);
+/// For so long after that was cleared, new ones are too: the requests that have waited for an instance come next. Those do not prolong it,
+/// or frequent bursts would for good.
+const AFTERMATH: Duration = Duration::from_secs(5);
 
 /// Each waits until its sender is dropped, and knows since when somebody always has.
 type ByArrival = BTreeMap<u64, (oneshot::Sender<()>, Instant)>;
@@ -59,13 +60,11 @@ impl Blocked {
     pub(crate) fn clear_if_standing(&self, least: u64, now: Instant) -> bool {
         let mut all = self.all();
         let mut cleared = self.cleared.lock().unwrap_or_else(PoisonError::into_inner);
-        let stands = all.values().next().is_some_and(|(_, since)| {
-            *since + STANDING <= now || cleared.is_some_and(|at| *since < at + AFTERMATH)
-        });
-        let clears = stands && all.len() as u64 >= least;
+        let stands = all.values().next().is_some_and(|(_, since)| *since + STANDING <= now);
+        let clears = (stands || cleared.is_some_and(|at| now < at + AFTERMATH)) && all.len() as u64 >= least;
         if clears {
             all.clear();
-            *cleared = Some(now);
+            *cleared = stands.then_some(now).or(*cleared);
         }
         clears
     }
@@ -95,5 +94,7 @@ mod tests {
         assert!(!blocked.clear_if_standing(1, before) && !blocked.clear_if_standing(4, later));
         assert!(blocked.clear_if_standing(1, later));
         assert_eq!(gone(), [true; 3]);
+        assert!(blocked.clear_if_standing(0, later + AFTERMATH / 2));
+        assert!(!blocked.clear_if_standing(0, later + AFTERMATH));
     }
 }

@@ -1,7 +1,7 @@
 //! How a request waits for an instance, and its guest for memory, when its module is full.
 
 use super::connections::{Asker, HasGuest, RETRY};
-use crate::ceiling::{DRAIN, UNTIL_RETRY};
+use crate::ceiling::DRAIN;
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
@@ -77,6 +77,10 @@ impl<'a> InQueue<'a> {
         }
         if !is_due {
             patience.pause(PAUSE, waiter.woken()).await;
+        } else if patience.waited >= LAST_RESORT && grant.held().is_mostly_blocked() {
+            // The largest guest is the holder then, without whose end nobody gets on.
+            grant.held().blocked.turn_away(1);
+            patience.inherit(grant).await;
         } else if !patience.inherits(grant, grant.held().average_instance(), true, |_| false).await {
             let is_first =
                 !patience.asker.has_many_requests(grant) && waiter.is_among_first(1, Instant::now());
@@ -126,8 +130,7 @@ impl Patience {
         let displaces = |last_resort| self.asker.displace_guest(grant, wants, last_resort);
         // Most of a full module's guests would end each other if those that may not linger closed any.
         let inherits = may_linger && (displaces(false) || closes(&self.asker))
-            // Where most wait for a lock, the largest is its holder.
-            || (!may_linger || self.waited >= LAST_RESORT && !grant.held().is_mostly_blocked()) && displaces(true);
+            || (!may_linger || self.waited >= LAST_RESORT) && displaces(true);
         if inherits {
             self.inherit(grant).await;
         }
@@ -220,7 +223,7 @@ impl Caller for Served {
             self.waited_in = Some(grant.clone());
             patience.pause(PAUSE, &grant.held().freed).await;
         } else if shares.is_draining_for(grant, wants, Purpose::Request) {
-            patience.asker.drain(shares, grant, wants, UNTIL_RETRY);
+            patience.asker.drain_for_retry(shares, grant, wants);
         } else if is_kept_by_waiters(shares, grant, self.guest.memory(), wants) {
             grant.held().thrashing.note_failure(Instant::now());
         }

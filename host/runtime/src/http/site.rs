@@ -238,12 +238,12 @@ impl Site {
             retries = retries.checked_sub(1).ok_or_else(|| self.full())?;
             tokio::time::sleep(RETRY).await;
         }
-        // Few guests that have begun can wait for memory. A client with many requests leaves it to those of others, and a queue for a lock to its holder.
+        // Few guests that have begun can wait for memory. A client with many requests leaves it to those of others.
         let spare = if asker.is_some_and(|asker| asker.has_many_requests(grant)) { SPARE } else { 0 };
         while let Some(asker) = asker.filter(|_| !shares.has_headroom_beside(grant, 0, spare)) {
             match asker.make_room(grant, true).await {
                 true => {}
-                false if spare == 0 && !grant.held().is_mostly_blocked() => break,
+                false if spare == 0 => break,
                 false => {
                     grant.exceeded(Quota::NodeMemory);
                     return Err(shares.used_up());

@@ -90,16 +90,26 @@ async fn a_client_that_fills_a_module_with_a_few_dozen_requests_leaves_memory_fo
 
 #[tokio::test]
 async fn guests_that_fill_a_module_while_they_wait_for_a_lock_give_way_to_its_holder() {
-    holder_of_a_full_module("/lock-grow").await;
-    holder_of_a_full_module("/lock-edit").await;
+    holder_of_a_full_module("/lock-grow", async |_| {}).await;
+    holder_of_a_full_module("/lock-edit", async |_| {}).await;
 }
 
-async fn holder_of_a_full_module(target: &str) {
+#[tokio::test]
+async fn guests_that_fill_a_module_while_they_wait_for_a_lock_give_way_to_a_visitor() {
+    holder_of_a_full_module("/lock", async |addr| {
+        let status = async || get(addr, "/nothing").await.status();
+        // The first time it is the last of a queue, which may take too long on a busy machine.
+        assert!(status().await == 404 || status().await == 404);
+    })
+    .await;
+}
+
+async fn holder_of_a_full_module(target: &str, meanwhile: impl AsyncFnOnce(std::net::SocketAddr)) {
     let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 48 << 20));
     let module = load_with(
         &engine,
         Guest::Turns,
-        "limits-convoy",
+        &format!("limits-convoy{}", target.replace('/', "-")),
         &format!("{OPEN}docs = ['*']"),
         ModuleOptions::default(),
     );
@@ -111,6 +121,7 @@ async fn holder_of_a_full_module(target: &str) {
         clients.push(client);
         tokio::time::sleep(Duration::from_millis(if host == 2 { 500 } else { 5 })).await;
     }
+    meanwhile(server.addr()).await;
     node.write(|draft| draft.counter_increment(&crate::node::key("go"), 1).unwrap()).await;
     assert_eq!(clients[0].answer().await.unwrap().status(), 200, "{target}");
 }

@@ -4,7 +4,7 @@ use super::asker::{Asker, BRIEF, TRANSFER, burst};
 use super::client::FEW;
 use super::searches::Need;
 use super::{BUSY, Kind, RETRY, State};
-use crate::ceiling::{TERM, freeing};
+use crate::ceiling::{TERM, UNTIL_RETRY, freeing};
 use crate::grant::ModuleGrant;
 use crate::shares::{Purpose, Shares, WHOLE};
 use std::collections::BTreeMap;
@@ -87,8 +87,16 @@ impl Asker {
         if self.purpose() == Purpose::Resident { own / 2 } else { own }
     }
 
+    /// Lets other modules drain until the client is back whose guest could not wait for the bytes that it `wants`.
+    pub(in crate::http) fn drain_for_retry(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) {
+        self.search(Need::Retry { wants: wants.checked_ilog2() }, grant, || {
+            self.drain(shares, grant, wants, UNTIL_RETRY);
+            false
+        });
+    }
+
     /// Lowers the [ceiling](crate::ceiling) for a `term`, if other modules can give what it `wants`.
-    pub(in crate::http) fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, term: Duration) {
+    fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, term: Duration) {
         let mut modules = BTreeMap::new();
         for state in self.all.open().values().filter(|state| is_elsewhere(state, grant)) {
             state.module(|of| modules.insert(of.identity(), of.held().of_requests()));

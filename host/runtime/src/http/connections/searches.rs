@@ -44,6 +44,10 @@ pub(super) enum Need {
     Growth {
         wants: Option<u32>,
     },
+    /// The same for one that has given up.
+    Retry {
+        wants: Option<u32>,
+    },
     Relief {
         urgent: bool,
     },
