@@ -37,6 +37,9 @@ fn a_module_that_is_not_built_names_the_command() {
         run(folder.path(), &[command, &["shop/dist/shop.wasm"]].concat()).expect(1, &["numax build shop"]);
     }
     run(&folder.path().join("shop"), &["run", "dist/shop.wasm"]).expect(1, &["numax build ."]);
+    fs::create_dir(folder.path().join("shop/dist")).unwrap();
+    fs::write(folder.path().join("shop/dist/shop.wasm"), "").unwrap();
+    run(folder.path(), &["run", "shop/dist/shpo.wasm"]).expect(1, &["did you mean shop/dist/shop.wasm?"]);
 }
 
 #[test]

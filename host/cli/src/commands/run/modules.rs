@@ -109,13 +109,22 @@ fn present(module: &ModuleConfig, must_be_signed: bool) -> Result<(), Failure> {
 /// What to say of a component that is not there.
 pub(crate) fn absent(wasm: &Path) -> Failure {
     let path = wasm.display();
-    match project_of(wasm) {
-        Some(project) => Failure::failed(format!(
+    match project_of(wasm).map(|project| (project, built_beside(wasm))) {
+        Some((_, Some(built))) => {
+            Failure::failed(format!("{path} does not exist; did you mean {}?", built.display()))
+        }
+        Some((project, None)) => Failure::failed(format!(
             "{path} does not exist yet; {0} is a guest project, build it with:  numax build {0}",
             project.display()
         )),
         None => Failure::failed(format!("{path} does not exist")),
     }
+}
+
+/// A component in the same folder.
+fn built_beside(wasm: &Path) -> Option<PathBuf> {
+    let files = std::fs::read_dir(wasm.parent()?).ok()?.flatten().map(|entry| entry.path());
+    files.filter(|file| file.extension().is_some_and(|it| it == "wasm") && file.is_file()).min()
 }
 
 /// The guest project that a file in its output folder would come from.
