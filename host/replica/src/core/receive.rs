@@ -325,6 +325,7 @@ impl Core {
                 }
                 done
             }
+            // Also one that was to take that place, if those batches have come first.
             _ => Err(invalid("a page of state came that does not follow the last one")),
         }
     }
