@@ -38,6 +38,7 @@ mod session;
 mod shares;
 mod sips;
 mod stretch;
+mod supply;
 pub mod turn;
 mod wasi;
 mod wrap;

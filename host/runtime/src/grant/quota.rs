@@ -100,7 +100,7 @@ impl Quota {
             ),
             Quota::Disk => Some(
                 "a folder's disk is nearly full, or is the datastore's, of which files may take half of what would be free without them, \
-                 or the module has its share of that; make room, or see guests.disk_reserve and its share_percent",
+                 or the module has its share of that, removed files that it keeps open included; make room, or see guests.disk_reserve and its share_percent",
             ),
             _ => None,
         }

@@ -9,7 +9,7 @@
 
 use super::SessionError;
 use super::all_rows::{AllRows, REST};
-use crate::shares::largest_share;
+use crate::supply::largest_share;
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_policy::{KeyPattern, Policy, Values};

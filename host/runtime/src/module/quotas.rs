@@ -5,7 +5,7 @@ use crate::bus::INBOX_BYTES;
 use crate::grant::{Quota, QuotaUse};
 use crate::instance::{DEFAULT_MEMORY, FREE_HANDLES, MAX_HANDLES};
 use crate::reactive::MAX_WAITING;
-use crate::shares::{largest_share, quota_of};
+use crate::supply::{largest_share, quota_of};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 

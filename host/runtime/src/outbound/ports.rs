@@ -2,7 +2,7 @@
 
 use crate::grant::{ModuleGrant, Quota};
 use crate::in_use::InUse;
-use crate::shares::Supply;
+use crate::supply::Supply;
 use numax_os::tcp::ports_for_one_server;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicU64;

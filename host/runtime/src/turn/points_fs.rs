@@ -4,7 +4,7 @@
 use super::point::{Wraps, point};
 use crate::wasi::Growth;
 use crate::wasi::file_call::file_call;
-use crate::wasi::folders::{answer, counted, file_permit, may_grow, opened, room, sync_permit};
+use crate::wasi::folders::{answer, counted, file_permit, may_grow, may_open, opened, room, sync_permit};
 use crate::wasi::nesting::{Removal, alone, may_nest};
 use wasmtime::Result;
 use wasmtime::component::Resource;
@@ -115,7 +115,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
                 counted(d).await;
             }
             let permit = file_permit(d).await;
-            if open.contains(OpenFlags::CREATE) && !may_grow(d, Growth::Name).await {
+            if !may_open(d).await || open.contains(OpenFlags::CREATE) && !may_grow(d, Growth::Name).await {
                 return Ok((Err(ErrorCode::InsufficientSpace),));
             }
             // A pipe or a device would hold a thread that rows are read on, for as long as it likes.

@@ -6,7 +6,7 @@
 use super::folder_share::{Count, Standing, usage};
 use crate::backend::Backend;
 use crate::grant::{ModuleGrant, Quota, REST};
-use crate::shares::quota_of;
+use crate::supply::quota_of;
 use numax_os::files::{Space, files_left, is_copy_on_write, sync_file_system};
 use numax_os::usage::Usage;
 use numax_policy::Policy;
@@ -25,6 +25,9 @@ const FILES: u64 = 1000;
 /// least so many bytes.
 const PARTS_FOR_UNSYNCED: u64 = 16;
 const UNSYNCED: u64 = 1 << 20;
+
+/// Bytes of removed files that a reader may keep open however full their disk is.
+const KEPT: u64 = 8 << 20;
 
 /// What guests' files leave free.
 #[derive(Clone, Copy, Debug)]
@@ -90,6 +93,10 @@ impl FolderDisks {
                 );
             }
         }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
     fn writers(&self, disk: Space) -> usize {
@@ -192,6 +199,35 @@ pub(super) async fn has_room(
         grant.exceeded(Quota::Disk);
     }
     has_room
+}
+
+/// Whether the module may open another file. By keeping each version of one that a neighbour replaces, a mere reader could fill the disk.
+pub(super) async fn may_keep_more(
+    grant: Arc<ModuleGrant>,
+    backend: Arc<dyn Backend>,
+    reserve: DiskReserve,
+) -> bool {
+    let read =
+        Vec::from_iter(grant.policy().fs().iter().filter(|folder| !folder.write).map(|folder| folder.path()));
+    if read.is_empty() || grant.folder_disks().is_empty() {
+        return true;
+    }
+    let look = move || {
+        let keeps_too_much = by_disk(&read)
+            .into_values()
+            .filter(|(disk, _)| grant.folder_disks().writers(*disk) > 0)
+            .any(|(disk, _)| {
+                let kept = grant.held().files.count(&[], disk.device).unwrap_or_default().bytes;
+                kept > KEPT
+                    && kept
+                        > disk.free.saturating_sub(reserve.of(disk, 0, grant.disk_share().stored(&*backend)))
+            });
+        if keeps_too_much {
+            grant.exceeded(Quota::Disk);
+        }
+        !keeps_too_much
+    };
+    tokio::task::spawn_blocking(look).await.unwrap_or(false)
 }
 
 /// Why a module may not add to its folders.

@@ -3,7 +3,7 @@
 //! Each call books the most that it can add, and no removal takes anything off. The folders are counted again when that would be too much.
 
 use crate::grant::REST;
-use crate::shares::largest_share;
+use crate::supply::largest_share;
 use numax_os::usage::{Usage, has_lost_its_name, of_folder, of_removed};
 use std::fs::File;
 use std::io::ErrorKind;

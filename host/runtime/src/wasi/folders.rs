@@ -87,6 +87,16 @@ pub(crate) async fn may_grow(data: &mut Data, growth: Growth) -> bool {
     has_room
 }
 
+/// Whether the guest may open another file now.
+pub(crate) async fn may_open(data: &mut Data) -> bool {
+    super::disk::may_keep_more(
+        data.session.grant().clone(),
+        data.session.backend().clone(),
+        data.disk_reserve,
+    )
+    .await
+}
+
 /// Waits until its files are counted: what it moves, or removes and keeps open, would escape that.
 pub(crate) async fn counted(data: &mut Data) {
     super::disk::shared(data.session.grant(), data.disk_reserve).await;

@@ -144,6 +144,23 @@ async fn within_the_reserve_of_a_disk_files_are_read_and_removed_and_do_not_grow
     assert!(crate::logs::of("folders-full").iter().any(|line| line.contains("guests.disk_reserve")));
 }
 
+#[tokio::test]
+async fn a_reader_opens_nothing_more_while_it_keeps_the_room_of_writers_in_removed_files() {
+    for (reserve, result) in [(0, "content"), (u64::MAX, "StorageFull")] {
+        let (node, (root, grants)) = (Node::new(), folders());
+        // Random, or a file system that compresses would find it small.
+        let large: Vec<u8> = rand::random_iter().take(9 << 20).collect();
+        fs::write(root.path().join("rw/large"), large).unwrap();
+        let engine = engine_with(|config| config.disk_reserve = Some(reserve));
+        let policy = format!("{OPEN}{grants}");
+        let module = load_with(&engine, Guest::Outside, "folders-kept", &policy, ModuleOptions::default());
+        let server = serve_on(engine, &node, vec![module], |_| {}).await;
+        assert_eq!(does(&server, "keep /rw/large\nread /ro/file").await, "content");
+        assert_eq!(does(&server, "keep /rw/large\nremove /rw/large\nread /ro/file").await, result);
+        soon("its closing", async { while does(&server, "read /ro/file").await != "content" {} }).await;
+    }
+}
+
 #[test]
 fn no_folder_is_given_that_the_module_could_replace() {
     let (root, _) = folders();

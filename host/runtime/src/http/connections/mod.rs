@@ -21,7 +21,7 @@ mod victims;
 
 use super::spare::Spare;
 use crate::in_use::InUse;
-use crate::shares::Supply;
+use crate::supply::Supply;
 pub(super) use asker::{Asker, HasGuest};
 pub(super) use client::Queued;
 use client::{Client, Clients};

@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::state::State;
 use crate::grant::ModuleGrant;
-use crate::shares::Supply;
+use crate::supply::Supply;
 use std::sync::Arc;
 
 /// It counts as a request of its client, and is given back when it is dropped.

@@ -7,7 +7,7 @@ use super::Connections;
 use super::client::PAGE;
 use super::state::{BUSY, State};
 use crate::grant::ModuleGrant;
-use crate::shares::WHOLE;
+use crate::supply::WHOLE;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;

@@ -108,6 +108,7 @@ fn step(words: &[&str]) -> io::Result<String> {
             incr("created");
             file.write_all(b"written")?;
         }
+        ["keep", path] => std::mem::forget(File::open(path)?),
         ["append", path] => File::options().append(true).open(path)?.write_all(b"more")?,
         ["folder", path] => fs::create_dir(path)?,
         ["list", path] => return Ok(fs::read_dir(path)?.count().to_string()),
