@@ -3,7 +3,6 @@
 //! They keep their memory meanwhile. If the holder lacked that, it would fail, and so would each next one for as long as new ones came.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -15,42 +14,48 @@ const STANDING: Duration = Duration::from_secs(5);
 /// or frequent bursts would for good.
 const AFTERMATH: Duration = Duration::from_secs(5);
 
-/// Each waits until its sender is dropped, and knows since when somebody always has.
-type ByArrival = BTreeMap<u64, (oneshot::Sender<()>, Instant)>;
+#[derive(Debug, Default)]
+pub(crate) struct Blocked(Mutex<Queue>);
 
 #[derive(Debug, Default)]
-pub(crate) struct Blocked {
-    all: Mutex<ByArrival>,
-    arrivals: AtomicU64,
-    cleared: Mutex<Option<Instant>>,
+struct Queue {
+    /// By arrival. Each waits until its sender is dropped.
+    all: BTreeMap<u64, oneshot::Sender<()>>,
+    arrivals: u64,
+    /// When it was last found empty by one that arrived, and last cleared because it stood.
+    began: Option<Instant>,
+    cleared: Option<Instant>,
 }
 
 struct Entry<'a>(&'a Blocked, u64);
 
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
-        self.0.all().remove(&self.1);
+        self.0.queue().all.remove(&self.1);
     }
 }
 
 impl Blocked {
-    fn all(&self) -> MutexGuard<'_, ByArrival> {
-        self.all.lock().unwrap_or_else(PoisonError::into_inner)
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn count(&self) -> u64 {
-        self.all().len() as u64
+        self.queue().all.len() as u64
     }
 
     /// Is one of them while it is awaited. Returns when it has to give up.
-    pub(crate) async fn turned_away(&self) {
+    pub(crate) async fn until_turned_away(&self) {
         let (sender, dropped) = oneshot::channel();
-        let entry = Entry(self, self.arrivals.fetch_add(1, Ordering::Relaxed));
-        {
-            let mut all = self.all();
-            let since = all.values().next().map_or_else(Instant::now, |(_, since)| *since);
-            all.insert(entry.1, (sender, since));
-        }
+        let _entry = {
+            let Queue { all, arrivals, began, .. } = &mut *self.queue();
+            if all.is_empty() {
+                *began = Some(Instant::now());
+            }
+            *arrivals += 1;
+            all.insert(*arrivals, sender);
+            Entry(self, *arrivals)
+        };
         // Nothing is sent.
         let _ = dropped.await;
     }
@@ -58,9 +63,8 @@ impl Blocked {
     /// Makes all give up if they are at least so many, and their queue stands: holders that each wait a little for its memory are too
     /// slow to ever work it off.
     pub(crate) fn clear_if_standing(&self, least: u64, now: Instant) -> bool {
-        let mut all = self.all();
-        let mut cleared = self.cleared.lock().unwrap_or_else(PoisonError::into_inner);
-        let stands = all.values().next().is_some_and(|(_, since)| *since + STANDING <= now);
+        let Queue { all, began, cleared, .. } = &mut *self.queue();
+        let stands = !all.is_empty() && began.is_some_and(|at| at + STANDING <= now);
         let clears = (stands || cleared.is_some_and(|at| now < at + AFTERMATH)) && all.len() as u64 >= least;
         if clears {
             all.clear();
@@ -71,7 +75,7 @@ impl Blocked {
 
     /// Makes so many of the youngest give up, and an eighth of the rest, since guests grow in steps. False if there are not so many.
     pub(crate) fn turn_away(&self, count: u64) -> bool {
-        let mut all = self.all();
+        let all = &mut self.queue().all;
         let Some(rest) = (all.len() as u64).checked_sub(count) else { return false };
         (0..count + rest / 8).for_each(|_| drop(all.pop_last()));
         true
@@ -86,7 +90,7 @@ mod tests {
     #[test]
     fn only_a_standing_queue_that_has_what_lacks_is_cleared() {
         let (blocked, before) = (Blocked::default(), Instant::now());
-        let mut all = [(); 3].map(|()| Box::pin(blocked.turned_away()));
+        let mut all = [(); 3].map(|()| Box::pin(blocked.until_turned_away()));
         let mut gone =
             || all.each_mut().map(|it| it.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready());
         assert_eq!(gone(), [false; 3]);

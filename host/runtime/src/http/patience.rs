@@ -65,7 +65,7 @@ impl<'a> InQueue<'a> {
 
     /// Returns when it is worth looking again; false if it is not. Only one that `is_due` ends a guest, whose room would go to another.
     pub(super) async fn wait(&mut self, is_due: bool) -> bool {
-        let InQueue { grant, waiter, patience, .. } = self;
+        let InQueue { shares, grant, waiter, patience, .. } = self;
         if patience.is_over(grant, PATIENCE) {
             return false;
         }
@@ -77,9 +77,7 @@ impl<'a> InQueue<'a> {
         }
         if !is_due {
             patience.pause(PAUSE, waiter.woken()).await;
-        } else if patience.waited >= LAST_RESORT && grant.held().is_mostly_blocked() {
-            // The largest guest is the holder then, without whose end nobody gets on.
-            grant.held().blocked.turn_away(1);
+        } else if patience.replaces_blocked(shares, grant) {
             patience.inherit(grant).await;
         } else if !patience.inherits(grant, grant.held().average_instance(), true, |_| false).await {
             let is_first =
@@ -130,11 +128,22 @@ impl Patience {
         let displaces = |last_resort| self.asker.displace_guest(grant, wants, last_resort);
         // Most of a full module's guests would end each other if those that may not linger closed any.
         let inherits = may_linger && (displaces(false) || closes(&self.asker))
-            || (!may_linger || self.waited >= LAST_RESORT) && displaces(true);
+            // Where most wait for a lock, the largest is its holder.
+            || (!may_linger || self.waited >= LAST_RESORT && !grant.held().is_mostly_blocked()) && displaces(true);
         if inherits {
             self.inherit(grant).await;
         }
         inherits
+    }
+
+    /// The last resort of a request in a module where most wait for a lock: some of those give up. Not while the last ones may still be
+    /// ending, nor for one that could not have their room.
+    fn replaces_blocked(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
+        self.waited >= LAST_RESORT.max(self.expects)
+            && grant.held().is_mostly_blocked()
+            && !self.asker.has_many_requests(grant)
+            && shares.below_ceiling(grant) > 0
+            && grant.held().blocked.turn_away(1)
     }
 
     /// Gives one that ends for it a moment.

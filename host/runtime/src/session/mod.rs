@@ -81,9 +81,9 @@ async fn patiently<T>(
         got = wait => return Ok(got),
         () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many", PATIENCE.as_secs()),
         Some(()) = async {
-            request?.held().blocked.turned_away().await;
+            request?.held().blocked.until_turned_away().await;
             Some(())
-        } => ": those who wait take the memory that a holder needs".to_owned(),
+        } => ": those who wait take the memory that its holder or other requests need".to_owned(),
     };
     Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}; try again")))
 }

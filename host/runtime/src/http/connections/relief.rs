@@ -92,6 +92,7 @@ impl Asker {
     pub(in crate::http) fn drain_for_retry(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) {
         self.search(Need::Retry { wants: wants.checked_ilog2() }, grant, || {
             self.drain(shares, grant, wants, UNTIL_RETRY);
+            // As a search in vain, it answers for the next ones.
             false
         });
     }
