@@ -20,6 +20,7 @@ mod cpu;
 #[cfg(feature = "experimental-crdts")]
 mod crdts;
 mod cron;
+mod deadlocks;
 mod deterministic;
 mod engine;
 mod error;

@@ -1,6 +1,7 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
 use crate::ceiling::Ceiling;
+use crate::deadlocks::Waits;
 use crate::error::RunError;
 use crate::fair::ClientId;
 use crate::grant::{AllRows, ModuleGrant, Quota};
@@ -65,6 +66,7 @@ pub(crate) struct Shares {
     open: Supply,
     pub(crate) rows: Arc<AllRows>,
     pub(crate) ceiling: Ceiling,
+    pub(crate) waits: Waits,
     pools: Mutex<Vec<Weak<dyn IdlePool>>>,
     requests: Mutex<Option<Weak<dyn Requests>>>,
 }
@@ -79,6 +81,7 @@ impl Shares {
             open: Supply::new(open),
             rows: Arc::default(),
             ceiling: Ceiling::default(),
+            waits: Waits::default(),
             pools: Mutex::default(),
             requests: Mutex::default(),
         }

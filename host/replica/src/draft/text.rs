@@ -168,6 +168,11 @@ impl Draft {
         !self.texts.is_empty()
     }
 
+    /// Their keys.
+    pub fn held_texts(&self) -> impl Iterator<Item = &Key> {
+        self.texts.keys()
+    }
+
     /// About how many bytes of memory those take, with what the turn has added.
     pub fn texts_memory(&self) -> u64 {
         /// How many times a held text's key is in memory.

@@ -5,7 +5,6 @@ mod blocked;
 mod bucket;
 mod error;
 mod holders;
-mod locks;
 mod queues;
 mod quota;
 mod rate;
@@ -17,7 +16,6 @@ pub(crate) use all_rows::{AllRows, REST};
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
-pub(crate) use locks::Lock;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
 pub(crate) use storage::{STORES, list_ids};
@@ -25,12 +23,12 @@ pub(crate) use waiters::Waiter;
 
 use crate::audit::AuditLog;
 use crate::cpu::Processors;
+use crate::deadlocks::Exclusive;
 use crate::deterministic::Deterministic;
-use crate::fair::{ClientId, FairQueue};
+use crate::fair::{ClientId, FairQueue, PerKey};
 use crate::wasi::{DiskShare, FolderDisks};
 use bucket::Bucket;
 use holders::Holders;
-use locks::Locks;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
@@ -116,7 +114,7 @@ struct Lasting {
     holders: Holders,
     /// Those of the keys of atomic calls. Apart, since no guest runs while one is held, and guests may take long.
     atomics: Holders,
-    locks: Arc<Locks>,
+    locks: PerKey<Exclusive>,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
     failed: Seldom,
@@ -171,7 +169,7 @@ impl ModuleGrant {
             committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
             atomics: Holders::new(processors.number()),
-            locks: Arc::default(),
+            locks: PerKey::new(1),
             counters: Counters::default(),
             failed: Seldom::default(),
             held: Held::default(),
@@ -326,7 +324,7 @@ impl ModuleGrant {
         &self.module.atomics
     }
 
-    pub(crate) fn locks(&self) -> &Arc<Locks> {
+    pub(crate) fn locks(&self) -> &PerKey<Exclusive> {
         &self.module.locks
     }
 

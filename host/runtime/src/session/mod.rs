@@ -6,6 +6,7 @@
 //! what ends up in one batch.
 
 mod commit;
+mod holding;
 mod outbox;
 mod registrations;
 
@@ -16,8 +17,9 @@ pub use registrations::{Registrations, Timer, Watch, When};
 use crate::backend::Backend;
 use crate::bus::Message;
 use crate::cpu::{CpuMeter, Size};
+use crate::deadlocks::Exclusive;
 use crate::error::RunError;
-use crate::grant::{Holder, Lock};
+use crate::grant::Holder;
 use crate::instance::MemoryLimit;
 use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
@@ -30,14 +32,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
-
-/// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
-/// this is many turns' worth; what may take longer is a turn that computes on, up to its CPU quota, and then it is better to
-/// say so.
-const PATIENCE: Duration = Duration::from_secs(10);
-
-/// Locks that one turn may hold. They are the host's memory and not the guest's.
-const MAX_LOCKS: usize = 100;
+use tokio::sync::OwnedSemaphorePermit;
 
 /// Bytes in which a batch is counted as memory, so that the usual turn need not ask for any.
 const SMALL_BATCH: usize = 64 << 10;
@@ -69,25 +64,6 @@ pub(crate) fn no_memory() -> SessionError {
     SessionError::Unavailable("the module's share of the node's memory is used up; try again".to_owned())
 }
 
-/// Waits for something that others hold, but not for ever. The guest of a `request` to a module may have to give up before.
-async fn patiently<T>(
-    request: Option<Arc<ModuleGrant>>,
-    what: &str,
-    name: &str,
-    wait: impl Future<Output = T>,
-) -> Result<T, SessionError> {
-    let why = tokio::select! {
-        biased;
-        got = wait => return Ok(got),
-        () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many", PATIENCE.as_secs()),
-        Some(()) = async {
-            request?.held().blocked.until_turned_away().await;
-            Some(())
-        } => ": those who wait take the memory that its holder or other requests need".to_owned(),
-    };
-    Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}; try again")))
-}
-
 /// One instance's way to everything that numax offers.
 pub struct Session {
     grant: Arc<ModuleGrant>,
@@ -108,7 +84,7 @@ pub struct Session {
     /// There from the turn's first lock or edit of a document, until its batch is handed over.
     holder: Option<Holder>,
     /// What the turn has locked.
-    locks: BTreeMap<String, Lock>,
+    locks: BTreeMap<Exclusive, Option<OwnedSemaphorePermit>>,
     /// There while `lifecycle.init` runs.
     registrations: Option<Registrations>,
     /// A call has answered `unavailable`: what the guest does now is not its fault.
@@ -248,66 +224,6 @@ impl Session {
             self.open = Some(Open { replica, reader, draft });
         }
         self.open.as_mut().ok_or_else(|| SessionError::Unavailable("no datastore".to_owned()))
-    }
-
-    /// Waits until no other turn of this module on this node holds the lock of this name, and holds it until this one ends.
-    ///
-    /// # Errors
-    /// When it takes too long, when it would never come, and when the module has no memory for its name.
-    pub async fn lock(&mut self, name: String) -> Result<(), SessionError> {
-        fits("name", name.len(), numax_crdt::limits::MAX_KEY)?;
-        if !self.locks.contains_key(&name) {
-            if self.locks.len() >= MAX_LOCKS {
-                return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
-            }
-            // Before the wait, so the count lags by this name.
-            self.count_memory()?;
-            let request = self.request();
-            let taking = async {
-                self.admit(&name).await;
-                self.grant.locks().take(self.writer, name.clone()).await
-            };
-            let lock = patiently(request, "lock", &name, taking).await??;
-            self.locks.insert(name, lock);
-        }
-        Ok(())
-    }
-
-    /// Its module, if it serves a request. The memory of handlers would not become free.
-    fn request(&self) -> Option<Arc<ModuleGrant>> {
-        self.cpu.has_client().then(|| self.grant.clone())
-    }
-
-    /// Waits until the turn may ask for something of this name that others need too.
-    async fn admit(&mut self, name: &str) {
-        if self.holder.is_none() {
-            self.holder = Some(self.grant.holders().admit(&self.cpu, name).await);
-        }
-    }
-
-    /// A [step](Session::step_apart) that edits a document.
-    pub(crate) async fn edit(
-        &mut self,
-        key: Key,
-        input: usize,
-        step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
-    ) -> Result<(), SessionError> {
-        let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
-        patiently(self.request(), "document", name, self.admit(name)).await?;
-        // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
-        // loses nothing.
-        self.step(|draft| draft.text_hold(&key)).await?;
-        let edited = self.step_apart(key, input, step).await;
-        drop(held);
-        // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
-        if let Err(error) = self.wait_for_memory().await {
-            // The edit cannot be taken back alone, and the turn must not commit without the rest.
-            self.lost = Some(Lost::NoMemory);
-            self.apart(Size::Small, Draft::rollback).await?;
-            self.count_memory()?;
-            return Err(error);
-        }
-        edited
     }
 
     /// The key of a value, if a guest may name it.
@@ -498,7 +414,7 @@ impl Session {
         RunError::CpuQuota { quota }
     }
 
-    /// Counts what the turn has loaded, written, locked and published as the module's memory.
+    /// Counts what the turn has loaded, written and published as the module's memory.
     fn count_memory(&mut self) -> Result<(), SessionError> {
         if self.turn_memory.resize(self.turn_bytes()) { Ok(()) } else { Err(no_memory()) }
     }
@@ -524,9 +440,7 @@ impl Session {
 
     fn turn_bytes(&self) -> u64 {
         let rows = self.open.as_ref().map_or(0, |open| open.draft.memory());
-        // The lock has its name too, and so has the module's table of them.
-        let locks: usize = self.locks.keys().map(|name| 3 * name.len()).sum();
-        let bytes = rows + locks + self.outbox_memory();
+        let bytes = rows + self.outbox_memory();
         let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
         texts + (bytes - bytes % SMALL_BATCH) as u64
     }
@@ -600,7 +514,7 @@ impl Session {
         }
         let held =
             self.hold_bytes(if let DraftError::Miss(miss) = &error { miss.further_bytes() } else { 0 })?;
-        let (grant, client, request) = (self.grant.clone(), self.cpu.client(), self.request());
+        let (grant, client) = (self.grant.clone(), self.cpu.client());
         let draft = &mut self.open().await?.draft;
         match error {
             DraftError::Full => {
@@ -617,12 +531,7 @@ impl Session {
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.wait_for_memory().await?;
             }
-            // Not a commit point: what the turn holds itself stays held while it waits.
-            DraftError::Busy(busy) => {
-                let key = busy.key().clone();
-                let name = key.as_str().unwrap_or_default();
-                draft.admit(patiently(request, "document", name, busy.wait()).await?);
-            }
+            DraftError::Busy(busy) => Box::pin(self.wait_for_document(busy)).await?,
             error => return Err(error.into()),
         }
         Ok(())

@@ -1,9 +1,9 @@
 //! Texts from guests: edits, Yjs updates, one turn at a time, and what is refused.
 
-use crate::client::{Client, post};
+use crate::client::{Client, get, post};
 use crate::families::{FAMILIES, calls, families, tell, told};
 use crate::guests::Guest;
-use crate::node::{Node, engine_with, key, load, load_with};
+use crate::node::{Node, OPEN, engine_with, key, load, load_with};
 use crate::server::{Server, serve, serve_on};
 use numax_replica::DraftError;
 use serde_json::{Value, json};
@@ -195,6 +195,20 @@ async fn who_would_wait_in_a_circle_is_told_so_and_the_others_go_on() {
     assert_eq!(refused.len(), 1, "{answers:?}");
     assert_eq!(refused[0]["fails"], "unavailable");
     assert!(refused[0]["why"].as_str().unwrap().contains("same order"), "{answers:?}");
+}
+
+#[tokio::test]
+async fn a_circle_over_a_lock_and_a_document_is_seen_too() {
+    let node = Node::new();
+    let server = serve(&node, load(Guest::Turns, "texts-lock-circle", &format!("{OPEN}docs = ['*']"))).await;
+    let [first, second] =
+        ["/lock-first", "/edit-first"].map(|target| tokio::spawn(get(server.addr(), target)));
+    is_held(&node, "locked").await;
+    is_held(&node, "t").await;
+    node.write(|draft| draft.counter_increment(&key("go"), 1).unwrap()).await;
+    let mut answers = [first.await.unwrap().text(), second.await.unwrap().text()];
+    answers.sort();
+    assert!(answers[0].contains("same order") && answers[1] == "Ok(())", "{answers:?}");
 }
 
 #[tokio::test]

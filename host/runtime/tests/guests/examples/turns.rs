@@ -111,6 +111,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Turns {
                 incr("locked");
                 answer(out, 200, &seen.to_string());
             }
+            "/lock-first" | "/edit-first" => in_order(path == "/lock-first", out),
             "/locks" => {
                 let taken = (0..1000).take_while(|n| turn::lock_here(&n.to_string()).is_ok()).count();
                 answer(out, 200, &taken.to_string());
@@ -468,4 +469,13 @@ fn letters(clients: u32) -> Vec<u8> {
     let number = |n: u32| [n as u8 | 0x80, (n >> 7) as u8 | 0x80, (n >> 14) as u8];
     let letter = |client| [&[1][..], &number(client), b"\0\x04\x01\x04text\x01x"].concat();
     number(clients).into_iter().chain((0..clients).flat_map(letter)).chain([0]).collect()
+}
+
+/// Takes a lock and edits a document, the second of the two when it is told to go on.
+fn in_order(lock_first: bool, out: ResponseOutparam) {
+    let (lock, edit) = (|| turn::lock_here("lock"), |name| numax::Doc(name).apply_update(&letters(1)).map(drop));
+    // Another document shows that it has the lock.
+    if lock_first { lock().and_then(|()| edit("locked")) } else { edit("t") }.expect("first");
+    while Counter("go").get().expect("value") == 0 {}
+    answer(out, 200, &format!("{:?}", if lock_first { edit("t") } else { lock() }));
 }

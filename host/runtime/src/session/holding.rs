@@ -1,0 +1,121 @@
+//! How a turn gets what only one can hold at a time: locks and documents. Both are given in order of arrival.
+
+use super::{Lost, ModuleGrant, Session, SessionError, fits};
+use crate::cpu::Size;
+use crate::deadlocks::Exclusive;
+use numax_crdt::Key;
+use numax_replica::{Busy, Draft, DraftError};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
+/// this is many turns' worth; what may take longer is a turn that computes on, up to its CPU quota, and then it is better to
+/// say so.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Locks that one turn may hold. They are the host's memory and not the guest's.
+const MAX_LOCKS: usize = 100;
+
+/// Waits for something that others hold, but not for ever. The guest of a `request` to a module may have to give up before.
+async fn patiently<T>(
+    request: Option<Arc<ModuleGrant>>,
+    what: &str,
+    name: &str,
+    wait: impl Future<Output = T>,
+) -> Result<T, SessionError> {
+    let why = tokio::select! {
+        biased;
+        got = wait => return Ok(got),
+        () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many", PATIENCE.as_secs()),
+        Some(()) = async {
+            request?.held().blocked.until_turned_away().await;
+            Some(())
+        } => ": those who wait take the memory that its holder or other requests need".to_owned(),
+    };
+    Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}; try again")))
+}
+
+fn deadlock(what: &str, name: &str) -> SessionError {
+    SessionError::Unavailable(format!(
+        "whoever holds the {what} {name:?} waits for what is held here; take locks and edit documents in the same order everywhere"
+    ))
+}
+
+impl Session {
+    /// Waits until no other turn of this module on this node holds the lock of this name, and holds it until this one ends.
+    ///
+    /// # Errors
+    /// When it takes too long, and when it would never come.
+    pub async fn lock(&mut self, name: String) -> Result<(), SessionError> {
+        fits("name", name.len(), numax_crdt::limits::MAX_KEY)?;
+        let lock = Exclusive::lock(self.grant.identity(), &name);
+        if self.locks.contains_key(&lock) {
+            return Ok(());
+        }
+        if self.locks.len() >= MAX_LOCKS {
+            return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
+        }
+        let (request, shares) = (self.request(), self.memory.shares.clone());
+        let _waiting = shares.waits.begin(self.held(), lock).ok_or_else(|| deadlock("lock", &name))?;
+        let taking = async {
+            self.admit(&name).await;
+            self.grant.locks().acquire(lock, 1).await
+        };
+        let permit = patiently(request, "lock", &name, taking).await?;
+        self.locks.insert(lock, permit);
+        Ok(())
+    }
+
+    /// Not a commit point: what the turn holds itself stays held while it waits.
+    pub(super) async fn wait_for_document(&mut self, busy: Busy) -> Result<(), SessionError> {
+        let (key, shares) = (busy.key().clone(), self.memory.shares.clone());
+        let (name, document) = (key.as_str().unwrap_or_default(), Exclusive::document(&key));
+        let _waiting = shares.waits.begin(self.held(), document).ok_or_else(|| deadlock("document", name))?;
+        let permit = patiently(self.request(), "document", name, busy.wait()).await?;
+        self.open().await?.draft.admit(permit);
+        Ok(())
+    }
+
+    fn held(&self) -> BTreeSet<Exclusive> {
+        let documents = self.open.iter().flat_map(|open| open.draft.held_texts());
+        documents.map(Exclusive::document).chain(self.locks.keys().copied()).collect()
+    }
+
+    /// Its module, if it serves a request. The memory of handlers would not become free.
+    fn request(&self) -> Option<Arc<ModuleGrant>> {
+        self.cpu.has_client().then(|| self.grant.clone())
+    }
+
+    /// Waits until the turn may ask for something of this name that others need too.
+    async fn admit(&mut self, name: &str) {
+        if self.holder.is_none() {
+            self.holder = Some(self.grant.holders().admit(&self.cpu, name).await);
+        }
+    }
+
+    /// A [step](Session::step_apart) that edits a document.
+    pub(crate) async fn edit(
+        &mut self,
+        key: Key,
+        input: usize,
+        step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
+    ) -> Result<(), SessionError> {
+        let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
+        patiently(self.request(), "document", name, self.admit(name)).await?;
+        // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
+        // loses nothing.
+        self.step(|draft| draft.text_hold(&key)).await?;
+        let edited = self.step_apart(key, input, step).await;
+        drop(held);
+        // One edit can take dozens of megabytes, and the turn may wait for long before its next step.
+        if let Err(error) = self.wait_for_memory().await {
+            // The edit cannot be taken back alone, and the turn must not commit without the rest.
+            self.lost = Some(Lost::NoMemory);
+            self.apart(Size::Small, Draft::rollback).await?;
+            self.count_memory()?;
+            return Err(error);
+        }
+        edited
+    }
+}
