@@ -4,7 +4,8 @@
 
 use numax_crdt::Key;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::Notify;
 
 /// A lock or a document, by a hash: their names can have kilobytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -25,27 +26,51 @@ impl Exclusive {
 
 /// For all that waiting turns hold, what its holder waits for. It has no circle.
 #[derive(Default)]
-pub(crate) struct Waits(Mutex<BTreeMap<Exclusive, Exclusive>>);
+pub(crate) struct Waits(Mutex<BTreeMap<Exclusive, Arc<Wait>>>);
+
+struct Wait {
+    wants: Exclusive,
+    has_document: bool,
+    refused: Notify,
+}
 
 /// A turn waits until this is dropped.
 pub(crate) struct Waiting<'a> {
     all: &'a Waits,
     holds: BTreeSet<Exclusive>,
+    wait: Arc<Wait>,
 }
 
 impl Waits {
-    fn table(&self) -> MutexGuard<'_, BTreeMap<Exclusive, Exclusive>> {
+    fn table(&self) -> MutexGuard<'_, BTreeMap<Exclusive, Arc<Wait>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// None if the turn would wait for itself.
-    pub(crate) fn begin(&self, holds: BTreeSet<Exclusive>, wants: Exclusive) -> Option<Waiting<'_>> {
+    /// Where that closes a circle, one of its turns is [refused](Waiting::refused). If possible one without a document: that may have to
+    /// be loaded anew after a rollback, which gives the next circle time to form.
+    pub(crate) fn begin(&self, holds: BTreeSet<Exclusive>, wants: Exclusive) -> Waiting<'_> {
+        let has_document = holds.iter().any(|held| matches!(held, Exclusive::Document(_)));
+        let wait = Arc::new(Wait { wants, has_document, refused: Notify::new() });
         let mut table = self.table();
-        if std::iter::successors(Some(&wants), |held| table.get(held)).any(|next| holds.contains(next)) {
-            return None;
+        let way = || std::iter::successors(Some(wants), |held| Some(table.get(held)?.wants));
+        if way().any(|next| holds.contains(&next)) {
+            let cheaper =
+                way().find(|held| has_document && table.get(held).is_some_and(|other| !other.has_document));
+            let Some(other) = cheaper.and_then(|held| table.remove(&held)) else {
+                wait.refused.notify_one();
+                return Waiting { all: self, holds, wait };
+            };
+            other.refused.notify_one();
         }
-        table.extend(holds.iter().map(|held| (*held, wants)));
-        Some(Waiting { all: self, holds })
+        table.extend(holds.iter().map(|held| (*held, wait.clone())));
+        Waiting { all: self, holds, wait }
+    }
+}
+
+impl Waiting<'_> {
+    /// Returns if the turn has to give up, to end a circle.
+    pub(crate) async fn refused(&self) {
+        self.wait.refused.notified().await;
     }
 }
 
@@ -61,15 +86,24 @@ impl Drop for Waiting<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::task::{Context, Waker};
+
+    fn is_refused(waiting: &Waiting<'_>) -> bool {
+        std::pin::pin!(waiting.refused()).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+    }
 
     #[test]
-    fn only_who_closes_a_circle_is_refused_and_only_while_the_others_wait() {
+    fn one_turn_of_a_circle_is_refused_and_none_with_a_document_if_possible() {
         let (waits, [one, other]) = (Waits::default(), [1, 2].map(|module| Exclusive::lock(module, "a")));
-        let document = Exclusive::document(&Key::new("a".to_owned()).unwrap());
-        let _first = waits.begin([one].into(), document).unwrap();
-        let second = waits.begin([document].into(), other).unwrap();
-        assert!(waits.begin([].into(), one).is_some() && waits.begin([other].into(), one).is_none());
-        drop(second);
-        assert!(waits.begin([other].into(), one).is_some());
+        let [x, y] = ["x", "y"].map(|name| Exclusive::document(&Key::new(name.to_owned()).unwrap()));
+        for (turns, refused) in [
+            ([(one, x), (x, other), (other, one)], [false, false, true]),
+            ([(y, one), (one, x), (x, y)], [false, true, false]),
+            ([(one, x), (x, y), (y, x)], [false, false, true]),
+            ([(one, x), (x, other), (y, one)], [false; 3]),
+        ] {
+            let all = turns.map(|(holds, wants)| waits.begin([holds].into(), wants));
+            assert_eq!(all.each_ref().map(is_refused), refused);
+        }
     }
 }

@@ -233,19 +233,15 @@ async fn messages_count_as_memory_until_they_have_left() {
 }
 
 #[tokio::test]
-async fn the_names_of_locks_and_held_documents_count_as_memory_until_the_turn_ends() {
+async fn the_names_of_held_documents_count_as_memory_until_the_turn_ends() {
     let [mut session] = sessions(empty_replica(), "docs = ['*']", [1]);
     let names = || (0..100).map(|number| format!("{number:8000}").replace(' ', "k"));
-    for name in names() {
-        session.lock(name).await.unwrap();
-    }
-    assert!(session.grant().counters().memory > 2_000_000);
-    session.commit().await.unwrap();
-    assert_eq!(session.grant().counters().memory, 0);
     for name in names() {
         docs::Host::clear(&mut session, name).await.unwrap();
     }
     assert!(session.grant().counters().memory > 2_000_000);
+    session.commit().await.unwrap();
+    assert_eq!(session.grant().counters().memory, 0);
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use super::{Lost, ModuleGrant, Session, SessionError, fits};
 use crate::cpu::Size;
 use crate::deadlocks::Exclusive;
+use crate::shares::Shares;
 use numax_crdt::Key;
 use numax_replica::{Busy, Draft, DraftError};
 use std::collections::BTreeSet;
@@ -17,29 +18,33 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Locks that one turn may hold. They are the host's memory and not the guest's.
 const MAX_LOCKS: usize = 100;
 
-/// Waits for something that others hold, but not for ever. The guest of a `request` to a module may have to give up before.
-async fn patiently<T>(
+/// A turn that is about to wait for something that others hold.
+struct Waiter<'a> {
+    shares: Arc<Shares>,
+    /// Its module, if it serves a request: then it may have to give up for its memory. That of handlers would not become free.
     request: Option<Arc<ModuleGrant>>,
-    what: &str,
-    name: &str,
-    wait: impl Future<Output = T>,
-) -> Result<T, SessionError> {
-    let why = tokio::select! {
-        biased;
-        got = wait => return Ok(got),
-        () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many", PATIENCE.as_secs()),
-        Some(()) = async {
-            request?.held().blocked.until_turned_away().await;
-            Some(())
-        } => ": those who wait take the memory that its holder or other requests need".to_owned(),
-    };
-    Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}; try again")))
+    holds: BTreeSet<Exclusive>,
+    wants: Exclusive,
+    name: &'a str,
 }
 
-fn deadlock(what: &str, name: &str) -> SessionError {
-    SessionError::Unavailable(format!(
-        "whoever holds the {what} {name:?} waits for what is held here; take locks and edit documents in the same order everywhere"
-    ))
+impl Waiter<'_> {
+    async fn patiently<T>(self, wait: impl Future<Output = T>) -> Result<T, SessionError> {
+        let Waiter { shares, request, holds, wants, name } = self;
+        let waiting = shares.waits.begin(holds, wants);
+        let why = tokio::select! {
+            biased;
+            got = wait => return Ok(got),
+            () = waiting.refused() => ": its holder waits for what is held here; take locks and edit documents in the same order everywhere".to_owned(),
+            () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many; try again", PATIENCE.as_secs()),
+            Some(()) = async {
+                request?.held().blocked.until_turned_away().await;
+                Some(())
+            } => ": those who wait take the memory that its holder or other requests need; try again".to_owned(),
+        };
+        let what = if matches!(wants, Exclusive::Document(_)) { "document" } else { "lock" };
+        Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}")))
+    }
 }
 
 impl Session {
@@ -56,35 +61,32 @@ impl Session {
         if self.locks.len() >= MAX_LOCKS {
             return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
         }
-        let (request, shares) = (self.request(), self.memory.shares.clone());
-        let _waiting = shares.waits.begin(self.held(), lock).ok_or_else(|| deadlock("lock", &name))?;
+        let (grant, waiter) = (self.grant.clone(), self.waiter(lock, &name));
         let taking = async {
             self.admit(&name).await;
-            self.grant.locks().acquire(lock, 1).await
+            grant.locks().acquire(lock, 1).await
         };
-        let permit = patiently(request, "lock", &name, taking).await?;
+        let permit = waiter.patiently(taking).await?;
         self.locks.insert(lock, permit);
         Ok(())
     }
 
     /// Not a commit point: what the turn holds itself stays held while it waits.
     pub(super) async fn wait_for_document(&mut self, busy: Busy) -> Result<(), SessionError> {
-        let (key, shares) = (busy.key().clone(), self.memory.shares.clone());
-        let (name, document) = (key.as_str().unwrap_or_default(), Exclusive::document(&key));
-        let _waiting = shares.waits.begin(self.held(), document).ok_or_else(|| deadlock("document", name))?;
-        let permit = patiently(self.request(), "document", name, busy.wait()).await?;
+        let key = busy.key().clone();
+        let permit = self
+            .waiter(Exclusive::document(&key), key.as_str().unwrap_or_default())
+            .patiently(busy.wait())
+            .await?;
         self.open().await?.draft.admit(permit);
         Ok(())
     }
 
-    fn held(&self) -> BTreeSet<Exclusive> {
+    fn waiter<'a>(&self, wants: Exclusive, name: &'a str) -> Waiter<'a> {
         let documents = self.open.iter().flat_map(|open| open.draft.held_texts());
-        documents.map(Exclusive::document).chain(self.locks.keys().copied()).collect()
-    }
-
-    /// Its module, if it serves a request. The memory of handlers would not become free.
-    fn request(&self) -> Option<Arc<ModuleGrant>> {
-        self.cpu.has_client().then(|| self.grant.clone())
+        let holds = documents.map(Exclusive::document).chain(self.locks.keys().copied()).collect();
+        let request = self.cpu.has_client().then(|| self.grant.clone());
+        Waiter { shares: self.memory.shares.clone(), request, holds, wants, name }
     }
 
     /// Waits until the turn may ask for something of this name that others need too.
@@ -102,7 +104,9 @@ impl Session {
         step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Result<(), SessionError> {
         let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
-        patiently(self.request(), "document", name, self.admit(name)).await?;
+        if self.holder.is_none() {
+            self.waiter(Exclusive::document(&key), name).patiently(self.admit(name)).await?;
+        }
         // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
         // loses nothing.
         self.step(|draft| draft.text_hold(&key)).await?;
