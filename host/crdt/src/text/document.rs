@@ -231,6 +231,15 @@ impl Document {
         !self.edits.is_empty() || !self.written.is_empty()
     }
 
+    /// The document without what was written here since that was last taken. None if some of it is placed already.
+    pub fn rolled_back(mut self) -> Option<Self> {
+        if !self.edits.is_empty() {
+            (self.edits, self.units) = (Vec::new(), None);
+            (self.size, self.end) = (self.placed.order.size(), self.clock(self.client));
+        }
+        self.written.is_empty().then_some(self)
+    }
+
     /// What was written here since it was last taken.
     pub fn take_written(&mut self) -> State {
         self.flush();

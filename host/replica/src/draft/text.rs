@@ -58,6 +58,15 @@ fn shrinks(key: &Key, ranges: &[u32], size: u32) -> bool {
         || units >= size.into()
 }
 
+impl Drop for Draft {
+    fn drop(&mut self) {
+        // A panic may have left one half changed.
+        if !std::thread::panicking() {
+            self.drop_texts();
+        }
+    }
+}
+
 impl Draft {
     /// Inserts `chunk` before the UTF-16 unit at `index`.
     ///
@@ -257,8 +266,10 @@ impl Draft {
     /// Gives up what the turn did to texts.
     pub(super) fn drop_texts(&mut self) {
         for (_, held) in std::mem::take(&mut self.texts) {
-            if let Some(open) = held.open.filter(|open| !open.document.has_written()) {
-                held.hold.keep(open);
+            if let Some(open) = held.open
+                && let Some(document) = open.document.rolled_back()
+            {
+                held.hold.keep(Open { document, ..open });
             }
         }
     }

@@ -138,7 +138,7 @@ impl Texts {
         self.table().kept.get(key).map(|open| (open.document.memory(), open.stored))
     }
 
-    /// Puts a document back to memory, without anything that is not committed. The newer one is kept.
+    /// Puts a document back to memory, without anything that is not committed.
     pub(crate) fn keep(&self, key: &Key, open: Open) {
         if open.version == Version(0) && open.document.size() == 0 {
             // Looking at texts that are not there would push out those that are.

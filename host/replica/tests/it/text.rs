@@ -739,3 +739,35 @@ fn letters_behind_a_paste_leave_its_fold_to_the_background() {
     node.pull(&mut writer).unwrap();
     fold(&mut node);
 }
+
+#[test]
+fn a_reader_beside_an_editor_loads_a_text_only_once() {
+    let (mut node, text) = (Node::new(1), key("t"));
+    node.commit(|draft| draft.text_insert(&text, 0, "0").unwrap());
+    for round in 1..9 {
+        let mut reader = node.draft();
+        node.commit(|draft| {
+            draft.text_replace(&text, 0, 1, &round.to_string()).unwrap();
+            assert_eq!(reader.text_is_cold(&text), round == 1);
+            assert_eq!(reader.text_read(&text).unwrap(), (round - 1).to_string());
+        });
+    }
+}
+
+#[test]
+fn edits_that_are_given_up_leave_the_text_in_memory_unless_they_were_placed() {
+    let (mut node, text) = (Node::new(1), key("t"));
+    node.commit(|draft| draft.text_insert(&text, 0, "a😀b").unwrap());
+    for looks in [false, true] {
+        let mut draft = node.draft();
+        draft.text_replace(&text, 0, 3, "😀 lost").unwrap();
+        if looks {
+            draft.text_read(&text).unwrap();
+        }
+        drop(draft);
+        assert_eq!(node.draft().text_is_cold(&text), looks);
+        node.commit(|draft| draft.text_insert(&text, 4, "c").unwrap());
+        invalid(node.draft().text_insert(&text, 2, "within a character"));
+    }
+    assert_eq!(read(&node, "t"), "a😀bcc");
+}

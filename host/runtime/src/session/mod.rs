@@ -334,13 +334,18 @@ impl Session {
                         continue;
                     }
                 };
-                let key = key.clone();
+                let (key, caller) = (key.clone(), Arc::new(()));
                 let (done, loading);
+                let waits = Arc::downgrade(&caller);
                 let work = move |draft: &mut Draft| {
                     // Rows that were loaded before the wait for this thread would be stale after it.
                     draft.load_inline(true);
                     let loading = load_text(draft, &key);
-                    let done = step(draft, &key);
+                    // An edit for a caller that has left would spoil what was loaded, and the next in the queue is about to leave too.
+                    let done = match waits.upgrade() {
+                        Some(_) => step(draft, &key),
+                        None => Err(DraftError::Unavailable("its caller has left".to_owned())),
+                    };
                     draft.load_inline(false);
                     (done, loading, step)
                 };
