@@ -3,15 +3,27 @@
 //! A time limit does not end one: the next turn in the queue takes the place of who gives up, and closes it again.
 
 use numax_crdt::Key;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 use tokio::sync::Notify;
+
+/// For how long after its last circle a document is contested, and how many of a module are at most.
+const CONTESTED_FOR: Duration = Duration::from_secs(30);
+const MAX_CONTESTED: usize = 256;
 
 /// A lock or a document, by a hash: their names can have kilobytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Exclusive {
-    Lock { module: usize, name: [u8; 32] },
+    Lock {
+        module: usize,
+        name: [u8; 32],
+    },
     Document([u8; 32]),
+    /// The lock of a module's [`Contested`] documents.
+    Contested {
+        module: usize,
+    },
 }
 
 impl Exclusive {
@@ -80,6 +92,24 @@ impl Drop for Waiting<'_> {
         for held in &self.holds {
             table.remove(held);
         }
+    }
+}
+
+/// The documents of a module that have lately been in a circle of documents alone. Turns that begin with one of them go one at a time: such a
+/// circle can cost a load, in which the next one forms.
+#[derive(Debug, Default)]
+pub(crate) struct Contested(Mutex<VecDeque<(Exclusive, Instant)>>);
+
+impl Contested {
+    pub(crate) fn add(&self, documents: impl Iterator<Item = Exclusive>, now: Instant) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        documents.for_each(|document| all.push_front((document, now + CONTESTED_FOR)));
+        all.truncate(MAX_CONTESTED);
+    }
+
+    pub(crate) fn has(&self, document: Exclusive, now: impl FnOnce() -> Instant) -> bool {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().find(|(it, _)| *it == document).is_some_and(|(_, until)| now() < *until)
     }
 }
 

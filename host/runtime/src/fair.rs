@@ -11,6 +11,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub(crate) struct ClientId(pub(crate) usize);
 
 impl ClientId {
+    /// The same for a client and for its holders, which have its number inverted.
+    pub(crate) fn itself(self) -> ClientId {
+        ClientId(self.0.min(!self.0))
+    }
+
     /// One that is not the default, and has no highest bit: [holders](crate::cpu::CpuMeter::client) have that.
     pub(crate) fn of_hash(hash: u64) -> ClientId {
         ClientId(usize::try_from(hash % (usize::MAX as u64 / 2)).unwrap_or_default() + 1)

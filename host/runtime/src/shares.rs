@@ -17,7 +17,7 @@ pub(crate) const TABLES: u32 = 4;
 pub(crate) const BUFFERS: u64 = 256 << 10;
 
 /// Instances leave one part in so many of their module's memory to the host.
-const PARTS_FOR_HOST: u64 = 32;
+pub(crate) const PARTS_FOR_HOST: u64 = 32;
 
 /// For so many sockets and files that a client has, it leaves one to the module's other clients.
 const OPEN_FOR_SPARE: u64 = 8;

@@ -281,3 +281,22 @@ async fn a_rollback_gives_nothing_back_of_what_a_swap_has_committed() {
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     charge(&session).unwrap_err();
 }
+
+#[tokio::test]
+async fn after_a_circle_of_documents_their_turns_go_one_at_a_time() {
+    async fn clear(session: &mut Session, name: &str) -> bool {
+        docs::Host::clear(session, name.to_owned()).await.is_ok()
+    }
+    async fn finish(session: &mut Session, name: &str) -> bool {
+        let cleared = clear(session, name).await;
+        session.commit().await.unwrap();
+        cleared
+    }
+    let [mut one, mut other] = sessions(empty_replica(), "docs = ['*']", [1, 2]);
+    assert!(clear(&mut one, "x").await && clear(&mut other, "y").await);
+    let (first, second) = tokio::join!(finish(&mut one, "y"), finish(&mut other, "x"));
+    assert_ne!(first, second);
+    assert!(clear(&mut one, "x").await);
+    let opposite = async { clear(&mut other, "y").await && finish(&mut other, "x").await };
+    assert_eq!(tokio::join!(biased; opposite, finish(&mut one, "y")), (true, true));
+}

@@ -66,9 +66,9 @@ impl Offload {
 
     /// Waits until a client may have such work done.
     pub(super) async fn place(&self, client: ClientId, size: Size) -> Place {
-        // A client's holders have its number inverted, and who has written a dear document will read it.
-        let is_it = |hog: &ClientId| [client.0, !client.0].contains(&hog.0);
-        let is_hog = self.hogs().iter().any(|(hog, until)| is_it(hog) && Instant::now() < *until);
+        // Who has written a dear document will read it.
+        let is_hog =
+            self.hogs().iter().any(|(hog, until)| hog.itself() == client.itself() && Instant::now() < *until);
         let queue = match size {
             _ if is_hog => &self.of_hogs,
             Size::Small => &self.small,

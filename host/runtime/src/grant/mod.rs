@@ -13,6 +13,7 @@ mod thrashing;
 mod waiters;
 
 pub(crate) use all_rows::{AllRows, REST};
+pub(crate) use blocked::BlockedGuest;
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;

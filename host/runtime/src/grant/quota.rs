@@ -3,6 +3,7 @@
 use super::blocked::Blocked;
 use super::thrashing::Thrashing;
 use super::waiters::Waiters;
+use crate::deadlocks::Contested;
 use crate::fair::ClientId;
 use crate::in_use::InUse;
 use crate::wasi::FilesInUse;
@@ -154,6 +155,7 @@ pub(crate) struct Held {
     pub(crate) freed: Notify,
     pub(crate) waiters: Waiters,
     pub(crate) blocked: Blocked,
+    pub(crate) contested: Contested,
     pub(crate) thrashing: Thrashing,
     /// Connections that are busy with its requests.
     pub(crate) connections: AtomicU64,

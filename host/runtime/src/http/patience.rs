@@ -5,7 +5,7 @@ use crate::ceiling::DRAIN;
 use crate::cpu::CpuMeter;
 use crate::grant::{ModuleGrant, Waiter};
 use crate::instance::Caller;
-use crate::shares::{Purpose, Shares};
+use crate::shares::{PARTS_FOR_HOST, Purpose, Shares};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -105,11 +105,13 @@ struct Patience {
     waited: Duration,
     /// Until when it waits for a guest to end, even if it may not linger.
     expects: Duration,
+    /// The most bytes that its client's guests were seen to keep while they waited for locks. Those that have given up keep them a little longer.
+    blocked: u64,
 }
 
 impl Patience {
     fn of(asker: &Asker) -> Patience {
-        Patience { asker: asker.clone(), waited: Duration::ZERO, expects: ENDING }
+        Patience { asker: asker.clone(), waited: Duration::ZERO, expects: ENDING, blocked: 0 }
     }
 
     /// A client with more requests than a page makes has none.
@@ -143,7 +145,19 @@ impl Patience {
             && grant.held().is_mostly_blocked()
             && !self.asker.has_many_requests(grant)
             && shares.below_ceiling(grant) > 0
-            && grant.held().blocked.turn_away(1)
+            && grant.held().blocked.turn_away(1, 0)
+    }
+
+    /// Makes guests give up that wait for a lock or a document, if they have the bytes that a holder `wants`; none of a client that has far
+    /// less there. If others run, only once it has waited a moment for those to end, or their queue stands.
+    fn turns_blocked_away(&mut self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
+        let held = grant.held();
+        self.blocked = self.blocked.max(held.blocked.memory_of(self.asker.client()));
+        let (needed, least) =
+            (shortfall(shares, grant, wants + held.memory.load(Relaxed) / PARTS_FOR_HOST), self.blocked / 3);
+        let has_waited = self.waited >= ENDING / 2 || held.blocked.count() + 1 >= held.places.load(Relaxed);
+        held.blocked.clear_if_standing(needed, least, Instant::now())
+            || has_waited && held.blocked.turn_away(needed, least)
     }
 
     /// Gives one that ends for it a moment.
@@ -176,6 +190,7 @@ impl Served {
         Box::new(Served {
             patience: Patience::of(asker),
             has_returned: false,
+
             waited_in: None,
             guest: asker.has_guest(grant),
             meter,
@@ -218,7 +233,7 @@ impl Caller for Served {
         if is_patient && patience.inherits(grant, wants, may_linger, closes).await {
             return true;
         }
-        if is_patient && self.meter.is_holder() && turns_blocked_away(shares, grant, wants, patience.waited) {
+        if is_patient && self.meter.is_holder() && patience.turns_blocked_away(shares, grant, wants) {
             patience.inherit(grant).await;
             return true;
         }
@@ -238,15 +253,6 @@ impl Caller for Served {
         }
         waits
     }
-}
-
-/// Makes guests give up that wait for a lock or a document, if they have the bytes that a holder `wants`. If others run, only
-/// once it has `waited` a moment for those to end, or their queue stands.
-fn turns_blocked_away(shares: &Shares, grant: &ModuleGrant, wants: u64, waited: Duration) -> bool {
-    let held = grant.held();
-    let needed = shortfall(shares, grant, wants) / held.average_instance().max(1) + 1;
-    let has_waited = waited >= ENDING / 2 || held.blocked.count() + 1 >= held.places.load(Relaxed);
-    held.blocked.clear_if_standing(needed, Instant::now()) || has_waited && held.blocked.turn_away(needed)
 }
 
 /// Whether many other guests wait to grow, and what this one `wants` is theirs, if each `has` as much as it.

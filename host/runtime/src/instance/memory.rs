@@ -81,6 +81,11 @@ impl MemoryLimit {
         Ok(())
     }
 
+    /// Bytes that the instance has.
+    pub(crate) fn used(&self) -> u64 {
+        self.used
+    }
+
     fn purpose(&self) -> Purpose {
         self.caller.as_ref().map_or(Purpose::Request, |caller| caller.purpose())
     }

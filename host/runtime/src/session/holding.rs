@@ -3,12 +3,13 @@
 use super::{Lost, ModuleGrant, Session, SessionError, fits};
 use crate::cpu::Size;
 use crate::deadlocks::Exclusive;
+use crate::grant::BlockedGuest;
 use crate::shares::Shares;
 use numax_crdt::Key;
 use numax_replica::{Busy, Draft, DraftError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
 /// this is many turns' worth; what may take longer is a turn that computes on, up to its CPU quota, and then it is better to
@@ -25,12 +26,13 @@ struct Waiter<'a> {
     request: Option<Arc<ModuleGrant>>,
     holds: BTreeSet<Exclusive>,
     wants: Exclusive,
+    guest: BlockedGuest,
     name: &'a str,
 }
 
 impl Waiter<'_> {
     async fn patiently<T>(self, wait: impl Future<Output = T>) -> Result<T, SessionError> {
-        let Waiter { shares, request, holds, wants, name } = self;
+        let Waiter { shares, request, holds, wants, guest, name } = self;
         let waiting = shares.waits.begin(holds, wants);
         let why = tokio::select! {
             biased;
@@ -38,11 +40,11 @@ impl Waiter<'_> {
             () = waiting.refused() => ": its holder waits for what is held here; take locks and edit documents in the same order everywhere".to_owned(),
             () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many; try again", PATIENCE.as_secs()),
             Some(()) = async {
-                request?.held().blocked.until_turned_away().await;
+                request?.held().blocked.until_turned_away(guest).await;
                 Some(())
             } => ": those who wait take the memory that its holder or other requests need; try again".to_owned(),
         };
-        let what = if matches!(wants, Exclusive::Document(_)) { "document" } else { "lock" };
+        let what = if matches!(wants, Exclusive::Lock { .. }) { "lock" } else { "document" };
         Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}")))
     }
 }
@@ -61,9 +63,13 @@ impl Session {
         if self.locks.len() >= MAX_LOCKS {
             return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
         }
-        let (grant, waiter) = (self.grant.clone(), self.waiter(lock, &name));
+        self.take(lock, &name).await
+    }
+
+    async fn take(&mut self, lock: Exclusive, name: &str) -> Result<(), SessionError> {
+        let (grant, waiter) = (self.grant.clone(), self.waiter(lock, name));
         let taking = async {
-            self.admit(&name).await;
+            self.admit(name).await;
             grant.locks().acquire(lock, 1).await
         };
         let permit = waiter.patiently(taking).await?;
@@ -82,11 +88,39 @@ impl Session {
         Ok(())
     }
 
+    fn documents(&self) -> impl Iterator<Item = Exclusive> {
+        self.open.iter().flat_map(|open| open.draft.held_texts()).map(Exclusive::document)
+    }
+
+    /// Takes hold of a document, and before the turn's first of the lock of [contested](crate::deadlocks::Contested) ones, if it is one.
+    async fn hold_document(&mut self, key: &Key) -> Result<(), SessionError> {
+        let (name, grant) = (key.as_str().unwrap_or_default(), self.grant.clone());
+        let is_first = self.open.as_ref().is_none_or(|open| !open.draft.holds_texts());
+        if is_first {
+            let (document, lock) =
+                (Exclusive::document(key), Exclusive::Contested { module: grant.identity() });
+            if grant.held().contested.has(document, Instant::now) && !self.locks.contains_key(&lock) {
+                self.take(lock, name).await?;
+            } else if self.holder.is_none() {
+                self.waiter(document, name).patiently(self.admit(name)).await?;
+            }
+        }
+        let mut is_circle = false;
+        let hold = |draft: &mut Draft| {
+            draft.text_hold(key).inspect_err(|error| is_circle = matches!(error, DraftError::Unavailable(_)))
+        };
+        let held = self.step(hold).await;
+        if is_circle {
+            grant.held().contested.add(self.documents().chain([Exclusive::document(key)]), Instant::now());
+        }
+        held
+    }
+
     fn waiter<'a>(&self, wants: Exclusive, name: &'a str) -> Waiter<'a> {
-        let documents = self.open.iter().flat_map(|open| open.draft.held_texts());
-        let holds = documents.map(Exclusive::document).chain(self.locks.keys().copied()).collect();
+        let holds = self.documents().chain(self.locks.keys().copied()).collect();
         let request = self.cpu.has_client().then(|| self.grant.clone());
-        Waiter { shares: self.memory.shares.clone(), request, holds, wants, name }
+        let guest = BlockedGuest { client: self.cpu.client().itself(), memory: self.memory.used() };
+        Waiter { shares: self.memory.shares.clone(), request, holds, wants, guest, name }
     }
 
     /// Waits until the turn may ask for something of this name that others need too.
@@ -103,13 +137,10 @@ impl Session {
         input: usize,
         step: impl FnMut(&mut Draft, &Key) -> Result<(), DraftError> + Send + 'static,
     ) -> Result<(), SessionError> {
-        let (name, held) = (key.as_str().unwrap_or_default(), self.hold_bytes(input)?);
-        if self.holder.is_none() {
-            self.waiter(Exclusive::document(&key), name).patiently(self.admit(name)).await?;
-        }
+        let held = self.hold_bytes(input)?;
         // First, so that the document is weighed as its last editor has left it. What earlier steps have taken refuses this one, and
         // loses nothing.
-        self.step(|draft| draft.text_hold(&key)).await?;
+        self.hold_document(&key).await?;
         let edited = self.step_apart(key, input, step).await;
         drop(held);
         // One edit can take dozens of megabytes, and the turn may wait for long before its next step.

@@ -195,7 +195,7 @@ impl Session {
     }
 
     pub(crate) fn has_locks(&self) -> bool {
-        !self.locks.is_empty()
+        self.locks.keys().any(|lock| matches!(lock, Exclusive::Lock { .. }))
     }
 
     /// The guest gets this error, and nothing of what its call has collected.
