@@ -299,4 +299,8 @@ async fn after_a_circle_of_documents_their_turns_go_one_at_a_time() {
     assert!(clear(&mut one, "x").await);
     let opposite = async { clear(&mut other, "y").await && finish(&mut other, "x").await };
     assert_eq!(tokio::join!(biased; opposite, finish(&mut one, "y")), (true, true));
+    assert!(clear(&mut one, "x").await);
+    other.lock("lock".to_owned()).await.unwrap();
+    let (locked, cleared) = tokio::join!(one.lock("lock".to_owned()), finish(&mut other, "y"));
+    assert!(locked.is_ok() && cleared, "they share only that lock");
 }

@@ -74,7 +74,12 @@ impl Blocked {
     }
 
     pub(crate) fn memory_of(&self, client: ClientId) -> u64 {
-        self.queue().memory_by_client().get(&client).copied().unwrap_or(0)
+        self.queue()
+            .all
+            .values()
+            .filter(|(guest, _)| guest.client == client)
+            .map(|(guest, _)| guest.memory)
+            .sum()
     }
 
     /// Is one of them while it is awaited. Returns when it has to give up.

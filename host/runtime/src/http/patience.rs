@@ -190,7 +190,6 @@ impl Served {
         Box::new(Served {
             patience: Patience::of(asker),
             has_returned: false,
-
             waited_in: None,
             guest: asker.has_guest(grant),
             meter,

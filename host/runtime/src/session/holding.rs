@@ -60,7 +60,7 @@ impl Session {
         if self.locks.contains_key(&lock) {
             return Ok(());
         }
-        if self.locks.len() >= MAX_LOCKS {
+        if self.named_locks() >= MAX_LOCKS {
             return Err(SessionError::Invalid(format!("more than {MAX_LOCKS} locks in one turn")));
         }
         self.take(lock, &name).await
@@ -88,18 +88,24 @@ impl Session {
         Ok(())
     }
 
+    /// How many locks its guest has taken.
+    pub(crate) fn named_locks(&self) -> usize {
+        self.locks.keys().filter(|lock| matches!(lock, Exclusive::Lock { .. })).count()
+    }
+
     fn documents(&self) -> impl Iterator<Item = Exclusive> {
         self.open.iter().flat_map(|open| open.draft.held_texts()).map(Exclusive::document)
     }
 
-    /// Takes hold of a document, and before the turn's first of the lock of [contested](crate::deadlocks::Contested) ones, if it is one.
+    /// Takes hold of a document, behind the lock of [contested](crate::deadlocks::Contested) ones if the turn begins with such a one.
     async fn hold_document(&mut self, key: &Key) -> Result<(), SessionError> {
         let (name, grant) = (key.as_str().unwrap_or_default(), self.grant.clone());
         let is_first = self.open.as_ref().is_none_or(|open| !open.draft.holds_texts());
         if is_first {
             let (document, lock) =
                 (Exclusive::document(key), Exclusive::Contested { module: grant.identity() });
-            if grant.held().contested.has(document, Instant::now) && !self.locks.contains_key(&lock) {
+            // Only for a turn that holds nothing, or that lock could itself be part of a circle.
+            if self.locks.is_empty() && grant.held().contested.has(document, Instant::now) {
                 self.take(lock, name).await?;
             } else if self.holder.is_none() {
                 self.waiter(document, name).patiently(self.admit(name)).await?;

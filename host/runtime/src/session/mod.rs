@@ -194,10 +194,6 @@ impl Session {
         self.lost.is_some()
     }
 
-    pub(crate) fn has_locks(&self) -> bool {
-        self.locks.keys().any(|lock| matches!(lock, Exclusive::Lock { .. }))
-    }
-
     /// The guest gets this error, and nothing of what its call has collected.
     pub(crate) fn note(&mut self, error: &SessionError) {
         self.answer.0.resize(0);

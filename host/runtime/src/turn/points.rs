@@ -92,7 +92,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
 
 /// Few expect that reading ends a turn, and what its locks were to guard is then lost without a sign.
 fn warn_of_locks(data: &Data) {
-    if data.session.has_locks() {
+    if data.session.named_locks() > 0 {
         data.session.grant().warn_once(
             "a turn with a lock has read a body, a file or a socket, which ends the turn and lets the lock go; read before locking",
         );
