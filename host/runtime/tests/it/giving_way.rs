@@ -110,7 +110,8 @@ async fn holder_of_a_full_module(target: &str, meanwhile: impl AsyncFnOnce(std::
         &engine,
         Guest::Turns,
         &format!("limits-convoy{}", target.replace('/', "-")),
-        &format!("{OPEN}docs = ['*']"),
+        // The holder computes until it is told to go on: two tries of a visitor take more than the usual quota.
+        &format!("{OPEN}docs = ['*']\n[quotas]\ncpu_ms_per_run = 60000"),
         ModuleOptions::default(),
     );
     let server = serve_on(engine, &node, vec![module], |_| {}).await;
