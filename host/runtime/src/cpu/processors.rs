@@ -47,6 +47,8 @@ pub(crate) struct Processors {
     slices: FairQueue,
     /// Time slices of new ones.
     first: FairQueue,
+    /// Polls of its heavy calls while [neighbours want processors](Processors::leaving_room).
+    share: Semaphore,
     /// Work on other threads.
     offload: Offload,
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
@@ -73,6 +75,12 @@ pub(crate) struct Processors {
     stalls_of: PerKey<ClientId>,
 }
 
+/// Returns when something else has woken the task.
+fn next_poll() -> impl Future<Output = ()> {
+    let mut is_woken = false;
+    poll_fn(move |_| if std::mem::replace(&mut is_woken, true) { Poll::Ready(()) } else { Poll::Pending })
+}
+
 impl Default for Processors {
     fn default() -> Processors {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
@@ -81,6 +89,7 @@ impl Default for Processors {
             long: AtomicUsize::new(0),
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
+            share: Semaphore::new((count * 4 / 5).max(1)),
             offload: Offload::new(count),
             handshakes: FairQueue::new(count.div_ceil(2)),
             loads: FairQueue::new(count.div_ceil(2)),
@@ -199,6 +208,26 @@ impl Processors {
         self.distrusted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Runs a heavy call, on four fifths of the processors while the module `has_neighbours`. Where none is idle, a thread that wakes
+    /// for a short call often waits for the system's next tick. A module that stalls has its own limits: here all would wait for each stall.
+    pub(crate) async fn leaving_room<F: Future>(
+        &self,
+        has_neighbours: impl Fn() -> bool,
+        call: F,
+    ) -> F::Output {
+        let mut call = pin!(call);
+        loop {
+            let turn =
+                if has_neighbours() && !self.is_stalling() { self.share.acquire().await.ok() } else { None };
+            let turn = turn.filter(|_| !self.is_stalling());
+            if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(call.as_mut().poll(cx))).await {
+                return done;
+            }
+            drop(turn);
+            next_poll().await;
+        }
+    }
+
     /// Runs what the host does for the module beside its calls, in polls that are short: they count as its time, and however many
     /// there are, its neighbours have their turn after a few.
     pub(crate) async fn beside<F: Future>(self: Arc<Self>, client: ClientId, work: F) -> F::Output {
@@ -213,10 +242,7 @@ impl Processors {
             if let Poll::Ready(done) = polled {
                 return done;
             }
-            // The work wakes this task.
-            let mut woken = false;
-            poll_fn(|_| if std::mem::replace(&mut woken, true) { Poll::Ready(()) } else { Poll::Pending })
-                .await;
+            next_poll().await;
         }
     }
 
@@ -300,6 +326,22 @@ mod tests {
         assert!(!processors.is_heavy());
         processors.count(Duration::from_millis(4), Duration::ZERO);
         assert!(processors.is_heavy());
+    }
+
+    #[test]
+    fn a_heavy_call_waits_for_its_modules_share_only_beside_neighbours() {
+        let processors = Processors::default();
+        let runs = |has_neighbours| {
+            pin!(processors.leaving_room(|| has_neighbours, async {}))
+                .poll(&mut Context::from_waker(Waker::noop()))
+                .is_ready()
+        };
+        assert!(runs(true));
+        let _computing =
+            Vec::from_iter((0..(processors.count - 1).max(1)).flat_map(|_| processors.share.try_acquire()));
+        assert!(runs(false) && !runs(true));
+        processors.stalled(ClientId(1), Duration::from_secs(1));
+        assert!(runs(true));
     }
 
     #[tokio::test]

@@ -10,12 +10,39 @@ use crate::error::RunError;
 use numax_replica::Seldom;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::task::Poll;
 use std::time::Instant;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
+
+/// For how many milliseconds after a short call others are expected. A probe each second costs a heavy module next to nothing.
+const EXPECTED_MS: u64 = 50;
+
+/// Until when short calls are expected, above the lowest 16 bits; in those, of which module the last one was.
+#[derive(Default)]
+struct ShortCalls(AtomicU64);
+
+impl ShortCalls {
+    fn note(&self, module: usize, now_ms: u64) {
+        // Seldom, since all workers share it.
+        if self.0.load(Relaxed) >> 16 < now_ms + EXPECTED_MS {
+            self.0.store((now_ms + EXPECTED_MS) << 16 | module as u64 & 0xffff, Relaxed);
+        }
+    }
+
+    fn are_expected_beside(&self, module: usize, now_ms: u64) -> bool {
+        let last = self.0.load(Relaxed);
+        now_ms < last >> 16 && last & 0xffff != module as u64 & 0xffff
+    }
+}
+
+fn now_ms() -> u64 {
+    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    u64::try_from(START.elapsed().as_millis()).unwrap_or_default()
+}
 
 /// One for each processor, from when they are first needed.
 #[derive(Default)]
@@ -23,6 +50,7 @@ pub(super) struct HeavyThreads {
     runtime: OnceLock<Runtime>,
     /// A start that has failed for lack of files is tried again.
     starts: Seldom,
+    short: Arc<ShortCalls>,
 }
 
 impl HeavyThreads {
@@ -70,17 +98,39 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
         })
         .await
     });
-    let here = poll_fn(|cx| {
-        let threads = threads.as_deref().filter(|_| site.module.grant().processors().is_heavy());
-        match threads.and_then(HeavyThreads::runtime) {
-            Some(elsewhere) => Poll::Ready(Err(elsewhere)),
-            None => call.as_mut().poll(cx).map(Ok),
-        }
+    let Some(threads) = threads else { return call.await };
+    let (module, processors) = (site.module.grant().identity(), site.module.grant().processors());
+    let here = poll_fn(|cx| match processors.is_heavy().then(|| threads.runtime()).flatten() {
+        Some(elsewhere) => Poll::Ready(Err(elsewhere)),
+        None => call.as_mut().poll(cx).map(Ok),
     });
-    match here.await {
-        Ok(ended) => ended,
-        Err(elsewhere) => AbortOnDropHandle::new(elsewhere.spawn(call.in_current_span()))
-            .await
-            .map_err(|e| RunError::Unavailable(e.to_string()))?,
+    let elsewhere = match here.await {
+        Ok(ended) => {
+            threads.short.note(module, now_ms());
+            return ended;
+        }
+        Err(elsewhere) => elsewhere,
+    };
+    let (processors, short) = (processors.clone(), threads.short.clone());
+    let call =
+        async move { processors.leaving_room(|| short.are_expected_beside(module, now_ms()), call).await };
+    AbortOnDropHandle::new(elsewhere.spawn(call.in_current_span()))
+        .await
+        .map_err(|e| RunError::Unavailable(e.to_string()))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn room_is_left_for_a_moment_and_only_for_others() {
+        let short = ShortCalls::default();
+        assert!(!short.are_expected_beside(2, 0));
+        short.note(1, 100);
+        assert_eq!(
+            [(1, 101), (2, 101), (2, 150)].map(|(module, now)| short.are_expected_beside(module, now)),
+            [false, true, false]
+        );
     }
 }
