@@ -4,7 +4,7 @@ use crate::data::{ask, batches, datastore, pages};
 use bytes::Bytes;
 use numax_cluster::{Cluster, Config, Effect, Event, Identity, LinkId, Millis};
 use numax_crdt::codec::{Reader, put_bytes};
-use numax_crdt::{BatchHeader, NodeId, VersionVector};
+use numax_crdt::{BatchHeader, Dot, NodeId, VersionVector};
 use numax_swim::{self as swim, Claim, Life, Profile, Says};
 use numax_wire::{
     Aliases, Answer, End, Fleeting, Hello, Message, News, SUPPORTED, Vectors, WireError, decode, encode,
@@ -60,7 +60,8 @@ pub(crate) fn message_seeds() -> Vec<Bytes> {
         Message::AliasesKnown(1),
         Message::News(News { aliased: vec![(0, 12)], others: vector.clone() }),
         Message::Prune(vec![origin.node]),
-        Message::SlowDown,
+        Message::WantAck(Dot { origin, seq: 9 }),
+        Message::Ack { last: Dot { origin, seq: 1 }, is_hindered: true },
         Message::Graft(vec![origin.node]),
         Message::Pull { id: 1, from: Some(vector) },
         Message::PullState { id: 2, from: Bytes::new(), vectors: Some(Vectors::default()), abridged: true },

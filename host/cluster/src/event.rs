@@ -73,8 +73,8 @@ pub enum Event {
     Backlog(Vec<(LinkId, u64)>),
     /// How many of those are of the class in which fleeting messages travel. These pass the batches that wait.
     BulkBacklog(Vec<(LinkId, u64)>),
-    /// Many frames wait to be handed over from now on, or not any more.
-    FramesWait(bool),
+    /// Peers are to acknowledge this node's batches up to this one, see [`slowest_peer`](crate::Cluster::slowest_peer).
+    WantAck(Dot),
     /// Batches were applied here for the first time, in this order, and may be sent. For those of an [`Ask::Ingest`] this
     /// comes before its answer.
     Applied(Vec<(Dot, Bytes)>),

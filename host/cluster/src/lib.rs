@@ -38,7 +38,7 @@ mod event;
 mod link;
 mod routes;
 
-pub use cluster::Cluster;
+pub use cluster::{Cluster, SlowestPeer};
 pub use config::{Config, Identity};
 pub use digest::digest;
 pub use event::{Effect, Event, LinkId, Millis, PeerView, Report};

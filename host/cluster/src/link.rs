@@ -2,7 +2,7 @@
 
 use crate::event::{LinkId, Millis, PeerView};
 use bytes::Bytes;
-use numax_crdt::{NodeId, Origin, VersionVector};
+use numax_crdt::{Dot, NodeId, Origin, VersionVector};
 use numax_wire::{Assembly, Hello, Vectors};
 
 /// State of one link.
@@ -60,10 +60,12 @@ pub(crate) struct Link {
     pub(crate) heard: Millis,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
-    /// Until when we write slowly because it has asked for that, or the link has stayed full.
-    pub(crate) slow_until: Millis,
-    /// When that is prolonged, if batches go on filling the link until then.
-    pub(crate) slows_at: Option<Millis>,
+    /// How far it is with this node's batches, once it has been asked.
+    pub(crate) acks: Option<Acks>,
+    /// The batch up to which it wants acknowledgements.
+    pub(crate) wants_ack: Option<Dot>,
+    /// Until when more of its own batches are taken to be in the link, while it wants that: the last one was pushed in order.
+    pub(crate) pushes_until: Millis,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -71,6 +73,17 @@ pub(crate) struct Link {
 
 /// Bytes of fleeting messages, by their publisher and the first segment of their topic.
 type Overflow = std::collections::BTreeMap<(NodeId, String), u64>;
+
+/// What a peer has acknowledged.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Acks {
+    pub(crate) last: Dot,
+    /// When it last answered, and when it or its link last got on; at the earliest, when the wait for it began.
+    pub(crate) answered: Millis,
+    pub(crate) moved: Millis,
+    /// The batch that was awaited when it began to say that it is hindered.
+    pub(crate) hindered_at: Option<u64>,
+}
 
 /// Something that a peer was asked for.
 #[derive(Debug)]
@@ -154,8 +167,9 @@ impl Link {
             dropped: false,
             heard: Millis(0),
             lags_until: Millis(0),
-            slow_until: Millis(0),
-            slows_at: None,
+            acks: None,
+            wants_ack: None,
+            pushes_until: Millis(0),
             ingesting: 0,
             serving: Serving::default(),
         }
@@ -163,6 +177,11 @@ impl Link {
 
     pub(crate) fn ready(&self) -> bool {
         self.hello.is_some()
+    }
+
+    /// Whether batches of this origin are late only because the link is full of them. A pull would put them there twice.
+    pub(crate) fn carries(&self, origin: &Origin, now: Millis) -> bool {
+        now < self.pushes_until && self.wants_ack.is_some_and(|batch| batch.origin == *origin)
     }
 
     /// Whether the peer can be asked for something now.

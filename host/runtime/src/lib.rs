@@ -46,7 +46,7 @@ mod wrap;
 
 pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};
-pub use bus::{Bus, Message};
+pub use bus::{Bus, Flow, Message};
 pub use deterministic::Deterministic;
 pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised, compile_for_parent};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};

@@ -6,7 +6,7 @@ use crate::{MAX_ALIASES, ProtocolRange, WireError};
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_origin, put_varint};
 use numax_crdt::limits::MAX_ROW;
-use numax_crdt::{CodecError, NodeId, Origin, VersionVector};
+use numax_crdt::{CodecError, Dot, NodeId, Origin, VersionVector};
 
 /// The most batches that a push or an answer may hold. The smallest batch has some 60 bytes, so a page of ordinary size
 /// holds some thousands; the limit keeps the list of a frame full of one-byte "batches" from taking 32 times the frame's
@@ -78,7 +78,12 @@ pub fn encode(message: &Message) -> Bytes {
             writers.iter().for_each(|writer| out.extend_from_slice(&writer.0));
         }
         Message::Fleeting(message) => put_fleeting(&mut out, message),
-        Message::SlowDown | Message::Skipped { .. } => {}
+        Message::WantAck(batch) => put_dot(&mut out, batch),
+        Message::Ack { last, is_hindered } => {
+            put_dot(&mut out, last);
+            out.push(u8::from(*is_hindered));
+        }
+        Message::Skipped { .. } => {}
     }
     out.into()
 }
@@ -99,7 +104,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
     let class = body.u8(WHAT)?;
     let kind = u16::from_be_bytes(body.array(WHAT)?);
     let wrong_class = DecodeError::WrongClass { kind, class };
-    if kind >= message::OPTIONAL && kind != message::SLOW_DOWN {
+    if kind >= message::OPTIONAL {
         return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);
     }
     let message = match kind {
@@ -136,7 +141,8 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::ALIASES_KNOWN => Message::AliasesKnown(alias(&mut body)?),
         message::NEWS => Message::News(news(&mut body)?),
         message::PRUNE => Message::Prune(writers(&mut body)?),
-        message::SLOW_DOWN => Message::SlowDown,
+        message::WANT_ACK => Message::WantAck(dot(&mut body)?),
+        message::ACK => Message::Ack { last: dot(&mut body)?, is_hindered: flag(&mut body)? },
         message::GRAFT => Message::Graft(writers(&mut body)?),
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         _ => return Err(DecodeError::UnknownType(kind)),
@@ -347,4 +353,13 @@ fn error(body: &mut Reader) -> Result<WireError, CodecError> {
         10 => WireError::Internal { detail },
         _ => WireError::Unknown { code, detail },
     })
+}
+
+fn put_dot(out: &mut Vec<u8>, dot: &Dot) {
+    put_origin(out, &dot.origin);
+    put_varint(out, dot.seq);
+}
+
+fn dot(body: &mut Reader) -> Result<Dot, CodecError> {
+    Ok(Dot { origin: body.origin()?, seq: body.varint("number of a batch")? })
 }

@@ -2,7 +2,7 @@
 
 use crate::{ProtocolRange, WireError};
 use bytes::Bytes;
-use numax_crdt::{NodeId, Origin, VersionVector};
+use numax_crdt::{Dot, NodeId, Origin, VersionVector};
 
 /// Which of a connection's streams a message takes. Order holds within a class only, so a big page on `Bulk` never
 /// delays a small message on `Control`.
@@ -157,8 +157,15 @@ pub enum Message {
     Prune(Vec<NodeId>),
     /// "Push me again what these nodes write."
     Graft(Vec<NodeId>),
-    /// "What you write comes faster than I apply it."
-    SlowDown,
+    /// "Tell me how far you are with this origin, until you have this batch."
+    WantAck(Dot),
+    /// The answer to that.
+    Ack {
+        /// The last batch of that origin that the sender has applied; number 0 for none.
+        last: Dot,
+        /// It is catching up, or cannot take batches.
+        is_hindered: bool,
+    },
     /// Something that a module has published.
     Fleeting(Fleeting),
     /// Why the sender ends the link.
@@ -186,9 +193,10 @@ pub(crate) const PRUNE: u16 = 13;
 pub(crate) const GRAFT: u16 = 14;
 pub(crate) const FLEETING: u16 = 15;
 pub(crate) const ROWS: u16 = 16;
+pub(crate) const WANT_ACK: u16 = 17;
+pub(crate) const ACK: u16 = 18;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
-pub(crate) const SLOW_DOWN: u16 = OPTIONAL | 17;
 
 impl Message {
     /// The stream that the message takes.
@@ -221,7 +229,8 @@ impl Message {
             Self::News(_) => NEWS,
             Self::Prune(_) => PRUNE,
             Self::Graft(_) => GRAFT,
-            Self::SlowDown => SLOW_DOWN,
+            Self::WantAck(_) => WANT_ACK,
+            Self::Ack { .. } => ACK,
             Self::Fleeting(_) => FLEETING,
             Self::Skipped { kind } => *kind,
         }

@@ -79,7 +79,9 @@ impl Cluster {
             // A batch that is here waits for one of another origin, which is the one to pull. If that takes too long, the
             // datastore may have dropped it; but while pages come, it most likely waits for them.
             let is_here = self.received.get(origin) > own;
-            if self.now.since(wait.since) < if is_here { kept } else { patience } {
+            if self.now.since(wait.since) < if is_here { kept } else { patience }
+                || !is_here && self.links.values().any(|link| link.carries(origin, self.now))
+            {
                 return true;
             }
             self.received.set(*origin, 0);

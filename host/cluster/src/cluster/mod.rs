@@ -3,6 +3,7 @@
 mod close;
 mod compare;
 mod fleeting;
+mod flow;
 mod hello;
 mod join;
 mod members;
@@ -12,6 +13,8 @@ mod push;
 mod serve;
 mod state;
 mod sync;
+
+pub use self::flow::SlowestPeer;
 
 use self::close::Failures;
 use self::compare::Comparison;
@@ -27,7 +30,7 @@ use crate::link::{Link, Wanted};
 use crate::routes::Routes;
 use crate::{Config, Identity};
 use bytes::Bytes;
-use numax_crdt::{NodeId, Origin, Read, Told, VersionVector};
+use numax_crdt::{Dot, NodeId, Origin, Read, Told, VersionVector};
 use numax_swim::{self as swim, Swim};
 use numax_wire::{Aliases, Answer, Message, News, WireError};
 use rand::rngs::ChaCha8Rng;
@@ -72,14 +75,10 @@ pub struct Cluster {
     transfer: Option<Transfer>,
     /// Batches that are on their way into the log, by request.
     ingests: BTreeMap<u64, Ingest>,
-    /// Their bytes, by writer.
-    ingesting_of: BTreeMap<NodeId, usize>,
-    /// Since when [frames wait](Event::FramesWait).
-    frames_wait: Option<Millis>,
-    /// Batches that have come meanwhile, since the last tick.
-    late_of: BTreeMap<NodeId, usize>,
-    /// When the log last took some.
-    ingested_at: Millis,
+    /// The last batch of this node that peers are to acknowledge.
+    awaited: Option<Dot>,
+    /// Until when this node's own acknowledgements say that it is hindered.
+    hindered_until: Millis,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     reads: BTreeMap<u64, (LinkId, u64, Answer)>,
     comparison: Comparison,
@@ -115,10 +114,8 @@ impl Cluster {
             aliases: Aliases::default(),
             transfer: None,
             ingests: BTreeMap::new(),
-            ingesting_of: BTreeMap::new(),
-            frames_wait: None,
-            late_of: BTreeMap::new(),
-            ingested_at: Millis(0),
+            awaited: None,
+            hindered_until: Millis(0),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),
             joining: None,
@@ -154,12 +151,17 @@ impl Cluster {
                 for (link, bytes) in links {
                     if let Some(state) = self.links.get_mut(&link) {
                         (state.backlog, state.fleeting) = (bytes, state.fleeting.min(bytes));
-                        self.slow_down_if_full(link);
+                        // One batch can take a minute on a slow link.
+                        state
+                            .acks
+                            .iter_mut()
+                            .filter(|_| bytes > state.fleeting)
+                            .for_each(|acks| acks.moved = self.now);
                         self.send_pieces(link, fx);
                     }
                 }
             }
-            Event::FramesWait(many) => self.frames_wait = many.then_some(self.now),
+            Event::WantAck(batch) => self.want_ack(batch, fx),
             Event::BulkBacklog(links) => {
                 for (link, bytes) in links {
                     self.links.entry(link).and_modify(|state| state.fleeting = state.fleeting.min(bytes));
@@ -169,6 +171,7 @@ impl Cluster {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 runs.filter_map(<[_]>::last).for_each(|(dot, _)| self.advanced(*dot));
                 self.push(&batches, fx);
+                self.acknowledge(|origin| batches.iter().any(|(dot, _)| dot.origin == *origin), fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),
@@ -283,7 +286,8 @@ impl Cluster {
                 state.aliases_known = count.clamp(state.aliases_known, state.aliases_told)
             }
             Message::Prune(writers) => self.set_child(link, &writers, false),
-            Message::SlowDown => self.slow_down(link),
+            Message::WantAck(batch) => self.peer_wants_ack(link, batch, fx),
+            Message::Ack { last, is_hindered } => self.peer_ack(link, last, is_hindered),
             Message::Graft(writers) => self.set_child(link, &writers, true),
             Message::Fleeting(message) => self.fleeting(link, message, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
@@ -336,6 +340,7 @@ impl Cluster {
         }
         let ready = self.links.iter().filter(|(_, link)| link.ready()).map(|(id, _)| *id);
         ready.collect::<Vec<_>>().into_iter().for_each(|link| self.tell_aliases(link, fx));
+        self.remind_of_acks(fx);
         self.missing.adapt();
         self.publishers.forget_silent(self.now);
         self.ask_somebody(fx);

@@ -58,7 +58,7 @@ impl Cluster {
             self.tell_next_link(fx);
             self.tick_soon();
         }
-        self.tell_if_behind(fx);
+        self.tick_acks(fx);
         self.pull_overdue(fx);
     }
 

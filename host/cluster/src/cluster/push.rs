@@ -1,7 +1,7 @@
 //! New batches, out and in.
 
 use super::Cluster;
-use crate::event::{Effect, LinkId, Millis, Report};
+use crate::event::{Effect, LinkId, Report};
 use crate::link::Link;
 use crate::routes::Arrival;
 use bytes::Bytes;
@@ -12,25 +12,11 @@ use std::collections::BTreeMap;
 /// Bytes after which a push is split into several messages.
 const PUSH_BYTES: usize = 1024 * 1024;
 
-/// A page with more batches than this is catching up, and no repair of a few lost pushes. A writer with more in one tick is told
-/// to slow down while frames wait.
+/// A page with more batches than this is catching up, and no repair of a few lost pushes.
 const FEW: usize = 32;
 
-/// Writers are told to slow down when batches have waited so many milliseconds for the log, and so many bytes of theirs wait.
-const BEHIND_MS: u64 = 250;
-const BEHIND_BYTES: usize = 32 * 1024;
-
-/// A log that has taken nothing for so long is stuck. It slows nobody, or that would be for good.
-const STUCK_MS: u64 = 30_000;
-
-/// Each time that it is told so, a writer stays slow for that much longer. Its rate is halved for each [`HALVING_MS`] that it has
-/// yet to be. So that comes back by steps: at once, a flood would fill the peer's queue anew before it could say so.
-const SLOW_MS: u64 = 800;
-const HALVING_MS: u64 = 2_000;
-const HALVINGS: u64 = 4;
-
-/// A link that batches have filled for so long carries less than is written, and not only a burst.
-const FULL_MS: u64 = 3_000;
+/// For how many milliseconds the next push is waited for on a full link: the largest batch at 4 Mbit/s.
+const NEXT_PUSH_MS: u64 = 10_000;
 
 /// How batches came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,9 +32,7 @@ pub(super) enum Source {
 #[derive(Debug)]
 pub(super) struct Ingest {
     link: LinkId,
-    /// Their bytes, by writer.
-    writers: Vec<(NodeId, usize)>,
-    came: Millis,
+    bytes: usize,
     /// The last of them of each origin.
     last: VersionVector,
     /// What must be here for the batches to be applied, and was not when they came. Their sender has it.
@@ -138,26 +122,23 @@ impl Cluster {
         };
         let page = if let Source::Page(end) = source { Some(end) } else { None };
         if page.is_none() && state.ingesting > 0 && state.ingesting + bytes > self.config.ingest_bytes {
+            state.pushes_until = self.now;
             let batches = batches.len() as u64;
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }
         let (mut last, mut needs) = (VersionVector::default(), VersionVector::default());
-        let (mut pruned, mut writers) = (Vec::new(), Vec::new());
-        for (header, batch) in headers.into_iter().zip(&batches) {
+        let mut pruned = Vec::new();
+        for header in headers {
             let dot @ Dot { origin, seq } = header.dot();
-            match writers.last_mut() {
-                Some((writer, bytes)) if *writer == origin.node => *bytes += batch.len(),
-                _ => writers.push((origin.node, batch.len())),
-            }
-            if self.frames_wait.is_some_and(|since| self.now.since(since) >= BEHIND_MS) {
-                *self.late_of.entry(origin.node).or_default() += 1;
-            }
             let (own, before) = (self.own.get(&origin), seq.saturating_sub(1));
             let have = own.max(self.received.get(&origin));
             if have == before {
                 self.received.set(origin, seq);
             }
             if source == Source::Push {
+                if origin.node == state.peer {
+                    state.pushes_until = self.now.plus(if have == before { NEXT_PUSH_MS } else { 0 });
+                }
                 match self.routes.of(origin.node, &mut self.rng).pushed(link, state.peer, dot) {
                     Arrival::First => self.missing.count_push(seq <= have),
                     Arrival::Prune => pruned.push(origin.node),
@@ -180,80 +161,24 @@ impl Cluster {
         state.known.merge(&last);
         state.known.merge(&needs);
         state.ingesting += bytes;
-        for (writer, bytes) in &writers {
-            *self.ingesting_of.entry(*writer).or_default() += bytes;
+        if page == Some(End::More) {
+            self.note_hindrance();
         }
-        self.tick_soon();
-        self.ingests.insert(request, Ingest { link, writers, came: self.now, last, needs, page });
+        self.ingests.insert(request, Ingest { link, bytes, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
-    /// Tells the writers of what waits if this node does not keep up. Their links do not show it: those are read whatever waits for the
-    /// log, and their windows hide tens of thousands of small frames.
-    pub(super) fn tell_if_behind(&mut self, fx: &mut Vec<Effect>) {
-        let oldest = self.ingests.values().next().map_or(self.now, |oldest| oldest.came);
-        if !self.ingests.is_empty() {
-            self.tick_soon();
-        }
-        // One large batch or page alone holds up nothing.
-        let log_is_behind = self.ingests.len() > 1
-            && self.now.since(oldest) >= BEHIND_MS
-            && self.now.since(oldest.max(self.ingested_at)) <= STUCK_MS;
-        let late_of = std::mem::take(&mut self.late_of);
-        for (&link, state) in self.links.iter().filter(|(_, state)| state.ready()) {
-            if log_is_behind && self.ingesting_of.get(&state.peer) >= Some(&BEHIND_BYTES)
-                || late_of.get(&state.peer) > Some(&FEW)
-            {
-                fx.push(Effect::Send { link, message: Message::SlowDown });
-            }
-        }
-    }
-
-    /// A peer does not keep up with what this node writes. It says so again while that lasts.
-    pub(super) fn slow_down(&mut self, link: LinkId) {
-        if let Some(state) = self.links.get_mut(&link) {
-            let longest = self.now.plus((HALVINGS + 1) * HALVING_MS - 1);
-            state.slow_until = state.slow_until.max(self.now).plus(SLOW_MS).min(longest);
-        }
-    }
-
-    /// The same for a slow link, of which its peer sees nothing.
-    pub(super) fn slow_down_if_full(&mut self, link: LinkId) {
-        let Some(state) = self.links.get_mut(&link) else { return };
-        // Behind a dropped push they go page by page, with pauses between.
-        let most = self.config.backlog_bytes / if state.dropped { 64 } else { 4 };
-        if state.backlog.saturating_sub(state.fleeting) <= most {
-            state.slows_at.take_if(|at| !state.dropped || self.now.since(*at) > FULL_MS);
-        } else if *state.slows_at.get_or_insert(self.now.plus(FULL_MS)) <= self.now {
-            state.slows_at = Some(self.now.plus(SLOW_MS / 4));
-            self.slow_down(link);
-        }
-    }
-
-    /// By how much the rate is to be divided that writers have while a [peer lags](Cluster::lagging_peer). It grows for as long as one
-    /// asks to slow down: many nodes may write to it.
-    #[must_use]
-    pub fn slowdown(&self) -> usize {
-        let links = self.links.values().filter(|_| self.config.flow_control);
-        1 << links.map(|link| link.slow_until.since(self.now) / HALVING_MS).max().unwrap_or(0).min(HALVINGS)
-    }
-
     pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
-        let Some(Ingest { link, writers, last, needs, page, .. }) = self.ingests.remove(&request) else {
+        let Some(Ingest { link, bytes, last, needs, page }) = self.ingests.remove(&request) else {
             return;
         };
-        self.ingested_at = self.now;
-        for (writer, bytes) in &writers {
-            match self.ingesting_of.get_mut(writer) {
-                Some(all) if *all > *bytes => *all -= bytes,
-                _ => _ = self.ingesting_of.remove(writer),
-            }
-        }
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
             last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));
+            self.links.entry(link).and_modify(|state| state.pushes_until = self.now);
+            self.note_hindrance();
         }
         let Some(state) = self.links.get_mut(&link) else { return };
-        state.ingesting = state.ingesting.saturating_sub(writers.iter().map(|(_, bytes)| bytes).sum());
+        state.ingesting = state.ingesting.saturating_sub(bytes);
         let (gained, waits) = match outcome {
             Ok(Ingested { malformed: 1.., .. }) => {
                 let detail = "one of your batches cannot be read".to_string();

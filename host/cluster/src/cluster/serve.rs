@@ -2,34 +2,13 @@
 
 use super::Cluster;
 use crate::event::{Effect, LinkId, Report};
-use crate::link::{Link, Wanted};
+use crate::link::Wanted;
 use bytes::Bytes;
-use numax_crdt::{LogPage, NodeId, PageRequest, Read};
-use numax_swim::State;
+use numax_crdt::{LogPage, PageRequest, Read};
 use numax_wire::{Answer, End, Vectors};
 use rand::seq::SliceRandom;
 
-/// A peer is there for so long after its last frame, whatever probes say: on a full link their answers are late.
-const HEARD_MS: u64 = 5_000;
-
 impl Cluster {
-    /// A peer that is there, and takes batches more slowly than they come. None without [`flow_control`](crate::Config::flow_control).
-    #[must_use]
-    pub fn lagging_peer(&self) -> Option<NodeId> {
-        let lags = |link: &&Link| {
-            let is_full = link.backlog > self.config.backlog_bytes / 4;
-            // A page waits for room, and pushes would keep the link as full as it is.
-            let page_waits = link.serving.sending.is_some();
-            is_full || page_waits || link.lags_until.max(link.slow_until) > self.now
-        };
-        let is_there = |link: &&Link| {
-            self.now.since(link.heard) < HEARD_MS
-                || self.swim.member(link.peer).is_none_or(|it| it.state() == State::Alive)
-        };
-        let links = self.links.values().filter(|_| self.config.flow_control);
-        links.filter(lags).find(is_there).map(|link| link.peer)
-    }
-
     /// A peer asks for a page.
     pub(super) fn asked(&mut self, link: LinkId, id: u64, wanted: Wanted, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link).filter(|link| link.serving.last < id) else { return };

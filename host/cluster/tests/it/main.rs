@@ -4,6 +4,7 @@
 
 mod errors;
 mod fleeting;
+mod flow;
 mod handshake;
 mod join;
 mod mesh;

@@ -113,9 +113,7 @@ impl NetEvents {
         Some(event)
     }
 
-    /// Whether many frames waited behind the last event. Far more may wait in the links then.
-    #[must_use]
-    pub fn is_long(&self) -> bool {
+    fn is_long(&self) -> bool {
         self.others.len() > SHORT_QUEUE
     }
 

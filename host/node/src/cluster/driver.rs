@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report};
+use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report, SlowestPeer};
 use numax_crdt::{Dot, Told};
 use numax_net::{NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
@@ -52,6 +52,8 @@ pub(super) struct Driver {
     /// Bytes that were sent since the protocol heard that.
     sent: usize,
     backlog_told: Instant,
+    /// As modules have last heard of it.
+    slowest: Option<SlowestPeer>,
     said: Said,
 }
 
@@ -86,6 +88,7 @@ impl Driver {
             waits: false,
             sent: 0,
             backlog_told: now,
+            slowest: None,
             said: Said::default(),
         }
     }
@@ -103,11 +106,8 @@ impl Driver {
         let mut facts = self.bus.facts();
         facts.mark_changed();
         let mut timer = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
-        let mut frames_wait = false;
+        let mut awaited = self.bus.flow().awaited();
         let why = loop {
-            if std::mem::replace(&mut frames_wait, network.is_long()) != frames_wait {
-                self.step(Event::FramesWait(frames_wait));
-            }
             self.tell_backlog();
             if self.cluster.wake() <= self.now() {
                 self.step(Event::Timer);
@@ -122,6 +122,10 @@ impl Driver {
                 _ = &mut stopped => break WireError::Shutdown,
                 Some(Published { topic, payload, .. }) = self.published.recv() => {
                     self.step(Event::Publish { topic, payload });
+                }
+                Ok(()) = awaited.changed() => {
+                    let batch = *awaited.borrow_and_update();
+                    batch.into_iter().for_each(|batch| self.step(Event::WantAck(batch)));
                 }
                 Ok(()) = facts.changed() => {
                     let facts = facts.borrow_and_update().clone();
@@ -153,6 +157,7 @@ impl Driver {
             }
         };
         self.bus.set_lagging(false);
+        self.bus.flow().without_peers();
         // What modules did last still leaves.
         self.applied(None, &mut feed);
         self.published.close();
@@ -191,11 +196,18 @@ impl Driver {
         self.step(Event::Backlog(waiting));
     }
 
-    /// Tells modules whether a peer lags.
+    /// Tells modules whether a peer lags, and how far the slowest is.
     fn tell_lag(&mut self) {
         let peer = self.cluster.lagging_peer();
         self.bus.set_lagging(peer.is_some());
-        self.bus.set_slowdown(peer.map_or(1, |_| self.cluster.slowdown()));
+        let (slowest, flow) = (self.cluster.slowest_peer(), self.bus.flow());
+        if std::mem::replace(&mut self.slowest, slowest) != slowest {
+            match slowest {
+                Some(peer) => flow.acknowledged(peer.last, peer.is_hindered, Instant::now()),
+                None => flow.without_peers(),
+            }
+        }
+        let peer = peer.or(slowest.filter(|_| flow.has_held_back()).map(|slowest| slowest.peer));
         if let Some(peer) = peer.filter(|_| self.said.lag.due(Instant::now()).is_some()) {
             tracing::info!(peer = %peer.short(), "a peer is behind; modules that write much are slowed until it has caught up (network.flow_control)");
         }

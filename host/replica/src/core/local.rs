@@ -48,7 +48,7 @@ impl Core {
                 position = group.push(None, Source::Own, &batch.local)?;
                 self.stage_local(batch.local);
             }
-            return Ok(CommitTicket { position, dot: None });
+            return Ok(CommitTicket { position, dot: None, bytes: 0 });
         }
         let (seq, heads) = (self.knows().get(&origin) + 1, self.now.heads.clone());
         let whole = Batch { origin, seq, hlc, heads, ops };
@@ -64,6 +64,7 @@ impl Core {
         self.stage_local(batch.local);
         batch.holds.staged(&self.now.shared, &mut self.now.staging);
         group.holds.push(batch.holds);
+        let ticket = CommitTicket { position, dot: Some(dot), bytes: bytes.len() };
         group.applied.push(Arc::new(Applied {
             position,
             dot: Some(dot),
@@ -73,7 +74,7 @@ impl Core {
             changes: changes.into_list(),
             missed: Vec::new(),
         }));
-        Ok(CommitTicket { position, dot: Some(dot) })
+        Ok(ticket)
     }
 
     fn tick(&mut self, now_ms: u64) -> Hlc {
@@ -93,7 +94,7 @@ impl Core {
         expected: Option<&Bytes>,
         now_ms: u64,
     ) -> Result<(bool, CommitTicket), CoreError> {
-        let nothing = CommitTicket { position: group.frames.end(), dot: None };
+        let nothing = CommitTicket { position: group.frames.end(), dot: None, bytes: 0 };
         let Some(LocalOp { kind, key, what: What::Row { name, .. } }) = write.ops.first() else {
             return Ok((false, nothing));
         };

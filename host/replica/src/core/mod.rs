@@ -95,6 +95,8 @@ pub struct CommitTicket {
     pub position: u64,
     /// Its name; none when it wrote nothing that is replicated.
     pub dot: Option<Dot>,
+    /// How much of it is replicated.
+    pub bytes: usize,
 }
 
 /// One datastore. See the module's text.

@@ -232,7 +232,7 @@ impl Replica {
         held: impl Send + 'static,
     ) -> Result<CommitTicket, CommitError> {
         if batch.is_empty() {
-            return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None });
+            return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None, bytes: 0 });
         }
         let bytes = batch.bytes();
         match self.inner.queue.submit(Request::Commit(batch), bytes, held).await? {

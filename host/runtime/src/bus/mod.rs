@@ -4,17 +4,20 @@
 //! each other.
 
 mod election;
+mod flow;
 mod inbox;
 mod topics;
 
 pub(crate) use election::Candidacy;
+pub use flow::Flow;
+pub(crate) use flow::{Pace, Sending};
 pub(crate) use inbox::{INBOX_BYTES, Inbox};
 
 use crate::backend::PeerView;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -57,7 +60,7 @@ struct Shared {
     candidates: Mutex<election::Candidates>,
     facts: watch::Sender<Bytes>,
     is_lagging: AtomicBool,
-    slowdown: AtomicUsize,
+    flow: Arc<Flow>,
 }
 
 impl Bus {
@@ -90,19 +93,14 @@ impl Bus {
         });
     }
 
-    /// Notes whether a peer takes batches more slowly than they are written. Modules that write much are slowed then: batches travel
-    /// in one order, so those of their neighbours would arrive ever later.
+    /// Notes whether a link is full, or a peer catches up. Modules that write or publish much are slowed then.
     pub fn set_lagging(&self, is_lagging: bool) {
         self.0.is_lagging.store(is_lagging, Ordering::Relaxed);
     }
 
-    /// Divides the rate that they have then.
-    pub fn set_slowdown(&self, times: usize) {
-        self.0.slowdown.store(times, Ordering::Relaxed);
-    }
-
-    pub(crate) fn slowdown(&self) -> usize {
-        self.0.slowdown.load(Ordering::Relaxed).max(1)
+    /// How far modules are ahead of the peers.
+    pub fn flow(&self) -> &Arc<Flow> {
+        &self.0.flow
     }
 
     pub(crate) fn is_lagging(&self) -> bool {

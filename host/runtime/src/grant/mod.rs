@@ -60,8 +60,8 @@ const LOG_LINES_PER_SECOND: u64 = 1000;
 /// A line counts once more for each so many bytes.
 const LOG_LINE: usize = 256;
 
-/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), or [a peer
-/// lags](crate::Bus::set_lagging).
+/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
+/// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
 const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.

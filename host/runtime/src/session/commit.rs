@@ -1,18 +1,23 @@
 //! How a turn's batch gets to the committer.
 
 use super::{SMALL_BATCH, Session, SessionError};
+use crate::bus::{Pace, Sending};
 use crate::cpu::Size;
 use crate::error::RunError;
 use crate::grant::Holder;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Op};
 use numax_replica::{Draft, LocalBatch, Reader};
+use std::time::Instant;
 
 /// Bytes that a write counts at least while modules are slowed: a peer takes far longer for many small ones than for a large one.
 const PACED_WRITE: usize = 128;
 
-/// The same for a batch, once a peer keeps asking to slow down: it costs that as much as several writes.
+/// The same for a batch, while its module [crawls](Pace::Crawl): it costs a peer as much as several writes.
 const PACED_BATCH: usize = 512;
+
+/// How many times slower that is.
+const CRAWL: usize = 16;
 
 impl Session {
     /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
@@ -96,11 +101,12 @@ impl Session {
         self.grant.owe(batch.bytes().saturating_sub(charged));
         // Only now, or all commits of the module would wait for this one's turn on another thread.
         let room = self.room_to_commit(stored.max(batch.bytes()), batch.len(), weight, added_at).await;
-        let room = room.map_err(|error| self.stopped(&error.to_string()))?;
+        let (room, sending) = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
         self.keep_outbox_memory();
         let Some(open) = &self.open else { return Ok(()) };
         let committed = open.replica.commit_holding(batch, (held, room)).await;
+        sending.ends(committed.as_ref().ok(), Instant::now);
         match committed {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
@@ -145,26 +151,27 @@ impl Session {
         writes: usize,
         weight: usize,
         added_at: Option<usize>,
-    ) -> Result<impl Send + use<>, SessionError> {
+    ) -> Result<(impl Send + use<>, Sending), SessionError> {
         let reader = self.open().await?.reader.clone();
-        let bus = self.backend.bus();
+        let (bus, module) = (self.backend.bus(), self.grant.identity());
         let scarcity = reader.scarcity();
         // What it owes for a short disk can be minutes, which must end with that.
         let is_relieved = || scarcity > 1 && reader.scarcity() <= 1;
-        let is_crowded = || (reader.is_crowded() || bus.is_lagging()) && !is_relieved();
         let load = bytes.max(writes * PACED_WRITE);
         let paced = bytes.saturating_mul(scarcity).max(load);
         // Of a short disk and a slow peer the dearer counts.
-        let price = || match bus.slowdown() {
-            _ if !is_crowded() => 0,
-            1 => 1,
-            times => (load.max(PACED_BATCH) * times).div_ceil(paced.max(1)),
+        let price = || match bus.flow().pace(module, bytes, Instant::now) {
+            _ if is_relieved() => 0,
+            Pace::Free => (reader.is_crowded() || bus.is_lagging()).into(),
+            Pace::Slow => 1,
+            Pace::Crawl => (load.max(PACED_BATCH) * CRAWL).div_ceil(paced.max(1)),
         };
         let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, price).await;
         if let Some(stored) = added_at {
             self.may_add_to(stored).await?;
         }
-        Ok((room, self.grant.storage().map(|storage| storage.charge(bytes))))
+        let charge = self.grant.storage().map(|storage| storage.charge(bytes));
+        Ok(((room, charge), self.backend.bus().flow().send(module, bytes)))
     }
 
     /// Waits until all is durable that it has committed or seen: for output that the host cannot hold back.
@@ -193,7 +200,7 @@ impl Session {
     ) -> Result<Result<bool, SessionError>, RunError> {
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
-        let room = match self.room_to_commit(bytes, 1, weight, Some(0)).await {
+        let (room, sending) = match self.room_to_commit(bytes, 1, weight, Some(0)).await {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };
@@ -204,6 +211,7 @@ impl Session {
         open.draft.rollback();
         let row = (Kind::Map, map.clone(), field);
         let compared = open.replica.compare_and_set(row, expected, value, self.writer, (held, room)).await;
+        sending.ends(compared.as_ref().ok().map(|(_, ticket)| ticket), Instant::now);
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {

@@ -79,7 +79,9 @@ fn version_1_keeps_its_bytes() {
         &format!("00 000c 01 03 c801 {vv}"),
     );
     check(Message::Prune(vec![origin.node]), &format!("00 000d 01 {n11}"));
-    check(Message::SlowDown, "00 8011");
+    let last = numax_crdt::Dot { origin, seq: 200 };
+    check(Message::WantAck(last), &format!("00 0011 {spelled} c801"));
+    check(Message::Ack { last, is_hindered: true }, &format!("00 0012 {spelled} c801 01"));
     check(Message::Graft(vec![origin.node]), &format!("00 000e 01 {n11}"));
     let fleeting =
         Fleeting { publisher: origin, number: 7, relay: true, topic: "a".into(), payload: "bc".into() };

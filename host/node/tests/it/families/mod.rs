@@ -2,6 +2,7 @@
 //! is cut, both write on, and when it is whole again both have the same.
 
 mod counter;
+mod flood;
 mod list;
 mod map;
 mod pn_counter;

@@ -1,4 +1,4 @@
-//! A wire between two nodes: it carries their datagrams, until it is cut.
+//! A wire between two nodes: it carries their datagrams, until it is cut, and slowly if told so.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use tokio::task::JoinHandle;
 pub struct Wire {
     address: SocketAddr,
     cut: Arc<AtomicBool>,
+    slow: Arc<AtomicBool>,
     carrier: JoinHandle<()>,
 }
 
@@ -19,16 +20,22 @@ impl Wire {
         let near = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let far = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         far.connect(target).await.unwrap();
-        let cut = Arc::new(AtomicBool::new(false));
+        let [cut, slow] = <[Arc<AtomicBool>; 2]>::default();
         Self {
             address: near.local_addr().unwrap(),
             cut: cut.clone(),
-            carrier: tokio::spawn(carry(near, far, cut)),
+            slow: slow.clone(),
+            carrier: tokio::spawn(carry(near, far, cut, slow)),
         }
     }
 
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// At most 700 kB a second to the dialer.
+    pub fn slow(&self, slow: bool) {
+        self.slow.store(slow, SeqCst);
     }
 
     pub fn cut(&self, cut: bool) {
@@ -42,7 +49,7 @@ impl Drop for Wire {
     }
 }
 
-async fn carry(near: UdpSocket, far: UdpSocket, cut: Arc<AtomicBool>) {
+async fn carry(near: UdpSocket, far: UdpSocket, cut: Arc<AtomicBool>, slow: Arc<AtomicBool>) {
     let (mut there, mut back) = (vec![0; 1 << 16], vec![0; 1 << 16]);
     let mut dialer = None;
     loop {
@@ -55,6 +62,9 @@ async fn carry(near: UdpSocket, far: UdpSocket, cut: Arc<AtomicBool>) {
                 }
             }
             Ok(length) = far.recv(&mut back) => {
+                if slow.load(SeqCst) {
+                    tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+                }
                 if let Some(dialer) = dialer
                     && !cut.load(SeqCst)
                 {

@@ -1,0 +1,106 @@
+//! Acknowledgements, and whose pace writers keep to.
+
+use crate::node::{Node, batch, origin, pulled, sent, vector};
+use numax_cluster::{Config, Effect, Event};
+use numax_crdt::{Dot, Origin};
+use numax_wire::Message;
+
+fn dot(seq: u64) -> Dot {
+    Dot { origin: origin(1), seq }
+}
+
+fn ack(seq: u64, is_hindered: bool) -> Message {
+    Message::Ack { last: dot(seq), is_hindered }
+}
+
+/// Node 1, which waits for its ninth batch to be on node 2.
+fn writer() -> Node {
+    let mut node = Node::new(1, Config::default());
+    assert_eq!(node.core.slowest_peer(), None);
+    node.ready(2, 2, &[]);
+    assert_eq!(sent(&node.step(Event::WantAck(dot(9)))), [(2, &Message::WantAck(dot(9)))]);
+    node
+}
+
+fn slowest(node: &mut Node) -> Option<(u64, bool)> {
+    node.step(Event::Timer);
+    node.core.slowest_peer().map(|peer| (peer.last.unwrap().seq, peer.is_hindered))
+}
+
+#[test]
+fn a_node_acknowledges_only_while_it_is_asked_and_says_when_it_cannot_take_batches() {
+    let mut node = Node::new(2, Config::default());
+    node.ready(1, 1, &[]);
+    assert_eq!(node.apply(&[batch(1, 1, 5)]), []);
+    assert_eq!(sent(&node.frame(1, Message::WantAck(dot(1)))), [(1, &ack(1, false))]);
+    node.frame(1, Message::WantAck(dot(3)));
+    assert_eq!(sent(&node.apply(&[batch(1, 2, 5)])), [(1, &ack(2, false))]);
+    let [Effect::Ask { request, .. }] = node.frame(1, Message::Push(vec![batch(1, 3, 5).1]))[..] else {
+        panic!()
+    };
+    node.failed(request, "the disk is full");
+    assert_eq!(sent(&node.pass(400)), [(1, &ack(2, true)); 2]);
+    assert_eq!(sent(&node.apply(&[batch(1, 3, 5)])), [(1, &ack(3, true))]);
+    assert_eq!(node.apply(&[batch(1, 4, 5)]), []);
+}
+
+#[test]
+fn the_peer_that_has_least_of_the_present_origin_sets_the_pace() {
+    let mut node = writer();
+    node.ready(3, 3, &[]);
+    node.step(Event::WantAck(dot(12)));
+    for (link, seq, least) in [(2, 7, 0), (3, 4, 4), (3, 2, 4), (3, u64::MAX, 7), (2, 13, 12)] {
+        node.frame(link, ack(seq, false));
+        assert_eq!(slowest(&mut node), Some((least, false)));
+    }
+    node.step(Event::WantAck(Dot { origin: Origin { start: 77, ..origin(1) }, seq: 2 }));
+    (2..=3).for_each(|link| drop(node.frame(link, ack(14, false))));
+    assert_eq!(slowest(&mut node), Some((0, false)));
+}
+
+#[test]
+fn a_silent_peer_is_asked_again_and_neither_it_nor_a_stuck_one_is_waited_for() {
+    let mut node = writer();
+    assert!(sent(&node.round()).contains(&(2, &Message::WantAck(dot(9)))));
+    assert_eq!(slowest(&mut node), Some((0, true)));
+    node.pass(4_300);
+    assert_eq!(slowest(&mut node), None);
+    for second in 0..=30 {
+        node.frame(2, ack(1, false));
+        assert_eq!(slowest(&mut node), (second < 30).then_some((1, false)), "{second}");
+        node.pass(1_000);
+    }
+}
+
+#[test]
+fn a_catch_up_excuses_only_what_was_written_before_it() {
+    let mut node = writer();
+    node.frame(2, ack(1, true));
+    node.step(Event::WantAck(dot(20)));
+    for (seq, says, counts) in
+        [(5, false, true), (9, true, false), (10, true, false), (11, false, false), (11, true, true)]
+    {
+        node.frame(2, ack(seq, says));
+        assert_eq!(slowest(&mut node), Some((seq, counts)));
+    }
+}
+
+#[test]
+fn what_waits_in_a_full_link_is_pulled_only_behind_a_gap_or_after_long() {
+    for (last_pushed, later, is_pulled) in [(2, 9_000, false), (2, 11_000, true), (3, 1_000, true)] {
+        let mut node = Node::new(2, Config::default());
+        node.ready(1, 1, &[]);
+        node.frame(1, Message::WantAck(dot(9)));
+        for seq in [1, last_pushed] {
+            let [ingest] = node.frame(1, Message::Push(vec![batch(1, seq, 5).1])).try_into().unwrap();
+            node.carry_out(ingest).unwrap();
+        }
+        node.frame(1, Message::Vector(vector(&[(1, 9)])));
+        // In steps, since the peer has to stay a member.
+        let step = |_| {
+            node.frame(1, Message::WantAck(dot(9)));
+            pulled(&node.pass(500)).is_some()
+        };
+        assert_eq!((0..later / 500).any(step), is_pulled, "{last_pushed}, {later}");
+    }
+}

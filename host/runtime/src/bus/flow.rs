@@ -1,0 +1,282 @@
+//! A window for each module: how much it may have written that the slowest peer has not acknowledged.
+//!
+//! Batches travel in one order, so whatever one module has under way delays the next write of all others. A window is what was
+//! acknowledged within the last [`TARGET`], and a little more. So it grows until batches take about that long, on any link and with any
+//! peer, and modules that all want more end up with equal parts, as flows do in FAST TCP.
+
+use numax_crdt::Dot;
+use numax_replica::CommitTicket;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+
+/// How long a batch should take to a peer at most: more than a round trip around the world with a sync on each side.
+const TARGET: Duration = Duration::from_millis(500);
+
+/// Bytes of the smallest window, and of the largest. That and one batch fit into a link's queue, so no push is dropped.
+const LEAST: usize = 128 << 10;
+const MOST: usize = 4 << 20;
+
+/// Bytes of a module for which one acknowledgement is asked.
+const RUN: usize = 32 << 10;
+
+/// The windows of a node's modules.
+#[derive(Debug, Default)]
+pub struct Flow {
+    /// A node without any takes no lock.
+    has_peers: AtomicBool,
+    has_held_back: AtomicBool,
+    state: Mutex<State>,
+    awaited: watch::Sender<Option<Dot>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// By the [identity](crate::grant::ModuleGrant::identity) of their modules.
+    windows: BTreeMap<usize, Window>,
+    /// The last batch that the slowest peer has, and whether something else than the load hinders it.
+    acknowledged: Option<Dot>,
+    is_hindered: bool,
+}
+
+/// All in bytes.
+#[derive(Debug, Default)]
+struct Window {
+    /// What is with the committer, `loose` or in `runs`.
+    under_way: usize,
+    /// What has been committed since the last run.
+    loose: usize,
+    runs: VecDeque<Run>,
+    /// What was acknowledged lately, fading, as of the last time. It does not fade by silence, or a peer's crash would stop writers at once.
+    delivered: Option<(f64, Instant)>,
+    /// Half of what was acknowledged may be written again: a long queue shrinks, and its module goes on meanwhile.
+    credit: usize,
+}
+
+/// Batches of one module, up to the `last`.
+#[derive(Debug)]
+struct Run {
+    last: Dot,
+    bytes: usize,
+    committed: Instant,
+}
+
+/// How fast a module may commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pace {
+    /// It is within its window.
+    Free,
+    /// It is beyond that.
+    Slow,
+    /// Batches are late for it, too. Never a stop: every node takes writes.
+    Crawl,
+}
+
+impl Flow {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The last batch that peers are to acknowledge.
+    pub fn awaited(&self) -> watch::Receiver<Option<Dot>> {
+        self.awaited.subscribe()
+    }
+
+    /// The slowest peer has all of this node's batches up to the `last`. One that `is_hindered` by something else makes nobody crawl.
+    pub fn acknowledged(&self, last: Option<Dot>, is_hindered: bool, now: Instant) {
+        let mut state = self.state();
+        self.has_peers.store(true, Relaxed);
+        (state.acknowledged, state.is_hindered) = (last, is_hindered);
+        state.windows.values_mut().for_each(|window| window.release(last, now));
+    }
+
+    /// There is nobody to wait for, until the next acknowledgement.
+    pub fn without_peers(&self) {
+        let mut state = self.state();
+        self.has_peers.store(false, Relaxed);
+        state.windows.values_mut().for_each(Window::reset);
+    }
+
+    /// Whether a module had to crawl since this was last asked.
+    pub fn has_held_back(&self) -> bool {
+        self.has_held_back.swap(false, Relaxed)
+    }
+
+    /// That of a module's next batch, of so many bytes.
+    pub(crate) fn pace(&self, module: usize, bytes: usize, now: impl FnOnce() -> Instant) -> Pace {
+        let Some(state) = self.has_peers.load(Relaxed).then(|| self.state()) else { return Pace::Free };
+        let Some(window) = state.windows.get(&module).filter(|it| it.under_way >= LEAST && it.credit < bytes)
+        else {
+            return Pace::Free;
+        };
+        if window.runs.front().is_none_or(|run| now() < run.committed + TARGET) {
+            let is_open =
+                window.delivered.is_some_and(|(bytes, _)| ((window.under_way - LEAST) as f64) < bytes);
+            return if is_open && window.under_way < MOST { Pace::Free } else { Pace::Slow };
+        }
+        // Its batches may only wait behind those of another.
+        if state.is_hindered || state.windows.values().any(|other| other.under_way > 2 * window.under_way) {
+            return Pace::Slow;
+        }
+        self.has_held_back.store(true, Relaxed);
+        Pace::Crawl
+    }
+
+    /// A batch of at most so many bytes goes to the committer.
+    pub(crate) fn send(self: &Arc<Self>, module: usize, bytes: usize) -> Sending {
+        let flow = self.has_peers.load(Relaxed).then(|| {
+            let mut state = self.state();
+            let window = state.windows.entry(module).or_default();
+            (window.under_way, window.credit) =
+                (window.under_way + bytes, window.credit.saturating_sub(bytes));
+            self.clone()
+        });
+        Sending { flow, module, bytes }
+    }
+}
+
+impl Window {
+    fn release(&mut self, last: Option<Dot>, now: Instant) {
+        let has = |run: &mut Run| {
+            last.is_some_and(|last| last.origin == run.last.origin && last.seq >= run.last.seq)
+        };
+        while let Some(run) = self.runs.pop_front_if(has) {
+            let age = |of| now.saturating_duration_since(of).div_duration_f64(TARGET);
+            let before = self.delivered.map_or(0.0, |(bytes, at)| bytes * (-age(at)).exp());
+            // A large batch is acknowledged at once, and has taken its time.
+            self.delivered = Some((before + run.bytes as f64 / age(run.committed).max(1.0), now));
+            self.under_way -= run.bytes;
+            self.credit = (self.credit + run.bytes / 2).min(self.under_way / 2);
+        }
+    }
+
+    /// Forgets all that has been committed.
+    fn reset(&mut self) {
+        let committed = self.loose + self.runs.iter().map(|run| run.bytes).sum::<usize>();
+        *self = Window { under_way: self.under_way - committed, ..Window::default() };
+    }
+}
+
+/// A batch that is with the committer. If its caller leaves, it counts as a part of the module's next one.
+pub(crate) struct Sending {
+    flow: Option<Arc<Flow>>,
+    module: usize,
+    bytes: usize,
+}
+
+impl Sending {
+    /// Without a ticket it was refused.
+    pub(crate) fn ends(mut self, ticket: Option<&CommitTicket>, now: impl FnOnce() -> Instant) {
+        self.settle(ticket.map_or(0, |ticket| ticket.bytes), ticket.and_then(|ticket| ticket.dot), now);
+    }
+
+    fn settle(&mut self, bytes: usize, dot: Option<Dot>, now: impl FnOnce() -> Instant) {
+        let Some(flow) = self.flow.take() else { return };
+        let State { windows, acknowledged, .. } = &mut *flow.state();
+        // Peers acknowledge one origin at a time.
+        if dot.zip(*flow.awaited.borrow()).is_some_and(|(dot, awaited)| dot.origin != awaited.origin) {
+            windows.values_mut().for_each(Window::reset);
+            flow.awaited.send_replace(dot);
+        }
+        let window = windows.entry(self.module).or_default();
+        (window.under_way, window.loose) = (window.under_way - self.bytes + bytes, window.loose + bytes);
+        let Some(last) = dot.filter(|_| window.loose >= RUN) else { return };
+        let committed = now();
+        window.runs.push_back(Run { last, bytes: std::mem::take(&mut window.loose), committed });
+        // Callers come back from the committer in any order.
+        window.release(*acknowledged, committed);
+        if flow.awaited.borrow().is_none_or(|awaited| awaited.seq < last.seq) {
+            flow.awaited.send_replace(dot);
+        }
+    }
+}
+
+impl Drop for Sending {
+    fn drop(&mut self) {
+        self.settle(self.bytes, None, Instant::now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use numax_crdt::Origin;
+
+    fn linked() -> (Arc<Flow>, Instant) {
+        let (flow, now) = (Arc::<Flow>::default(), Instant::now());
+        flow.acknowledged(None, false, now);
+        (flow, now)
+    }
+
+    fn dot(seq: u64) -> Option<Dot> {
+        Some(Dot { origin: Origin::default(), seq })
+    }
+
+    fn commit(flow: &Arc<Flow>, module: usize, dot: Option<Dot>, bytes: usize, now: Instant) {
+        flow.send(module, bytes).ends(Some(&CommitTicket { position: 0, dot, bytes }), || now);
+    }
+
+    #[test]
+    fn floods_fill_any_link_and_keep_its_queue_short() {
+        const BATCH: u32 = 20_000;
+        for (per_second, round_trip) in [(500_000, 20), (5_000_000, 300), (100_000_000, 1)] {
+            let ((flow, start), round_trip) = (linked(), Duration::from_millis(round_trip));
+            let (mut link, mut is_free, mut seq, mut longest) = (VecDeque::new(), start, 0, Duration::ZERO);
+            for now in (0..30_000).map(|ms| start + Duration::from_millis(ms)) {
+                while let Some((_, seq)) = link.pop_front_if(|(back, _)| *back <= now) {
+                    flow.acknowledged(dot(seq), false, now);
+                }
+                while let Some(module) =
+                    (1..=2).find(|module| flow.pace(*module, BATCH as usize, || now) == Pace::Free)
+                {
+                    (seq, is_free) =
+                        (seq + 1, is_free.max(now) + Duration::from_secs(BATCH.into()) / per_second);
+                    commit(&flow, module, dot(seq), BATCH as usize, now);
+                    link.push_back((is_free + round_trip, seq));
+                    longest = longest.max(is_free - now);
+                }
+            }
+            let seconds = seq * u64::from(BATCH) / u64::from(per_second);
+            assert!(
+                longest < 2 * TARGET && seconds >= 25,
+                "{per_second}: waits {longest:?}, busy for {seconds} s"
+            );
+        }
+    }
+
+    #[test]
+    fn only_who_makes_batches_late_crawls() {
+        let (flow, now) = linked();
+        for (module, bytes) in [(1, 4_000_000), (2, 900_000), (3, 50_000)] {
+            commit(&flow, module, dot(module as u64), bytes, now);
+        }
+        assert_eq!(*flow.awaited().borrow(), dot(3));
+        let paces = |at| [1, 2, 3].map(|module| flow.pace(module, 1, || at));
+        assert_eq!(paces(now), [Pace::Slow, Pace::Slow, Pace::Free]);
+        assert_eq!(paces(now + TARGET), [Pace::Crawl, Pace::Slow, Pace::Free]);
+        flow.acknowledged(None, true, now);
+        assert_eq!(paces(now + TARGET), [Pace::Slow, Pace::Slow, Pace::Free]);
+        flow.without_peers();
+        flow.acknowledged(None, false, now);
+        assert_eq!(paces(now + TARGET), [Pace::Free; 3]);
+    }
+
+    #[test]
+    fn nothing_stays_under_way_for_good() {
+        let (flow, now) = linked();
+        let is_free = || flow.pace(1, 1, || now) == Pace::Free;
+        flow.send(1, LEAST).ends(None, || now);
+        assert!(is_free(), "it was refused");
+        drop(flow.send(1, 9 * LEAST));
+        assert!(!is_free(), "its caller has left");
+        flow.acknowledged(dot(5), false, now);
+        commit(&flow, 1, dot(4), 1, now);
+        assert!(is_free(), "the acknowledgement came before the ticket");
+        commit(&flow, 1, dot(6), 99 * LEAST, now);
+        assert!(!is_free());
+        commit(&flow, 2, Some(Dot { origin: Origin { start: 9, ..Origin::default() }, seq: 1 }), 1, now);
+        assert!(is_free(), "the node has a new origin");
+    }
+}
