@@ -78,7 +78,7 @@ type Overflow = std::collections::BTreeMap<(NodeId, String), u64>;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Acks {
     pub(crate) last: Dot,
-    /// When it last answered, and when it or its link last got on; at the earliest, when the wait for it began.
+    /// When it last answered, and when it last got on; at the earliest, when the wait for it began.
     pub(crate) answered: Millis,
     pub(crate) moved: Millis,
     /// The batch that was awaited when it began to say that it is hindered.

@@ -19,6 +19,12 @@ const SILENT_MS: u64 = 500;
 /// One that has taken nothing for so long is stuck. It slows nobody, or that would be for good.
 const STUCK_MS: u64 = 30_000;
 
+/// The same for one that knows of no hindrance: it may be the largest batch, at 300 kbit/s.
+const IN_TRANSIT_MS: u64 = 120_000;
+
+/// A log that has not taken a batch within this time hinders its node.
+const HUNG_MS: u64 = 5_000;
+
 /// For how long after the last sign of it a node says that it is hindered: a catch-up with pauses is one hindrance.
 const HINDERED_MS: u64 = 10_000;
 
@@ -29,8 +35,8 @@ pub struct SlowestPeer {
     pub peer: NodeId,
     /// The last of them that it has; none before any was [awaited](crate::Event::WantAck).
     pub last: Option<Dot>,
-    /// It is behind for another reason than what is written now, or may be gone.
-    pub is_hindered: bool,
+    /// The least number that a peer has which is behind only for what is written now: it answers, and knows of no hindrance.
+    pub unhindered: Option<u64>,
 }
 
 impl Cluster {
@@ -39,18 +45,22 @@ impl Cluster {
     pub fn slowest_peer(&self) -> Option<SlowestPeer> {
         let of = |link: &Link| {
             let Some(acks) = self.owing(link) else {
-                return Some(SlowestPeer { peer: link.peer, last: self.awaited, is_hindered: false });
+                return Some(SlowestPeer { peer: link.peer, last: self.awaited, unhindered: None });
             };
             let silence = self.now.since(acks.answered);
-            let is_hindered = silence >= SILENT_MS || acks.hindered_at > Some(acks.last.seq);
-            (silence < HEARD_MS && self.now.since(acks.moved) < STUCK_MS).then_some(SlowestPeer {
+            let unhindered =
+                Some(acks.last.seq).filter(|seq| silence < SILENT_MS && acks.hindered_at <= Some(*seq));
+            let patience = if acks.hindered_at.is_some() { STUCK_MS } else { IN_TRANSIT_MS };
+            (silence < HEARD_MS && self.now.since(acks.moved) < patience).then_some(SlowestPeer {
                 peer: link.peer,
                 last: Some(acks.last),
-                is_hindered,
+                unhindered,
             })
         };
-        let links = self.links.values().filter(|link| self.config.flow_control && link.ready());
-        links.filter_map(of).min_by_key(|peer| peer.last.map(|last| last.seq))
+        let peers =
+            self.links.values().filter(|link| self.config.flow_control && link.ready()).filter_map(of);
+        let slowest = peers.clone().min_by_key(|peer| peer.last.map(|last| last.seq))?;
+        Some(SlowestPeer { unhindered: peers.filter_map(|peer| peer.unhindered).min(), ..slowest })
     }
 
     /// A peer that is there, and whose link is full or that catches up from this node. None without [`flow_control`](crate::Config::flow_control).
@@ -141,13 +151,16 @@ impl Cluster {
 
     /// Shows those who wait that this node is there, and keeps the time for its own waits.
     pub(super) fn tick_acks(&mut self, fx: &mut Vec<Effect>) {
+        if self.ingests.values().next().is_some_and(|oldest| self.now.since(oldest.came) >= HUNG_MS) {
+            self.note_hindrance();
+        }
         self.acknowledge(|_| true, fx);
         if self.links.values().any(|link| link.wants_ack.is_some() || self.owing(link).is_some()) {
             self.tick_soon();
         }
     }
 
-    /// This node is in the middle of a peer's log, or its own has refused batches.
+    /// This node is in the middle of a peer's log, or its own takes no batches.
     pub(super) fn note_hindrance(&mut self) {
         self.hindered_until = self.now.plus(HINDERED_MS);
     }

@@ -151,12 +151,6 @@ impl Cluster {
                 for (link, bytes) in links {
                     if let Some(state) = self.links.get_mut(&link) {
                         (state.backlog, state.fleeting) = (bytes, state.fleeting.min(bytes));
-                        // One batch can take a minute on a slow link.
-                        state
-                            .acks
-                            .iter_mut()
-                            .filter(|_| bytes > state.fleeting)
-                            .for_each(|acks| acks.moved = self.now);
                         self.send_pieces(link, fx);
                     }
                 }

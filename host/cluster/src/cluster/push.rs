@@ -1,7 +1,7 @@
 //! New batches, out and in.
 
 use super::Cluster;
-use crate::event::{Effect, LinkId, Report};
+use crate::event::{Effect, LinkId, Millis, Report};
 use crate::link::Link;
 use crate::routes::Arrival;
 use bytes::Bytes;
@@ -33,6 +33,7 @@ pub(super) enum Source {
 pub(super) struct Ingest {
     link: LinkId,
     bytes: usize,
+    pub(super) came: Millis,
     /// The last of them of each origin.
     last: VersionVector,
     /// What must be here for the batches to be applied, and was not when they came. Their sender has it.
@@ -164,12 +165,12 @@ impl Cluster {
         if page == Some(End::More) {
             self.note_hindrance();
         }
-        self.ingests.insert(request, Ingest { link, bytes, last, needs, page });
+        self.ingests.insert(request, Ingest { link, bytes, came: self.now, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
 
     pub(super) fn ingested(&mut self, request: u64, outcome: Result<Ingested, String>, fx: &mut Vec<Effect>) {
-        let Some(Ingest { link, bytes, last, needs, page }) = self.ingests.remove(&request) else {
+        let Some(Ingest { link, bytes, last, needs, page, .. }) = self.ingests.remove(&request) else {
             return;
         };
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {

@@ -1,7 +1,7 @@
 //! Acknowledgements, and whose pace writers keep to.
 
 use crate::node::{Node, batch, origin, pulled, sent, vector};
-use numax_cluster::{Config, Effect, Event};
+use numax_cluster::{Config, Effect, Event, LinkId};
 use numax_crdt::{Dot, Origin};
 use numax_wire::Message;
 
@@ -22,9 +22,10 @@ fn writer() -> Node {
     node
 }
 
+/// What the slowest peer has, and whether nobody has to crawl.
 fn slowest(node: &mut Node) -> Option<(u64, bool)> {
     node.step(Event::Timer);
-    node.core.slowest_peer().map(|peer| (peer.last.unwrap().seq, peer.is_hindered))
+    node.core.slowest_peer().map(|peer| (peer.last.unwrap().seq, peer.unhindered.is_none()))
 }
 
 #[test]
@@ -51,7 +52,7 @@ fn the_peer_that_has_least_of_the_present_origin_sets_the_pace() {
     node.step(Event::WantAck(dot(12)));
     for (link, seq, least) in [(2, 7, 0), (3, 4, 4), (3, 2, 4), (3, u64::MAX, 7), (2, 13, 12)] {
         node.frame(link, ack(seq, false));
-        assert_eq!(slowest(&mut node), Some((least, false)));
+        assert_eq!(slowest(&mut node), Some((least, least == 12)));
     }
     node.step(Event::WantAck(Dot { origin: Origin { start: 77, ..origin(1) }, seq: 2 }));
     (2..=3).for_each(|link| drop(node.frame(link, ack(14, false))));
@@ -65,11 +66,27 @@ fn a_silent_peer_is_asked_again_and_neither_it_nor_a_stuck_one_is_waited_for() {
     assert_eq!(slowest(&mut node), Some((0, true)));
     node.pass(4_300);
     assert_eq!(slowest(&mut node), None);
-    for second in 0..=30 {
-        node.frame(2, ack(1, false));
-        assert_eq!(slowest(&mut node), (second < 30).then_some((1, false)), "{second}");
-        node.pass(1_000);
+    for (seq, is_hindered, patience) in [(1, false, 120), (2, true, 30)] {
+        for second in 0..=patience {
+            node.frame(2, ack(seq, is_hindered));
+            node.step(Event::Backlog(vec![(LinkId(2), 50_000)]));
+            assert_eq!(slowest(&mut node), (second < patience).then_some((seq, is_hindered)), "{second}");
+            node.pass(1_000);
+        }
     }
+}
+
+#[test]
+fn a_hindered_peer_does_not_hide_a_slow_one() {
+    let mut node = writer();
+    node.ready(3, 3, &[]);
+    node.step(Event::WantAck(dot(12)));
+    node.frame(2, ack(1, true));
+    node.frame(3, ack(7, false));
+    assert_eq!(
+        node.core.slowest_peer().map(|peer| (peer.last, peer.unhindered)),
+        Some((Some(dot(1)), Some(7)))
+    );
 }
 
 #[test]

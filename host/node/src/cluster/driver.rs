@@ -203,7 +203,7 @@ impl Driver {
         let (slowest, flow) = (self.cluster.slowest_peer(), self.bus.flow());
         if std::mem::replace(&mut self.slowest, slowest) != slowest {
             match slowest {
-                Some(peer) => flow.acknowledged(peer.last, peer.is_hindered, Instant::now()),
+                Some(peer) => flow.acknowledged(peer.last, peer.unhindered, Instant::now()),
                 None => flow.without_peers(),
             }
         }

@@ -174,7 +174,7 @@ settings! {
         ["network", "allowed_peers", "NX_ALLOWED_PEERS", "--allowed-peers", "IDS"], live;
     /// Links to which a batch is pushed at most; without it ceil(log2 N) + 1 among N nodes, and at least 3
     fanout: Option<usize>, ["network", "fanout", "NX_FANOUT", "--fanout", "N"];
-    /// Whether modules that write more than 1 MiB a second are slowed while a peer is behind
+    /// Whether modules that write much are held to the pace of the slowest peer
     flow_control: bool = "true", ["network", "flow_control", "NX_FLOW_CONTROL", "--flow-control", "BOOL"];
     /// What the node calls itself to others
     node_name: Option<String>, ["network", "node_name", "NX_NODE_NAME", "--node-name", "NAME"];

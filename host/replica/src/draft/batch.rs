@@ -66,6 +66,11 @@ pub(crate) enum Takes {
 }
 
 impl LocalBatch {
+    /// Whether nothing of it is replicated.
+    pub fn is_local(&self) -> bool {
+        self.ops.is_empty()
+    }
+
     /// What a draft has written, in order of kind, key and row.
     pub(super) fn new(draft: &mut Draft) -> Self {
         let (texts, holds) = draft.take_texts();

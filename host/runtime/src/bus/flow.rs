@@ -1,7 +1,7 @@
 //! A window for each module: how much it may have written that the slowest peer has not acknowledged.
 //!
 //! Batches travel in one order, so whatever one module has under way delays the next write of all others. A window is what was
-//! acknowledged within the last [`TARGET`], and a little more. So it grows until batches take about that long, on any link and with any
+//! acknowledged within the time that a batch [may take](TARGET), and a little more. So it grows until batches take about that long, on any link and with any
 //! peer, and modules that all want more end up with equal parts, as flows do in FAST TCP.
 
 use numax_crdt::Dot;
@@ -12,15 +12,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// How long a batch should take to a peer at most: more than a round trip around the world with a sync on each side.
+/// How much longer a batch may take to a peer than it would alone.
 const TARGET: Duration = Duration::from_millis(500);
 
-/// Bytes of the smallest window, and of the largest. That and one batch fit into a link's queue, so no push is dropped.
-const LEAST: usize = 128 << 10;
-const MOST: usize = 4 << 20;
+/// The longest that it is believed to take alone.
+const MAX_BASE: Duration = Duration::from_secs(2);
 
-/// Bytes of a module for which one acknowledgement is asked.
+/// Bytes of the smallest window, and of the largest. That and one batch fit into a link's queue.
+const MIN_WINDOW: usize = 128 << 10;
+const MAX_WINDOW: usize = 4 << 20;
+
+/// Bytes of a module for which one acknowledgement is asked: so many, or one part in so many of its window.
 const RUN: usize = 32 << 10;
+const RUNS: f64 = 16.0;
 
 /// The windows of a node's modules.
 #[derive(Debug, Default)]
@@ -36,9 +40,11 @@ pub struct Flow {
 struct State {
     /// By the [identity](crate::grant::ModuleGrant::identity) of their modules.
     windows: BTreeMap<usize, Window>,
-    /// The last batch that the slowest peer has, and whether something else than the load hinders it.
+    /// See [`Flow::acknowledged`].
     acknowledged: Option<Dot>,
-    is_hindered: bool,
+    unhindered: Option<u64>,
+    /// How long an acknowledgement takes when nothing queues.
+    base: Duration,
 }
 
 /// All in bytes.
@@ -61,6 +67,8 @@ struct Run {
     last: Dot,
     bytes: usize,
     committed: Instant,
+    /// No other was under way then.
+    was_alone: bool,
 }
 
 /// How fast a module may commit.
@@ -84,12 +92,13 @@ impl Flow {
         self.awaited.subscribe()
     }
 
-    /// The slowest peer has all of this node's batches up to the `last`. One that `is_hindered` by something else makes nobody crawl.
-    pub fn acknowledged(&self, last: Option<Dot>, is_hindered: bool, now: Instant) {
-        let mut state = self.state();
+    /// The slowest peer has all of this node's batches up to the `last`. Modules crawl only for batches after the number that
+    /// the slowest has which is `unhindered` by anything but them.
+    pub fn acknowledged(&self, last: Option<Dot>, unhindered: Option<u64>, now: Instant) {
+        let state = &mut *self.state();
         self.has_peers.store(true, Relaxed);
-        (state.acknowledged, state.is_hindered) = (last, is_hindered);
-        state.windows.values_mut().for_each(|window| window.release(last, now));
+        (state.acknowledged, state.unhindered) = (last, unhindered);
+        state.windows.values_mut().for_each(|window| window.release(last, &mut state.base, now));
     }
 
     /// There is nobody to wait for, until the next acknowledgement.
@@ -107,17 +116,20 @@ impl Flow {
     /// That of a module's next batch, of so many bytes.
     pub(crate) fn pace(&self, module: usize, bytes: usize, now: impl FnOnce() -> Instant) -> Pace {
         let Some(state) = self.has_peers.load(Relaxed).then(|| self.state()) else { return Pace::Free };
-        let Some(window) = state.windows.get(&module).filter(|it| it.under_way >= LEAST && it.credit < bytes)
+        let Some(window) =
+            state.windows.get(&module).filter(|it| it.under_way >= MIN_WINDOW && it.credit < bytes)
         else {
             return Pace::Free;
         };
-        if window.runs.front().is_none_or(|run| now() < run.committed + TARGET) {
-            let is_open =
-                window.delivered.is_some_and(|(bytes, _)| ((window.under_way - LEAST) as f64) < bytes);
-            return if is_open && window.under_way < MOST { Pace::Free } else { Pace::Slow };
+        let now = now();
+        let is_late =
+            |run| window.runs.get(run).is_some_and(|run| run.committed + state.base + TARGET <= now);
+        if !is_late(0) {
+            return if (window.under_way as f64) < window.size() { Pace::Free } else { Pace::Slow };
         }
-        // Its batches may only wait behind those of another.
-        if state.is_hindered || state.windows.values().any(|other| other.under_way > 2 * window.under_way) {
+        let first_after = |seq| window.runs.partition_point(|run| run.last.seq <= seq);
+        let waits_behind_another = state.windows.values().any(|other| other.under_way > 2 * window.under_way);
+        if waits_behind_another || !state.unhindered.map(first_after).is_some_and(is_late) {
             return Pace::Slow;
         }
         self.has_held_back.store(true, Relaxed);
@@ -126,7 +138,7 @@ impl Flow {
 
     /// A batch of at most so many bytes goes to the committer.
     pub(crate) fn send(self: &Arc<Self>, module: usize, bytes: usize) -> Sending {
-        let flow = self.has_peers.load(Relaxed).then(|| {
+        let flow = (bytes > 0 && self.has_peers.load(Relaxed)).then(|| {
             let mut state = self.state();
             let window = state.windows.entry(module).or_default();
             (window.under_way, window.credit) =
@@ -138,12 +150,22 @@ impl Flow {
 }
 
 impl Window {
-    fn release(&mut self, last: Option<Dot>, now: Instant) {
+    fn size(&self) -> f64 {
+        (MIN_WINDOW as f64 + self.delivered.map_or(0.0, |(bytes, _)| bytes)).min(MAX_WINDOW as f64)
+    }
+
+    fn release(&mut self, last: Option<Dot>, base: &mut Duration, now: Instant) {
         let has = |run: &mut Run| {
             last.is_some_and(|last| last.origin == run.last.origin && last.seq >= run.last.seq)
         };
         while let Some(run) = self.runs.pop_front_if(has) {
-            let age = |of| now.saturating_duration_since(of).div_duration_f64(TARGET);
+            let took = now.saturating_duration_since(run.committed);
+            *base = match run.was_alone {
+                // The time of a large one may be that of its bytes.
+                true => took.div_f64((run.bytes as f64 / MIN_WINDOW as f64).max(1.0)).min(MAX_BASE),
+                false => took.min(*base),
+            };
+            let age = |of| now.saturating_duration_since(of).div_duration_f64(*base + TARGET);
             let before = self.delivered.map_or(0.0, |(bytes, at)| bytes * (-age(at)).exp());
             // A large batch is acknowledged at once, and has taken its time.
             self.delivered = Some((before + run.bytes as f64 / age(run.committed).max(1.0), now));
@@ -174,7 +196,7 @@ impl Sending {
 
     fn settle(&mut self, bytes: usize, dot: Option<Dot>, now: impl FnOnce() -> Instant) {
         let Some(flow) = self.flow.take() else { return };
-        let State { windows, acknowledged, .. } = &mut *flow.state();
+        let State { windows, acknowledged, base, .. } = &mut *flow.state();
         // Peers acknowledge one origin at a time.
         if dot.zip(*flow.awaited.borrow()).is_some_and(|(dot, awaited)| dot.origin != awaited.origin) {
             windows.values_mut().for_each(Window::reset);
@@ -182,12 +204,16 @@ impl Sending {
         }
         let window = windows.entry(self.module).or_default();
         (window.under_way, window.loose) = (window.under_way - self.bytes + bytes, window.loose + bytes);
-        let Some(last) = dot.filter(|_| window.loose >= RUN) else { return };
-        let committed = now();
-        window.runs.push_back(Run { last, bytes: std::mem::take(&mut window.loose), committed });
-        // Callers come back from the committer in any order.
-        window.release(*acknowledged, committed);
-        if flow.awaited.borrow().is_none_or(|awaited| awaited.seq < last.seq) {
+        let Some(last) = dot.filter(|_| window.loose >= RUN && window.loose as f64 >= window.size() / RUNS)
+        else {
+            return;
+        };
+        let (committed, awaited) = (now(), *flow.awaited.borrow());
+        let was_alone = awaited == *acknowledged;
+        window.runs.push_back(Run { last, bytes: std::mem::take(&mut window.loose), committed, was_alone });
+        // Callers come back from the committer in any order, which says nothing of the way to peers.
+        window.release(*acknowledged, &mut { *base }, committed);
+        if awaited.is_none_or(|awaited| awaited.seq < last.seq) {
             flow.awaited.send_replace(dot);
         }
     }
@@ -206,7 +232,7 @@ mod tests {
 
     fn linked() -> (Arc<Flow>, Instant) {
         let (flow, now) = (Arc::<Flow>::default(), Instant::now());
-        flow.acknowledged(None, false, now);
+        flow.acknowledged(None, Some(0), now);
         (flow, now)
     }
 
@@ -221,12 +247,13 @@ mod tests {
     #[test]
     fn floods_fill_any_link_and_keep_its_queue_short() {
         const BATCH: u32 = 20_000;
-        for (per_second, round_trip) in [(500_000, 20), (5_000_000, 300), (100_000_000, 1)] {
+        for (per_second, round_trip) in [(500_000, 20), (5_000_000, 300), (1_000_000, 700), (100_000_000, 1)]
+        {
             let ((flow, start), round_trip) = (linked(), Duration::from_millis(round_trip));
             let (mut link, mut is_free, mut seq, mut longest) = (VecDeque::new(), start, 0, Duration::ZERO);
             for now in (0..30_000).map(|ms| start + Duration::from_millis(ms)) {
                 while let Some((_, seq)) = link.pop_front_if(|(back, _)| *back <= now) {
-                    flow.acknowledged(dot(seq), false, now);
+                    flow.acknowledged(dot(seq), Some(0), now);
                 }
                 while let Some(module) =
                     (1..=2).find(|module| flow.pace(*module, BATCH as usize, || now) == Pace::Free)
@@ -240,7 +267,7 @@ mod tests {
             }
             let seconds = seq * u64::from(BATCH) / u64::from(per_second);
             assert!(
-                longest < 2 * TARGET && seconds >= 25,
+                longest < 3 * TARGET && seconds >= 24,
                 "{per_second}: waits {longest:?}, busy for {seconds} s"
             );
         }
@@ -256,10 +283,10 @@ mod tests {
         let paces = |at| [1, 2, 3].map(|module| flow.pace(module, 1, || at));
         assert_eq!(paces(now), [Pace::Slow, Pace::Slow, Pace::Free]);
         assert_eq!(paces(now + TARGET), [Pace::Crawl, Pace::Slow, Pace::Free]);
-        flow.acknowledged(None, true, now);
+        flow.acknowledged(None, Some(1), now);
         assert_eq!(paces(now + TARGET), [Pace::Slow, Pace::Slow, Pace::Free]);
         flow.without_peers();
-        flow.acknowledged(None, false, now);
+        flow.acknowledged(None, Some(0), now);
         assert_eq!(paces(now + TARGET), [Pace::Free; 3]);
     }
 
@@ -267,14 +294,14 @@ mod tests {
     fn nothing_stays_under_way_for_good() {
         let (flow, now) = linked();
         let is_free = || flow.pace(1, 1, || now) == Pace::Free;
-        flow.send(1, LEAST).ends(None, || now);
+        flow.send(1, MIN_WINDOW).ends(None, || now);
         assert!(is_free(), "it was refused");
-        drop(flow.send(1, 9 * LEAST));
+        drop(flow.send(1, 9 * MIN_WINDOW));
         assert!(!is_free(), "its caller has left");
-        flow.acknowledged(dot(5), false, now);
+        flow.acknowledged(dot(5), Some(0), now);
         commit(&flow, 1, dot(4), 1, now);
         assert!(is_free(), "the acknowledgement came before the ticket");
-        commit(&flow, 1, dot(6), 99 * LEAST, now);
+        commit(&flow, 1, dot(6), 99 * MIN_WINDOW, now);
         assert!(!is_free());
         commit(&flow, 2, Some(Dot { origin: Origin { start: 9, ..Origin::default() }, seq: 1 }), 1, now);
         assert!(is_free(), "the node has a new origin");

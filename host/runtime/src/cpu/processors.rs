@@ -28,7 +28,10 @@ const STALLERS: usize = 256;
 /// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
-/// The same in loads of rows.
+/// Those for which it leaves room to neighbours. One that only collects its garbage now and then keeps all processors.
+const YIELDING_CALLS: usize = 8;
+
+/// The same as [`HEAVY_CALLS`] in loads of rows.
 const DEAR_LOADS: usize = 32;
 
 /// Polls of one module's connections in a round of their thread.
@@ -48,7 +51,7 @@ pub(crate) struct Processors {
     /// Time slices of new ones.
     first: FairQueue,
     /// Polls of its heavy calls while [neighbours want processors](Processors::leaving_room).
-    share: Semaphore,
+    share: FairQueue,
     /// Work on other threads.
     offload: Offload,
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
@@ -89,7 +92,7 @@ impl Default for Processors {
             long: AtomicUsize::new(0),
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
-            share: Semaphore::new((count * 4 / 5).max(1)),
+            share: FairQueue::new((count * 4 / 5).max(1)),
             offload: Offload::new(count),
             handshakes: FairQueue::new(count.div_ceil(2)),
             loads: FairQueue::new(count.div_ceil(2)),
@@ -212,13 +215,18 @@ impl Processors {
     /// for a short call often waits for the system's next tick. A module that stalls has its own limits: here all would wait for each stall.
     pub(crate) async fn leaving_room<F: Future>(
         &self,
+        client: ClientId,
         has_neighbours: impl Fn() -> bool,
         call: F,
     ) -> F::Output {
         let mut call = pin!(call);
         loop {
-            let turn =
-                if has_neighbours() && !self.is_stalling() { self.share.acquire().await.ok() } else { None };
+            let computes = self.heavy.load(Ordering::Relaxed) > HEAVY_CALLS - YIELDING_CALLS;
+            let turn = if computes && has_neighbours() && !self.is_stalling() {
+                self.share.acquire(client).await
+            } else {
+                None
+            };
             let turn = turn.filter(|_| !self.is_stalling());
             if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(call.as_mut().poll(cx))).await {
                 return done;
@@ -328,17 +336,17 @@ mod tests {
         assert!(processors.is_heavy());
     }
 
-    #[test]
-    fn a_heavy_call_waits_for_its_modules_share_only_beside_neighbours() {
-        let processors = Processors::default();
+    #[tokio::test]
+    async fn a_heavy_call_waits_for_its_modules_share_only_beside_neighbours() {
+        let processors = Processors { share: FairQueue::new(1), ..Processors::default() };
         let runs = |has_neighbours| {
-            pin!(processors.leaving_room(|| has_neighbours, async {}))
+            pin!(processors.leaving_room(ClientId(1), || has_neighbours, async {}))
                 .poll(&mut Context::from_waker(Waker::noop()))
                 .is_ready()
         };
-        assert!(runs(true));
-        let _computing =
-            Vec::from_iter((0..(processors.count - 1).max(1)).flat_map(|_| processors.share.try_acquire()));
+        let _computing = processors.share.acquire(ClientId(2)).await;
+        assert!(runs(true), "its last calls were short");
+        processors.make_heavy();
         assert!(runs(false) && !runs(true));
         processors.stalled(ClientId(1), Duration::from_secs(1));
         assert!(runs(true));

@@ -88,9 +88,9 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     asker: Asker,
     call: impl FnOnce(Arc<Site>, Asker) -> F + Send + 'static,
 ) -> Result<(), RunError> {
-    let of_call = site.clone();
+    let (of_call, client) = (site.clone(), asker.client());
     let mut call = Box::pin(async move {
-        let mut permit = of_call.module.grant().processors().first(asker.client()).await;
+        let mut permit = of_call.module.grant().processors().first(client).await;
         let mut call = pin!(call(of_call.clone(), asker));
         poll_fn(|cx| {
             let _first = permit.take();
@@ -112,8 +112,9 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
         Err(elsewhere) => elsewhere,
     };
     let (processors, short) = (processors.clone(), threads.short.clone());
-    let call =
-        async move { processors.leaving_room(|| short.are_expected_beside(module, now_ms()), call).await };
+    let call = async move {
+        processors.leaving_room(client, || short.are_expected_beside(module, now_ms()), call).await
+    };
     AbortOnDropHandle::new(elsewhere.spawn(call.in_current_span()))
         .await
         .map_err(|e| RunError::Unavailable(e.to_string()))?

@@ -99,8 +99,9 @@ impl Session {
             false => open.draft.take(),
         };
         self.grant.owe(batch.bytes().saturating_sub(charged));
+        let sent = if batch.is_local() { 0 } else { batch.bytes() };
         // Only now, or all commits of the module would wait for this one's turn on another thread.
-        let room = self.room_to_commit(stored.max(batch.bytes()), batch.len(), weight, added_at).await;
+        let room = self.room_to_commit(stored.max(batch.bytes()), sent, batch.len(), weight, added_at).await;
         let (room, sending) = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
         self.keep_outbox_memory();
@@ -144,10 +145,11 @@ impl Session {
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it
-    /// was before that, since others may have filled it meanwhile.
+    /// was before that, since others may have filled it meanwhile. Of its bytes at most so many are `sent` to peers.
     async fn room_to_commit(
         &mut self,
         bytes: usize,
+        sent: usize,
         writes: usize,
         weight: usize,
         added_at: Option<usize>,
@@ -160,7 +162,7 @@ impl Session {
         let load = bytes.max(writes * PACED_WRITE);
         let paced = bytes.saturating_mul(scarcity).max(load);
         // Of a short disk and a slow peer the dearer counts.
-        let price = || match bus.flow().pace(module, bytes, Instant::now) {
+        let price = || match bus.flow().pace(module, sent, Instant::now) {
             _ if is_relieved() => 0,
             Pace::Free => (reader.is_crowded() || bus.is_lagging()).into(),
             Pace::Slow => 1,
@@ -171,7 +173,7 @@ impl Session {
             self.may_add_to(stored).await?;
         }
         let charge = self.grant.storage().map(|storage| storage.charge(bytes));
-        Ok(((room, charge), self.backend.bus().flow().send(module, bytes)))
+        Ok(((room, charge), self.backend.bus().flow().send(module, sent)))
     }
 
     /// Waits until all is durable that it has committed or seen: for output that the host cannot hold back.
@@ -200,7 +202,7 @@ impl Session {
     ) -> Result<Result<bool, SessionError>, RunError> {
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
-        let (room, sending) = match self.room_to_commit(bytes, 1, weight, Some(0)).await {
+        let (room, sending) = match self.room_to_commit(bytes, bytes, 1, weight, Some(0)).await {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use tokio::net::UdpSocket;
 use tokio::task::JoinHandle;
+use tokio::time::{Duration, Instant, sleep_until};
 
 pub struct Wire {
     address: SocketAddr,
@@ -33,7 +34,7 @@ impl Wire {
         self.address
     }
 
-    /// At most 700 kB a second to the dialer.
+    /// 500 kB a second to the dialer.
     pub fn slow(&self, slow: bool) {
         self.slow.store(slow, SeqCst);
     }
@@ -51,7 +52,7 @@ impl Drop for Wire {
 
 async fn carry(near: UdpSocket, far: UdpSocket, cut: Arc<AtomicBool>, slow: Arc<AtomicBool>) {
     let (mut there, mut back) = (vec![0; 1 << 16], vec![0; 1 << 16]);
-    let mut dialer = None;
+    let (mut dialer, mut is_free) = (None, Instant::now());
     loop {
         // A send that fails is a datagram that is lost.
         tokio::select! {
@@ -63,7 +64,10 @@ async fn carry(near: UdpSocket, far: UdpSocket, cut: Arc<AtomicBool>, slow: Arc<
             }
             Ok(length) = far.recv(&mut back) => {
                 if slow.load(SeqCst) {
-                    tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+                    // What a busy machine has overslept is made up for.
+                    is_free = is_free.max(Instant::now() - Duration::from_millis(100));
+                    is_free += Duration::from_micros(2 * length as u64);
+                    sleep_until(is_free).await;
                 }
                 if let Some(dialer) = dialer
                     && !cut.load(SeqCst)
