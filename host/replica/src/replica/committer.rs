@@ -10,6 +10,7 @@ use std::{
 
 use super::{Inner, handover, keeper, queue::Submission};
 use crate::{
+    core::Response,
     core::machine::{Event, Task},
     error::OpenError,
 };
@@ -139,13 +140,15 @@ fn serve_light(inner: &Inner, most: usize, time: Duration, mut expects: bool) {
 fn commit(inner: &Inner, group: Vec<Submission>) -> Duration {
     inner.wait_for_room();
     let began = Instant::now();
-    let (requests, replies): (Vec<_>, Vec<_>) = group
-        .into_iter()
-        .map(|submission| (submission.request, (submission.reply, submission._held)))
-        .unzip();
+    let (requests, replies): (Vec<_>, Vec<_>) =
+        group.into_iter().map(|submission| (submission.request, (submission.reply, submission.held))).unzip();
     let results = inner.step(Event::Requests { requests, unix_ms: inner.config.now_ms() }).results;
-    for ((reply, held), result) in replies.into_iter().zip(results) {
-        drop(held);
+    for ((reply, (room, committed)), result) in replies.into_iter().zip(results) {
+        drop(room);
+        match &result {
+            Ok(Response::Committed(ticket) | Response::Compared(_, ticket)) => committed(ticket),
+            _ => drop(committed),
+        }
         // The caller may be gone; the batch is in the log all the same.
         let _ = reply.send(result);
     }

@@ -219,23 +219,24 @@ impl Replica {
     /// # Errors
     /// See [`CommitError`]; nothing of the batch is visible then.
     pub async fn commit(&self, batch: LocalBatch) -> Result<CommitTicket, CommitError> {
-        self.commit_holding(batch, ()).await
+        self.commit_then(batch, |_| ()).await
     }
 
-    /// The same; `held` is dropped when readers see the batch or never will, also if nobody waits for that any more.
+    /// The same; the committer calls `committed` when readers see the batch, and drops it if they never will; also if nobody waits
+    /// for that any more. It must not block.
     ///
     /// # Errors
     /// As there.
-    pub async fn commit_holding(
+    pub async fn commit_then(
         &self,
         batch: LocalBatch,
-        held: impl Send + 'static,
+        committed: impl FnOnce(&CommitTicket) + Send + 'static,
     ) -> Result<CommitTicket, CommitError> {
         if batch.is_empty() {
             return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None, bytes: 0 });
         }
         let bytes = batch.bytes();
-        match self.inner.queue.submit(Request::Commit(batch), bytes, held).await? {
+        match self.inner.queue.submit(Request::Commit(batch), bytes, committed).await? {
             Response::Committed(ticket) => Ok(ticket),
             other => Err(unexpected(&other)),
         }
@@ -243,7 +244,7 @@ impl Replica {
 
     /// Writes a register, or a map's field, if it is what is expected; compares inside the committer, so it is atomic
     /// on this node. What is written because there was nothing gives way to any other write. Returns whether it did,
-    /// and a ticket; that and `held` are as in [`commit_holding`](Self::commit_holding).
+    /// and a ticket; that and `committed` are as in [`commit_then`](Self::commit_then).
     ///
     /// # Errors
     /// See [`CommitError`].
@@ -253,11 +254,11 @@ impl Replica {
         expected: Option<Bytes>,
         value: Bytes,
         writer: WriterId,
-        held: impl Send + 'static,
+        committed: impl FnOnce(&CommitTicket) + Send + 'static,
     ) -> Result<(bool, CommitTicket), CommitError> {
         let bytes = value.len();
         let request = Request::CompareAndSet { kind, key, field, expected, value, writer };
-        match self.inner.queue.submit(request, bytes, held).await? {
+        match self.inner.queue.submit(request, bytes, committed).await? {
             Response::Compared(written, ticket) => Ok((written, ticket)),
             other => Err(unexpected(&other)),
         }

@@ -21,12 +21,15 @@ const OF_PEERS: u32 = 512 << 10;
 /// Where the result of a request goes.
 type Reply = oneshot::Sender<Result<Response, CommitError>>;
 
+/// What its sender does when a request has become a batch.
+type Committed = Box<dyn FnOnce(&crate::CommitTicket) + Send>;
+
 /// A request and where its result goes.
 pub(super) struct Submission {
     pub request: Request,
     pub reply: Reply,
     /// Its room in the queue and what its sender holds for it, free again when it is processed.
-    pub _held: (OwnedSemaphorePermit, Box<dyn Send>),
+    pub held: (OwnedSemaphorePermit, Committed),
 }
 
 impl Submission {
@@ -85,12 +88,12 @@ impl Queue {
     }
 
     /// Submits a request and waits for its result. Dropped before the submission it takes nothing, dropped after it
-    /// the request is processed all the same, and `held` is kept until then.
+    /// the request is processed all the same, and `committed` is kept until then.
     pub(super) async fn submit(
         &self,
         request: Request,
         bytes: usize,
-        held: impl Send + 'static,
+        committed: impl FnOnce(&crate::CommitTicket) + Send + 'static,
     ) -> Result<Response, CommitError> {
         let units = u32::try_from((bytes / UNIT + 1).min(self.units)).unwrap_or(u32::MAX);
         let room = self.room.clone().acquire_many_owned(units).await.map_err(|_| CommitError::Closed)?;
@@ -100,7 +103,7 @@ impl Queue {
             if state.closed {
                 return Err(CommitError::Closed);
             }
-            state.waiting.push(Submission { request, reply, _held: (room, Box::new(held)) });
+            state.waiting.push(Submission { request, reply, held: (room, Box::new(committed)) });
             if std::mem::take(&mut state.idle) {
                 self.filled.notify_one();
             }
@@ -168,7 +171,7 @@ mod tests {
             writer: 0,
         };
         for request in [write(5000), write(10), Request::Peer(Ask::Unite), write(20)] {
-            let submitting = std::pin::pin!(queue.submit(request, 1, ()));
+            let submitting = std::pin::pin!(queue.submit(request, 1, |_| ()));
             assert!(submitting.poll(&mut Context::from_waker(Waker::noop())).is_pending());
         }
         let weights =

@@ -77,7 +77,7 @@ impl Replica {
         }
         let mut done = Ingested::default();
         loop {
-            match self.inner.queue.submit(request, bytes, ()).await? {
+            match self.inner.queue.submit(request, bytes, |_| ()).await? {
                 Response::Partly(part, rest) => {
                     done += part;
                     request = Request::Peer(Ask::Ingest(rest));

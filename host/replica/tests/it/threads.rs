@@ -178,7 +178,7 @@ async fn compare_and_set_lets_one_of_many_through() {
             tokio::spawn(async move {
                 let value = bytes(&format!("{n}"));
                 let (kind, field) = (Kind::Register, bytes(""));
-                replica.compare_and_set((kind, key("lock"), field), None, value, n, ()).await.unwrap().0
+                replica.compare_and_set((kind, key("lock"), field), None, value, n, |_| ()).await.unwrap().0
             })
         })
         .collect();
@@ -352,7 +352,7 @@ fn what_is_held_for_a_batch_is_let_go_when_it_is_seen_although_nobody_waits() {
     let (sender, seen) = std::sync::mpsc::channel();
     for written in 1..=100 {
         let held = Held(replica.clone(), sender.clone());
-        let commit = replica.commit_holding(increment(&replica, "n", 1), held);
+        let commit = replica.commit_then(increment(&replica, "n", 1), |_| drop(held));
         drop(pin!(commit).poll(&mut Context::from_waker(Waker::noop())));
         assert_eq!(seen.recv().unwrap(), written);
     }

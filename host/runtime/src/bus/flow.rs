@@ -181,7 +181,7 @@ impl Window {
     }
 }
 
-/// A batch that is with the committer. If its caller leaves, it counts as a part of the module's next one.
+/// A batch that is with the committer. Dropped, it was refused.
 pub(crate) struct Sending {
     flow: Option<Arc<Flow>>,
     module: usize,
@@ -189,14 +189,14 @@ pub(crate) struct Sending {
 }
 
 impl Sending {
-    /// Without a ticket it was refused.
-    pub(crate) fn ends(mut self, ticket: Option<&CommitTicket>, now: impl FnOnce() -> Instant) {
-        self.settle(ticket.map_or(0, |ticket| ticket.bytes), ticket.and_then(|ticket| ticket.dot), now);
+    /// To be called in the order of the log.
+    pub(crate) fn committed(mut self, ticket: &CommitTicket, now: impl FnOnce() -> Instant) {
+        self.settle(ticket.bytes, ticket.dot, now);
     }
 
     fn settle(&mut self, bytes: usize, dot: Option<Dot>, now: impl FnOnce() -> Instant) {
         let Some(flow) = self.flow.take() else { return };
-        let State { windows, acknowledged, base, .. } = &mut *flow.state();
+        let State { windows, acknowledged, .. } = &mut *flow.state();
         // Peers acknowledge one origin at a time.
         if dot.zip(*flow.awaited.borrow()).is_some_and(|(dot, awaited)| dot.origin != awaited.origin) {
             windows.values_mut().for_each(Window::reset);
@@ -208,20 +208,19 @@ impl Sending {
         else {
             return;
         };
-        let (committed, awaited) = (now(), *flow.awaited.borrow());
-        let was_alone = awaited == *acknowledged;
-        window.runs.push_back(Run { last, bytes: std::mem::take(&mut window.loose), committed, was_alone });
-        // Callers come back from the committer in any order, which says nothing of the way to peers.
-        window.release(*acknowledged, &mut { *base }, committed);
-        if awaited.is_none_or(|awaited| awaited.seq < last.seq) {
-            flow.awaited.send_replace(dot);
-        }
+        let was_alone = flow.awaited.send_replace(dot) == *acknowledged;
+        window.runs.push_back(Run {
+            last,
+            bytes: std::mem::take(&mut window.loose),
+            committed: now(),
+            was_alone,
+        });
     }
 }
 
 impl Drop for Sending {
     fn drop(&mut self) {
-        self.settle(self.bytes, None, Instant::now);
+        self.settle(0, None, Instant::now);
     }
 }
 
@@ -241,7 +240,7 @@ mod tests {
     }
 
     fn commit(flow: &Arc<Flow>, module: usize, dot: Option<Dot>, bytes: usize, now: Instant) {
-        flow.send(module, bytes).ends(Some(&CommitTicket { position: 0, dot, bytes }), || now);
+        flow.send(module, bytes).committed(&CommitTicket { position: 0, dot, bytes }, || now);
     }
 
     #[test]
@@ -294,13 +293,10 @@ mod tests {
     fn nothing_stays_under_way_for_good() {
         let (flow, now) = linked();
         let is_free = || flow.pace(1, 1, || now) == Pace::Free;
-        flow.send(1, MIN_WINDOW).ends(None, || now);
-        assert!(is_free(), "it was refused");
-        drop(flow.send(1, 9 * MIN_WINDOW));
-        assert!(!is_free(), "its caller has left");
-        flow.acknowledged(dot(5), Some(0), now);
-        commit(&flow, 1, dot(4), 1, now);
-        assert!(is_free(), "the acknowledgement came before the ticket");
+        let refused = flow.send(1, MIN_WINDOW);
+        assert!(!is_free());
+        drop(refused);
+        assert!(is_free());
         commit(&flow, 1, dot(6), 99 * MIN_WINDOW, now);
         assert!(!is_free());
         commit(&flow, 2, Some(Dot { origin: Origin { start: 9, ..Origin::default() }, seq: 1 }), 1, now);

@@ -10,7 +10,7 @@ mod topics;
 
 pub(crate) use election::Candidacy;
 pub use flow::Flow;
-pub(crate) use flow::{Pace, Sending};
+pub(crate) use flow::Pace;
 pub(crate) use inbox::{INBOX_BYTES, Inbox};
 
 use crate::backend::PeerView;

@@ -14,17 +14,20 @@ pub(super) struct Rate {
     bucket: Mutex<Bucket>,
     /// One call of a client at a time waits for that.
     lines: PerKey<ClientId>,
+    /// And one of about each size. Many that took turns at parts would all be through at the same moment, and late.
+    sizes: PerKey<u32>,
 }
 
 impl Rate {
     pub(super) fn new(per_second: u64, now: Instant) -> Rate {
-        Rate { bucket: Bucket::new(per_second, now).into(), lines: PerKey::new(1) }
+        Rate { bucket: Bucket::new(per_second, now).into(), lines: PerKey::new(1), sizes: PerKey::new(1) }
     }
 
     /// Waits until so many bytes may pass, each counting `price` times, or until that is 0. Returns how many have not been
     /// waited for.
     pub(super) async fn wait(&self, client: ClientId, bytes: usize, price: impl Fn() -> usize) -> usize {
         let _first = self.lines.acquire(client, 1).await;
+        let _only = self.sizes.acquire(bytes.leading_zeros(), 1).await;
         let mut owed = bytes;
         while owed > 0 {
             let bucket = self.bucket.lock().await;
@@ -36,5 +39,25 @@ impl Rate {
             };
         }
         0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[tokio::test]
+    async fn calls_of_one_size_pay_one_after_the_other() {
+        let (rate, asked) = (Rate::new(1 << 20, Instant::now()), Cell::new(0));
+        let price = || {
+            asked.set(asked.get() + 1);
+            1
+        };
+        tokio::select! {
+            biased;
+            _ = rate.wait(ClientId(1), 1_200_000, || 1) => assert_eq!(asked.get(), 0),
+            _ = rate.wait(ClientId(2), 1_100_000, price) => panic!("the later one was first"),
+        }
     }
 }

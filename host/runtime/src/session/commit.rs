@@ -1,13 +1,13 @@
 //! How a turn's batch gets to the committer.
 
 use super::{SMALL_BATCH, Session, SessionError};
-use crate::bus::{Pace, Sending};
+use crate::bus::Pace;
 use crate::cpu::Size;
 use crate::error::RunError;
 use crate::grant::Holder;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Op};
-use numax_replica::{Draft, LocalBatch, Reader};
+use numax_replica::{CommitTicket, Draft, LocalBatch, Reader};
 use std::time::Instant;
 
 /// Bytes that a write counts at least while modules are slowed: a peer takes far longer for many small ones than for a large one.
@@ -102,12 +102,11 @@ impl Session {
         let sent = if batch.is_local() { 0 } else { batch.bytes() };
         // Only now, or all commits of the module would wait for this one's turn on another thread.
         let room = self.room_to_commit(stored.max(batch.bytes()), sent, batch.len(), weight, added_at).await;
-        let (room, sending) = room.map_err(|error| self.stopped(&error.to_string()))?;
+        let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
         self.keep_outbox_memory();
         let Some(open) = &self.open else { return Ok(()) };
-        let committed = open.replica.commit_holding(batch, (held, room)).await;
-        sending.ends(committed.as_ref().ok(), Instant::now);
+        let committed = open.replica.commit_then(batch, holding(held, room)).await;
         match committed {
             Ok(ticket) => {
                 self.gate.reach(ticket.position);
@@ -145,7 +144,8 @@ impl Session {
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it
-    /// was before that, since others may have filled it meanwhile. Of its bytes at most so many are `sent` to peers.
+    /// was before that, since others may have filled it meanwhile. Of its bytes at most so many are `sent` to peers. Gives what the
+    /// committer is to call, which holds the room.
     async fn room_to_commit(
         &mut self,
         bytes: usize,
@@ -153,7 +153,7 @@ impl Session {
         writes: usize,
         weight: usize,
         added_at: Option<usize>,
-    ) -> Result<(impl Send + use<>, Sending), SessionError> {
+    ) -> Result<impl FnOnce(&CommitTicket) + Send + use<>, SessionError> {
         let reader = self.open().await?.reader.clone();
         let (bus, module) = (self.backend.bus(), self.grant.identity());
         let scarcity = reader.scarcity();
@@ -173,7 +173,8 @@ impl Session {
             self.may_add_to(stored).await?;
         }
         let charge = self.grant.storage().map(|storage| storage.charge(bytes));
-        Ok(((room, charge), self.backend.bus().flow().send(module, sent)))
+        let sending = self.backend.bus().flow().send(module, sent);
+        Ok(holding((room, charge), |ticket| sending.committed(ticket, Instant::now)))
     }
 
     /// Waits until all is durable that it has committed or seen: for output that the host cannot hold back.
@@ -202,7 +203,7 @@ impl Session {
     ) -> Result<Result<bool, SessionError>, RunError> {
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
-        let (room, sending) = match self.room_to_commit(bytes, bytes, 1, weight, Some(0)).await {
+        let room = match self.room_to_commit(bytes, bytes, 1, weight, Some(0)).await {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };
@@ -212,8 +213,8 @@ impl Session {
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
         let row = (Kind::Map, map.clone(), field);
-        let compared = open.replica.compare_and_set(row, expected, value, self.writer, (held, room)).await;
-        sending.ends(compared.as_ref().ok().map(|(_, ticket)| ticket), Instant::now);
+        let compared =
+            open.replica.compare_and_set(row, expected, value, self.writer, holding(held, room)).await;
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;
         self.gate.reach(ticket.position);
         if let Some(batch) = ticket.dot {
@@ -229,5 +230,13 @@ impl Session {
             tracing::error!(module = %self.grant.name(), times, error, "a commit failed; the guest is stopped");
         }
         RunError::Commit(error.to_owned())
+    }
+}
+
+/// Keeps something until this has been called or dropped.
+fn holding(held: impl Send, then: impl FnOnce(&CommitTicket) + Send) -> impl FnOnce(&CommitTicket) + Send {
+    |ticket| {
+        then(ticket);
+        drop(held);
     }
 }
