@@ -28,11 +28,12 @@ const STALLERS: usize = 256;
 /// Calls for which a module stays heavy. Were it a time, one slow call a second would keep a fast and busy module heavy for ever.
 const HEAVY_CALLS: usize = 200;
 
-/// Those for which it leaves room to neighbours. One that only collects its garbage now and then keeps all processors.
-const YIELDING_CALLS: usize = 8;
-
-/// The same as [`HEAVY_CALLS`] in loads of rows.
+/// The same in loads of rows.
 const DEAR_LOADS: usize = 32;
+
+/// Each sign that a module is heavy adds one part in so many to its score, and each new call takes as much of the score away.
+const SCORE_PARTS: usize = 8;
+const FULL_SCORE: usize = 64;
 
 /// Polls of one module's connections in a round of their thread.
 const BESIDE: usize = 16;
@@ -50,8 +51,6 @@ pub(crate) struct Processors {
     slices: FairQueue,
     /// Time slices of new ones.
     first: FairQueue,
-    /// Polls of its heavy calls while [neighbours want processors](Processors::leaving_room).
-    share: FairQueue,
     /// Work on other threads.
     offload: Offload,
     /// Steps of handshakes, there too. Apart, so that none runs out of time behind a document.
@@ -67,6 +66,8 @@ pub(crate) struct Processors {
     longest: AtomicU64,
     /// New calls until the module is not heavy any more.
     heavy: AtomicUsize,
+    /// See [`SCORE_PARTS`].
+    score: AtomicUsize,
     /// Whether it counts as stalling, and until when.
     stalling: AtomicBool,
     distrusted: Mutex<Instant>,
@@ -78,12 +79,6 @@ pub(crate) struct Processors {
     stalls_of: PerKey<ClientId>,
 }
 
-/// Returns when something else has woken the task.
-fn next_poll() -> impl Future<Output = ()> {
-    let mut is_woken = false;
-    poll_fn(move |_| if std::mem::replace(&mut is_woken, true) { Poll::Ready(()) } else { Poll::Pending })
-}
-
 impl Default for Processors {
     fn default() -> Processors {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
@@ -92,7 +87,6 @@ impl Default for Processors {
             long: AtomicUsize::new(0),
             slices: FairQueue::new(count),
             first: FairQueue::new(count),
-            share: FairQueue::new((count * 4 / 5).max(1)),
             offload: Offload::new(count),
             handshakes: FairQueue::new(count.div_ceil(2)),
             loads: FairQueue::new(count.div_ceil(2)),
@@ -101,6 +95,7 @@ impl Default for Processors {
             spent: 0.into(),
             longest: 0.into(),
             heavy: 0.into(),
+            score: 0.into(),
             stalling: false.into(),
             distrusted: Instant::now().into(),
             stallers: Mutex::default(),
@@ -171,9 +166,22 @@ impl Processors {
 
     pub(crate) fn make_heavy(&self) {
         self.heavy.store(HEAVY_CALLS, Ordering::Relaxed);
+        self.rescore(|score| FULL_SCORE.min(score + FULL_SCORE / SCORE_PARTS));
     }
 
-    pub(super) fn is_stalling(&self) -> bool {
+    /// Whether most of its last calls were heavy, or one is very long; not if it only collects its garbage now and then.
+    pub(crate) fn is_computing(&self) -> bool {
+        self.score.load(Ordering::Relaxed) > FULL_SCORE * 2 / 3
+    }
+
+    fn rescore(&self, next: impl Fn(usize) -> usize) {
+        // That of a light module is 0, and is not written.
+        let _ = self.score.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |score| {
+            Some(next(score)).filter(|next| *next != score)
+        });
+    }
+
+    pub(crate) fn is_stalling(&self) -> bool {
         if !self.stalling.load(Ordering::Relaxed) {
             return false;
         }
@@ -211,31 +219,6 @@ impl Processors {
         self.distrusted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a heavy call, on four fifths of the processors while the module `has_neighbours`. Where none is idle, a thread that wakes
-    /// for a short call often waits for the system's next tick. A module that stalls has its own limits: here all would wait for each stall.
-    pub(crate) async fn leaving_room<F: Future>(
-        &self,
-        client: ClientId,
-        has_neighbours: impl Fn() -> bool,
-        call: F,
-    ) -> F::Output {
-        let mut call = pin!(call);
-        loop {
-            let computes = self.heavy.load(Ordering::Relaxed) > HEAVY_CALLS - YIELDING_CALLS;
-            let turn = if computes && has_neighbours() && !self.is_stalling() {
-                self.share.acquire(client).await
-            } else {
-                None
-            };
-            let turn = turn.filter(|_| !self.is_stalling());
-            if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(call.as_mut().poll(cx))).await {
-                return done;
-            }
-            drop(turn);
-            next_poll().await;
-        }
-    }
-
     /// Runs what the host does for the module beside its calls, in polls that are short: they count as its time, and however many
     /// there are, its neighbours have their turn after a few.
     pub(crate) async fn beside<F: Future>(self: Arc<Self>, client: ClientId, work: F) -> F::Output {
@@ -250,7 +233,10 @@ impl Processors {
             if let Poll::Ready(done) = polled {
                 return done;
             }
-            next_poll().await;
+            // The work wakes this task.
+            let mut woken = false;
+            poll_fn(|_| if std::mem::replace(&mut woken, true) { Poll::Ready(()) } else { Poll::Pending })
+                .await;
         }
     }
 
@@ -299,6 +285,7 @@ impl Processors {
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
+        self.rescore(|score| score - score.div_ceil(SCORE_PARTS));
         if !self.is_stalling() {
             // An error means that it is not heavy.
             let _ =
@@ -337,19 +324,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_heavy_call_waits_for_its_modules_share_only_beside_neighbours() {
-        let processors = Processors { share: FairQueue::new(1), ..Processors::default() };
-        let runs = |has_neighbours| {
-            pin!(processors.leaving_room(ClientId(1), || has_neighbours, async {}))
-                .poll(&mut Context::from_waker(Waker::noop()))
-                .is_ready()
-        };
-        let _computing = processors.share.acquire(ClientId(2)).await;
-        assert!(runs(true), "its last calls were short");
-        processors.make_heavy();
-        assert!(runs(false) && !runs(true));
-        processors.stalled(ClientId(1), Duration::from_secs(1));
-        assert!(runs(true));
+    async fn a_module_is_computing_only_while_most_of_its_calls_are_heavy() {
+        let processors = Processors::default();
+        for (every, is_computing) in [(10, false), (1, true), (4, false)] {
+            for call in 0..=40 {
+                drop(processors.first(ClientId(1)).await);
+                if call % every == 0 {
+                    processors.make_heavy();
+                }
+            }
+            assert_eq!(processors.is_computing(), is_computing, "{every}");
+        }
     }
 
     #[tokio::test]

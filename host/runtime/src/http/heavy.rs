@@ -3,13 +3,16 @@
 //! A guest yields only at a tick, so on a worker each slice of a long call adds milliseconds to the requests of its
 //! neighbours. On another thread the system interrupts it for them. The way there and back would double the cost of a short
 //! call, so only the calls of a module go there that has had a long one lately.
+//!
+//! Where no processor is idle, a worker that wakes often waits for the system's next tick all the same. So while short calls keep
+//! coming, modules that compute all the time share fewer threads than there are processors.
 
 use super::connections::Asker;
 use super::site::Site;
 use crate::error::RunError;
 use numax_replica::Seldom;
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::task::Poll;
@@ -44,23 +47,39 @@ fn now_ms() -> u64 {
     u64::try_from(START.elapsed().as_millis()).unwrap_or_default()
 }
 
-/// One for each processor, from when they are first needed.
+/// Those of one server.
 #[derive(Default)]
 pub(super) struct HeavyThreads {
-    runtime: OnceLock<Runtime>,
-    /// A start that has failed for lack of files is tried again.
-    starts: Seldom,
+    /// One for each processor, and four fifths as many.
+    wide: Pool,
+    narrow: Pool,
     short: Arc<ShortCalls>,
 }
 
 impl HeavyThreads {
-    fn runtime(&self) -> Option<&Runtime> {
+    fn runtime(&self, is_narrow: bool) -> Option<&Runtime> {
+        is_narrow.then(|| self.narrow.runtime(4)).flatten().or_else(|| self.wide.runtime(5))
+    }
+}
+
+/// Threads, from when they are first needed.
+#[derive(Default)]
+struct Pool {
+    runtime: OnceLock<Runtime>,
+    /// A start that has failed for lack of files is tried again.
+    starts: Seldom,
+}
+
+impl Pool {
+    /// On so many `fifths` of the processors.
+    fn runtime(&self, fifths: usize) -> Option<&Runtime> {
         let start = || {
             let mut threads = Builder::new_multi_thread();
             // One module's stalls, and its work on other threads, can take twice as many as there are processors.
             let processors = std::thread::available_parallelism().map_or(1, usize::from);
             let started = threads
                 .thread_name("numax-heavy")
+                .worker_threads((processors * fifths / 5).max(1))
                 .max_blocking_threads(super::config::READERS + 8 * processors)
                 .enable_all()
                 .build();
@@ -73,7 +92,7 @@ impl HeavyThreads {
     }
 }
 
-impl Drop for HeavyThreads {
+impl Drop for Pool {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
@@ -88,9 +107,9 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     asker: Asker,
     call: impl FnOnce(Arc<Site>, Asker) -> F + Send + 'static,
 ) -> Result<(), RunError> {
-    let (of_call, client) = (site.clone(), asker.client());
+    let of_call = site.clone();
     let mut call = Box::pin(async move {
-        let mut permit = of_call.module.grant().processors().first(client).await;
+        let mut permit = of_call.module.grant().processors().first(asker.client()).await;
         let mut call = pin!(call(of_call.clone(), asker));
         poll_fn(|cx| {
             let _first = permit.take();
@@ -100,24 +119,37 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     });
     let Some(threads) = threads else { return call.await };
     let (module, processors) = (site.module.grant().identity(), site.module.grant().processors());
-    let here = poll_fn(|cx| match processors.is_heavy().then(|| threads.runtime()).flatten() {
-        Some(elsewhere) => Poll::Ready(Err(elsewhere)),
-        None => call.as_mut().poll(cx).map(Ok),
-    });
-    let elsewhere = match here.await {
-        Ok(ended) => {
+    let ends = |ended| {
+        if !processors.is_computing() {
             threads.short.note(module, now_ms());
-            return ended;
         }
-        Err(elsewhere) => elsewhere,
+        ended
     };
-    let (processors, short) = (processors.clone(), threads.short.clone());
-    let call = async move {
-        processors.leaving_room(client, || short.are_expected_beside(module, now_ms()), call).await
-    };
-    AbortOnDropHandle::new(elsewhere.spawn(call.in_current_span()))
-        .await
-        .map_err(|e| RunError::Unavailable(e.to_string()))?
+    let moves = || processors.is_heavy() && threads.runtime(false).is_some();
+    if let Some(ended) = poll_until(&mut call, moves).await {
+        return ends(ended);
+    }
+    loop {
+        let (of_module, short) = (processors.clone(), threads.short.clone());
+        let is_narrow = move || {
+            of_module.is_computing()
+                && !of_module.is_stalling()
+                && short.are_expected_beside(module, now_ms())
+        };
+        let was_narrow = is_narrow();
+        let Some(elsewhere) = threads.runtime(was_narrow) else { return call.await };
+        let there = async move { poll_until(&mut call, || is_narrow() != was_narrow).await.ok_or(call) };
+        call = match AbortOnDropHandle::new(elsewhere.spawn(there.in_current_span())).await {
+            Ok(Ok(ended)) => return ends(ended),
+            Ok(Err(call)) => call,
+            Err(error) => return Err(RunError::Unavailable(error.to_string())),
+        };
+    }
+}
+
+/// None if the call `moves` to other threads before it has ended.
+async fn poll_until<F: Future>(call: &mut Pin<Box<F>>, moves: impl Fn() -> bool) -> Option<F::Output> {
+    poll_fn(move |cx| if moves() { Poll::Ready(None) } else { call.as_mut().poll(cx).map(Some) }).await
 }
 
 #[cfg(test)]
