@@ -463,9 +463,9 @@ impl ModuleGrant {
     pub(crate) fn exceeded(&self, quota: Quota) {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
         count.fetch_add(1, Ordering::Relaxed);
-        // These run out through what others send it, which says nothing of its calls.
-        use Quota::{Changes, Connections, Instances, Messages, NodeMemory, Open};
-        if !matches!(quota, Instances | NodeMemory | Open | Connections | Changes | Messages) {
+        // These run out through what others send or take, which says nothing of its calls.
+        use Quota::{Changes, Connections, Instances, Messages, NodeMemory, Open, Window};
+        if !matches!(quota, Instances | NodeMemory | Open | Connections | Changes | Messages | Window) {
             self.module.processors.make_heavy();
         }
         if let Some(warning) = quota.warning()

@@ -43,11 +43,13 @@ pub enum Quota {
     Connections,
     /// Its share of the disks of its folders, down to their reserve.
     Disk,
+    /// Its [window](crate::Flow). Exceeded by each commit that has to wait because a peer gets its batches late.
+    Window,
 }
 
 impl Quota {
     /// All of them.
-    pub const ALL: [Quota; 14] = {
+    pub const ALL: [Quota; 15] = {
         use Quota::*;
         [
             Cpu,
@@ -64,6 +66,7 @@ impl Quota {
             Open,
             Connections,
             Disk,
+            Window,
         ]
     };
 
@@ -84,6 +87,7 @@ impl Quota {
             Quota::Open => "open_files",
             Quota::Connections => "connections",
             Quota::Disk => "disk",
+            Quota::Window => "replication_window",
         }
     }
 
@@ -93,6 +97,9 @@ impl Quota {
             Quota::Ops | Quota::Bytes => Some("writes were refused; see [quotas] in the module's policy"),
             Quota::Storage => Some(
                 "writes were refused: the module stores its storage_max_mb, or its share of the datastore's disk",
+            ),
+            Quota::Window => Some(
+                "the module writes more than a peer or its link takes, so its commits wait; see network.flow_control",
             ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Changes => Some("it was too slow for the changes and is told of every value"),

@@ -4,10 +4,11 @@ use super::{SMALL_BATCH, Session, SessionError};
 use crate::bus::Pace;
 use crate::cpu::Size;
 use crate::error::RunError;
-use crate::grant::Holder;
+use crate::grant::{Holder, Quota};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Op};
 use numax_replica::{CommitTicket, Draft, LocalBatch, Reader};
+use std::sync::Once;
 use std::time::Instant;
 
 /// Bytes that a write counts at least while modules are slowed: a peer takes far longer for many small ones than for a large one.
@@ -161,12 +162,16 @@ impl Session {
         let is_relieved = || scarcity > 1 && reader.scarcity() <= 1;
         let load = bytes.max(writes * PACED_WRITE);
         let paced = bytes.saturating_mul(scarcity).max(load);
+        let (grant, crawls) = (&self.grant, Once::new());
         // Of a short disk and a slow peer the dearer counts.
         let price = || match bus.flow().pace(module, sent, Instant::now) {
             _ if is_relieved() => 0,
             Pace::Free => (reader.is_crowded() || bus.is_lagging()).into(),
             Pace::Slow => 1,
-            Pace::Crawl => (load.max(PACED_BATCH) * CRAWL).div_ceil(paced.max(1)),
+            Pace::Crawl => {
+                crawls.call_once(|| grant.exceeded(Quota::Window));
+                (load.max(PACED_BATCH) * CRAWL).div_ceil(paced.max(1))
+            }
         };
         let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, price).await;
         if let Some(stored) = added_at {
