@@ -77,6 +77,9 @@ const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
 /// The same while a peer lags.
 const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 
+/// Bytes of datagrams that one module sends in a second. They know no congestion, so all else on a line would give way to them.
+const DATAGRAM_BYTES_PER_SECOND: u64 = 512 << 10;
+
 /// What a call takes of its module's quotas.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cost {
@@ -110,6 +113,7 @@ struct Lasting {
     log: Bucket,
     messages: Rate,
     lagging_messages: Rate,
+    datagrams: Rate,
     crowded: Rate,
     committing: FairQueue,
     holders: Holders,
@@ -165,6 +169,7 @@ impl ModuleGrant {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
             lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
+            datagrams: Rate::new(DATAGRAM_BYTES_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             queues: Queues::default(),
             committing: FairQueue::new(COMMITTING as usize),
@@ -298,6 +303,11 @@ impl ModuleGrant {
         if is_lagging() {
             self.module.lagging_messages.wait(client, bytes, || is_lagging().into()).await;
         }
+    }
+
+    /// Waits until so many bytes of datagrams may be sent.
+    pub(crate) async fn pace_datagrams(&self, client: ClientId, bytes: usize) {
+        self.module.datagrams.wait(client, bytes, || 1).await;
     }
 
     pub(crate) fn queues(&self) -> &Queues {
@@ -571,6 +581,7 @@ mod tests {
         }
         let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
         assert!(tokio::time::timeout(moment, lagging).await.is_err());
+        assert!(tokio::time::timeout(moment, flooding.pace_datagrams(ClientId(0), 1 << 30)).await.is_err());
     }
 
     #[test]

@@ -19,6 +19,9 @@ type Udp = Resource<OutgoingDatagramStream>;
 type Net = Resource<Network>;
 type Datagrams = Vec<OutgoingDatagram>;
 
+/// About the bytes that a datagram takes on a line beside its own.
+const HEADERS: usize = 64;
+
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     point!(
         l,
@@ -63,6 +66,8 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
         d.session.commit().await?;
         d.session.wait_durable().await?;
+        let bytes = all.iter().map(|datagram| datagram.data.len() + HEADERS).sum();
+        d.session.grant().clone().pace_datagrams(d.cpu.client(), bytes).await;
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)
     });

@@ -60,10 +60,15 @@ pub(crate) fn answer<T>(
     data: &mut Data,
     result: FsResult<T>,
 ) -> Result<(std::result::Result<T, ErrorCode>,)> {
-    Ok((match result {
-        Ok(value) => Ok(value),
-        Err(e) => Err(Host::convert_error_code(&mut data.filesystem(), e)?),
-    },))
+    let code = match result {
+        Ok(value) => return Ok((Ok(value),)),
+        Err(e) => Host::convert_error_code(&mut data.filesystem(), e)?,
+    };
+    // No denial: the system gives that code for other reasons too.
+    if matches!(code, ErrorCode::NotPermitted) {
+        data.session.grant().warn_once("a call on files was not permitted; a change needs `write = true` for its folder, and no path or link may lead out of that");
+    }
+    Ok((Err(code),))
 }
 
 /// Room for one more handle, for which the host holds so many bytes. Streams need their own: they keep a file open after
