@@ -17,6 +17,8 @@ pub(crate) struct Link {
     pub(crate) protocol: u32,
     /// What the peer is known to have: this is not pushed to it.
     pub(crate) known: VersionVector,
+    /// What of that this node lacked when the link came up, once that is known.
+    pub(crate) missed: Option<VersionVector>,
     /// Whether the peer has compared its vector with ours. Before that nothing is pushed to it: much of what it would get
     /// it may have, and anti-entropy, which starts at once, finds out.
     pub(crate) compared: bool,
@@ -146,6 +148,7 @@ impl Link {
             hello: None,
             protocol: 0,
             known: VersionVector::default(),
+            missed: None,
             compared: false,
             ahead: VersionVector::default(),
             answered: false,

@@ -161,7 +161,7 @@ pub enum Message {
     WantAck(Dot),
     /// The answer to that.
     Ack {
-        /// The last batch of that origin that the sender has applied; number 0 for none.
+        /// The last batch of that origin that the sender has applied; number 0 for none, or while it cannot pass them on.
         last: Dot,
         /// It is catching up, or cannot take batches.
         is_hindered: bool,

@@ -140,9 +140,21 @@ impl Cluster {
     /// Answers the peers that wait for one of these origins.
     pub(super) fn acknowledge(&mut self, of: impl Fn(&Origin) -> bool, fx: &mut Vec<Effect>) {
         let is_hindered = self.transfer.is_some() || self.now < self.hindered_until;
+        // Two peers that do not listen have no link with each other, so this node has to speak for the one whose link is full.
+        let only_dials = |link: &Link| self.swim.member(link.peer).is_some_and(|it| !it.profile().listens());
+        let is_full = |link: &Link| {
+            link.backlog.saturating_sub(link.fleeting) > self.config.backlog_bytes / 4
+                || link.dropped && self.now < link.lags_until
+        };
+        let full = self
+            .links
+            .values()
+            .find(|link| is_full(link) && only_dials(link) && self.now.since(link.heard) < HEARD_MS)
+            .map(|link| link.peer);
         for (&link, state) in &mut self.links {
             if let Some(Dot { origin, .. }) = state.wants_ack.filter(|batch| of(&batch.origin)) {
-                let last = Dot { origin, seq: self.own.get(&origin) };
+                let withholds = full.is_some_and(|peer| peer != state.peer) && only_dials(state);
+                let last = Dot { origin, seq: if withholds { 0 } else { self.own.get(&origin) } };
                 state.wants_ack.take_if(|batch| batch.seq <= last.seq);
                 fx.push(Effect::Send { link, message: Message::Ack { last, is_hindered } });
             }
@@ -160,7 +172,7 @@ impl Cluster {
         }
     }
 
-    /// This node is in the middle of a peer's log, or its own takes no batches.
+    /// This node catches up after an absence, or its log takes no batches.
     pub(super) fn note_hindrance(&mut self) {
         self.hindered_until = self.now.plus(HINDERED_MS);
     }

@@ -138,7 +138,7 @@ impl Cluster {
             }
             if source == Source::Push {
                 if origin.node == state.peer {
-                    state.pushes_until = self.now.plus(if have == before { NEXT_PUSH_MS } else { 0 });
+                    state.pushes_until = self.now.plus(if have >= before { NEXT_PUSH_MS } else { 0 });
                 }
                 match self.routes.of(origin.node, &mut self.rng).pushed(link, state.peer, dot) {
                     Arrival::First => self.missing.count_push(seq <= have),
@@ -162,7 +162,10 @@ impl Cluster {
         state.known.merge(&last);
         state.known.merge(&needs);
         state.ingesting += bytes;
-        if page == Some(End::More) {
+        // Pages of what was written since then are the doing of its writers.
+        if page == Some(End::More)
+            && state.missed.as_ref().is_some_and(|missed| !self.own.covers_vector(missed))
+        {
             self.note_hindrance();
         }
         self.ingests.insert(request, Ingest { link, bytes, came: self.now, last, needs, page });

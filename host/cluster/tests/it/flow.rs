@@ -1,9 +1,10 @@
 //! Acknowledgements, and whose pace writers keep to.
 
-use crate::node::{Node, batch, origin, pulled, sent, vector};
+use crate::node::{Node, batch, origin, page, pulled, sent, vector};
 use numax_cluster::{Config, Effect, Event, LinkId};
 use numax_crdt::{Dot, Origin};
-use numax_wire::Message;
+use numax_swim::{Claim, Life, Profile, Says};
+use numax_wire::{End, Message};
 
 fn dot(seq: u64) -> Dot {
     Dot { origin: origin(1), seq }
@@ -119,5 +120,39 @@ fn what_waits_in_a_full_link_is_pulled_only_behind_a_gap_or_after_long() {
             pulled(&node.pass(500)).is_some()
         };
         assert_eq!((0..later / 500).any(step), is_pulled, "{last_pushed}, {later}");
+    }
+}
+
+#[test]
+fn pages_are_a_hindrance_only_while_they_bring_what_was_written_before_the_link() {
+    for (had, is_hindered) in [(&[(1, 9)][..], true), (&[], false)] {
+        let mut node = Node::new(2, Config::default());
+        let mut effects = node.ready(1, 1, had);
+        effects.extend(node.frame(1, Message::Vector(vector(&[(1, 9)]))));
+        effects.extend(node.pass(400));
+        let (_, id, _) = pulled(&effects).unwrap();
+        node.frame(1, page(id, vec![batch(1, 1, 5).1], End::More));
+        node.frame(1, Message::WantAck(dot(9)));
+        assert!(sent(&node.pass(200)).contains(&(1, &ack(0, is_hindered))), "{had:?}");
+    }
+}
+
+#[test]
+fn between_peers_that_do_not_listen_a_full_link_to_one_holds_back_the_other() {
+    for (addresses, meanwhile) in [(vec![], 0), (vec!["n:1".to_owned()], 1)] {
+        let mut hub = Node::new(2, Config::default());
+        for peer in [1, 3] {
+            hub.ready(peer.into(), peer, &[]);
+            let profile = Profile::new(String::new(), addresses.clone(), Default::default()).unwrap();
+            let alive =
+                Claim { node: origin(peer).node, life: Life::default(), says: Says::Alive(profile.into()) };
+            hub.frame(peer.into(), Message::Members(numax_swim::Message::Claims(vec![alive])));
+        }
+        hub.apply(&[batch(1, 1, 5)]);
+        hub.frame(1, Message::WantAck(dot(2)));
+        for (bytes, seq) in [(3 << 20, meanwhile), (0, 1)] {
+            hub.step(Event::Backlog(vec![(LinkId(3), bytes)]));
+            assert_eq!(sent(&hub.pass(200)), [(1, &ack(seq, false))]);
+        }
     }
 }
