@@ -7,7 +7,7 @@ use super::Cluster;
 use crate::event::{Effect, LinkId};
 use crate::link::{Acks, Link};
 use numax_crdt::{Dot, NodeId, Origin};
-use numax_swim::State;
+use numax_swim::{State, Swim};
 use numax_wire::Message;
 
 /// A peer is there for so long after it was last heard, whatever probes say: on a full link their answers are late.
@@ -140,25 +140,27 @@ impl Cluster {
     /// Answers the peers that wait for one of these origins.
     pub(super) fn acknowledge(&mut self, of: impl Fn(&Origin) -> bool, fx: &mut Vec<Effect>) {
         let is_hindered = self.transfer.is_some() || self.now < self.hindered_until;
-        // Two peers that do not listen have no link with each other, so this node has to speak for the one whose link is full.
-        let only_dials = |link: &Link| self.swim.member(link.peer).is_some_and(|it| !it.profile().listens());
-        let is_full = |link: &Link| {
-            link.backlog.saturating_sub(link.fleeting) > self.config.backlog_bytes / 4
-                || link.dropped && self.now < link.lags_until
-        };
-        let full = self
-            .links
-            .values()
-            .find(|link| is_full(link) && only_dials(link) && self.now.since(link.heard) < HEARD_MS)
-            .map(|link| link.peer);
+        let full = self.full_spoke().map(|link| (link.peer, link.dropped));
         for (&link, state) in &mut self.links {
             if let Some(Dot { origin, .. }) = state.wants_ack.filter(|batch| of(&batch.origin)) {
-                let withholds = full.is_some_and(|peer| peer != state.peer) && only_dials(state);
-                let last = Dot { origin, seq: if withholds { 0 } else { self.own.get(&origin) } };
+                let withheld = full.filter(|(peer, _)| *peer != state.peer && only_dials(&self.swim, state));
+                let last = Dot { origin, seq: if withheld.is_some() { 0 } else { self.own.get(&origin) } };
+                let is_hindered = is_hindered || withheld.is_some_and(|(_, catches_up)| catches_up);
                 state.wants_ack.take_if(|batch| batch.seq <= last.seq);
                 fx.push(Effect::Send { link, message: Message::Ack { last, is_hindered } });
             }
         }
+    }
+
+    /// A full link to a peer that does not listen. Others that do not have no link with it, so this node has to speak for it.
+    fn full_spoke(&self) -> Option<&Link> {
+        let is_full = |link: &Link| {
+            link.backlog.saturating_sub(link.fleeting) > self.config.backlog_bytes / 4
+                || link.dropped && self.now < link.lags_until
+        };
+        self.links.values().find(|link| {
+            is_full(link) && only_dials(&self.swim, link) && self.now.since(link.heard) < HEARD_MS
+        })
     }
 
     /// Shows those who wait that this node is there, and keeps the time for its own waits.
@@ -176,4 +178,8 @@ impl Cluster {
     pub(super) fn note_hindrance(&mut self) {
         self.hindered_until = self.now.plus(HINDERED_MS);
     }
+}
+
+fn only_dials(swim: &Swim, link: &Link) -> bool {
+    swim.member(link.peer).is_some_and(|member| !member.profile().listens())
 }

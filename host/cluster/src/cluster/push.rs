@@ -85,7 +85,10 @@ impl Cluster {
         let Some(state) = self.links.get_mut(&link) else { return };
         // Behind a gap pushes cannot be applied, and on a slow line they would crowd out the pages that fill it.
         let mending = state.backlog > self.config.backlog_bytes / 8 || state.serving.has_more();
-        state.dropped = state.backlog > self.config.backlog_bytes || (state.dropped && mending);
+        let starves_page = state.serving.sending.is_some()
+            && state.backlog.saturating_sub(state.fleeting) > self.config.backlog_bytes / 4;
+        state.dropped =
+            state.backlog > self.config.backlog_bytes || starves_page || (state.dropped && mending);
         if state.dropped {
             state.lags_until = self.now.plus(self.config.sync_interval_ms);
             let batches = batches.len() as u64;

@@ -156,3 +156,13 @@ fn between_peers_that_do_not_listen_a_full_link_to_one_holds_back_the_other() {
         }
     }
 }
+
+#[test]
+fn pushes_that_keep_a_link_a_quarter_full_give_way_to_a_page() {
+    let mut node = writer();
+    node.step(Event::Backlog(vec![(LinkId(2), 3 << 20)]));
+    assert_eq!(sent(&node.apply(&[batch(1, 1, 5)])).len(), 1);
+    let [read] = node.frame(2, Message::Pull { id: 1, from: Some(vector(&[(1, 1)])) }).try_into().unwrap();
+    node.carry_out(read).unwrap();
+    assert_eq!(sent(&node.apply(&[batch(1, 2, 5)])), []);
+}
