@@ -31,7 +31,7 @@ const HEAVY_CALLS: usize = 200;
 /// The same in loads of rows.
 const DEAR_LOADS: usize = 32;
 
-/// Each sign that a module is heavy adds one part in so many to its score, and each new call takes as much of the score away.
+/// Each sign that a module is heavy adds one part in so many to its score, and each call that ends takes as much of the score away.
 const SCORE_PARTS: usize = 8;
 const FULL_SCORE: usize = 64;
 
@@ -174,6 +174,11 @@ impl Processors {
         self.score.load(Ordering::Relaxed) > FULL_SCORE * 2 / 3
     }
 
+    /// Not when it begins, or many that begin together would look like short ones.
+    pub(crate) fn call_has_ended(&self) {
+        self.rescore(|score| score - score.div_ceil(SCORE_PARTS));
+    }
+
     fn rescore(&self, next: impl Fn(usize) -> usize) {
         // That of a light module is 0, and is not written.
         let _ = self.score.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |score| {
@@ -285,7 +290,6 @@ impl Processors {
     /// The slice of a new call, to be held while it is polled for the first time. It has to wait for it only if the module's
     /// long calls keep all processors busy.
     pub(crate) async fn first(&self, client: ClientId) -> Option<OwnedSemaphorePermit> {
-        self.rescore(|score| score - score.div_ceil(SCORE_PARTS));
         if !self.is_stalling() {
             // An error means that it is not heavy.
             let _ =
@@ -323,12 +327,12 @@ mod tests {
         assert!(processors.is_heavy());
     }
 
-    #[tokio::test]
-    async fn a_module_is_computing_only_while_most_of_its_calls_are_heavy() {
+    #[test]
+    fn a_module_is_computing_only_while_most_of_its_calls_are_heavy() {
         let processors = Processors::default();
         for (every, is_computing) in [(10, false), (1, true), (4, false)] {
             for call in 0..=40 {
-                drop(processors.first(ClientId(1)).await);
+                processors.call_has_ended();
                 if call % every == 0 {
                     processors.make_heavy();
                 }

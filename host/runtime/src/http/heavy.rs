@@ -120,6 +120,7 @@ pub(super) async fn schedule<F: Future<Output = Result<(), RunError>> + Send>(
     let Some(threads) = threads else { return call.await };
     let (module, processors) = (site.module.grant().identity(), site.module.grant().processors());
     let ends = |ended| {
+        processors.call_has_ended();
         if !processors.is_computing() {
             threads.short.note(module, now_ms());
         }
