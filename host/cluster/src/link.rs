@@ -3,6 +3,7 @@
 use crate::event::{LinkId, Millis, PeerView};
 use bytes::Bytes;
 use numax_crdt::{Dot, NodeId, Origin, VersionVector};
+use numax_swim::Swim;
 use numax_wire::{Assembly, Hello, Vectors};
 
 /// State of one link.
@@ -185,6 +186,16 @@ impl Link {
     /// Whether batches of this origin are late only because the link is full of them. A pull would put them there twice.
     pub(crate) fn carries(&self, origin: &Origin, now: Millis) -> bool {
         now < self.pushes_until && self.wants_ack.is_some_and(|batch| batch.origin == *origin)
+    }
+
+    /// Whether the peer is known to have no address.
+    pub(crate) fn only_dials(&self, swim: &Swim) -> bool {
+        swim.member(self.peer).is_some_and(|member| !member.profile().listens())
+    }
+
+    /// Whether batches and pages take more than a quarter of the bytes that may wait.
+    pub(crate) fn is_full_of_data(&self, backlog_bytes: u64) -> bool {
+        self.backlog.saturating_sub(self.fleeting) > backlog_bytes / 4
     }
 
     /// Whether the peer can be asked for something now.

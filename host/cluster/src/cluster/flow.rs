@@ -7,7 +7,7 @@ use super::Cluster;
 use crate::event::{Effect, LinkId};
 use crate::link::{Acks, Link};
 use numax_crdt::{Dot, NodeId, Origin};
-use numax_swim::{State, Swim};
+use numax_swim::State;
 use numax_wire::Message;
 
 /// A peer is there for so long after it was last heard, whatever probes say: on a full link their answers are late.
@@ -143,7 +143,7 @@ impl Cluster {
         let full = self.full_spoke().map(|link| (link.peer, link.dropped));
         for (&link, state) in &mut self.links {
             if let Some(Dot { origin, .. }) = state.wants_ack.filter(|batch| of(&batch.origin)) {
-                let withheld = full.filter(|(peer, _)| *peer != state.peer && only_dials(&self.swim, state));
+                let withheld = full.filter(|(peer, _)| *peer != state.peer && state.only_dials(&self.swim));
                 let last = Dot { origin, seq: if withheld.is_some() { 0 } else { self.own.get(&origin) } };
                 let is_hindered = is_hindered || withheld.is_some_and(|(_, catches_up)| catches_up);
                 state.wants_ack.take_if(|batch| batch.seq <= last.seq);
@@ -155,11 +155,10 @@ impl Cluster {
     /// A full link to a peer that does not listen. Others that do not have no link with it, so this node has to speak for it.
     fn full_spoke(&self) -> Option<&Link> {
         let is_full = |link: &Link| {
-            link.backlog.saturating_sub(link.fleeting) > self.config.backlog_bytes / 4
-                || link.dropped && self.now < link.lags_until
+            link.is_full_of_data(self.config.backlog_bytes) || link.dropped && self.now < link.lags_until
         };
         self.links.values().find(|link| {
-            is_full(link) && only_dials(&self.swim, link) && self.now.since(link.heard) < HEARD_MS
+            is_full(link) && link.only_dials(&self.swim) && self.now.since(link.heard) < HEARD_MS
         })
     }
 
@@ -178,8 +177,4 @@ impl Cluster {
     pub(super) fn note_hindrance(&mut self) {
         self.hindered_until = self.now.plus(HINDERED_MS);
     }
-}
-
-fn only_dials(swim: &Swim, link: &Link) -> bool {
-    swim.member(link.peer).is_some_and(|member| !member.profile().listens())
 }

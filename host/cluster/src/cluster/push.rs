@@ -69,7 +69,7 @@ impl Cluster {
                     |link: &&Link| link.compared && link.peer != dot.origin.node && !link.known.covers(*dot);
                 let Some(link) = self.links.get(child).filter(lacks) else { continue };
                 // One that does not listen may have no other link, and would pull the same bytes a second later.
-                if self.swim.member(link.peer).is_none_or(|member| member.profile().listens()) {
+                if !link.only_dials(&self.swim) {
                     let Some(left) = room.checked_sub(1) else { continue };
                     room = left;
                 }
@@ -85,8 +85,8 @@ impl Cluster {
         let Some(state) = self.links.get_mut(&link) else { return };
         // Behind a gap pushes cannot be applied, and on a slow line they would crowd out the pages that fill it.
         let mending = state.backlog > self.config.backlog_bytes / 8 || state.serving.has_more();
-        let starves_page = state.serving.sending.is_some()
-            && state.backlog.saturating_sub(state.fleeting) > self.config.backlog_bytes / 4;
+        let starves_page =
+            state.serving.sending.is_some() && state.is_full_of_data(self.config.backlog_bytes);
         state.dropped =
             state.backlog > self.config.backlog_bytes || starves_page || (state.dropped && mending);
         if state.dropped {
