@@ -7,7 +7,8 @@ use numax_crdt::codec::{Reader, put_bytes};
 use numax_crdt::{BatchHeader, Dot, NodeId, VersionVector};
 use numax_swim::{self as swim, Claim, Life, Profile, Says};
 use numax_wire::{
-    Aliases, Answer, End, Fleeting, Hello, Message, News, SUPPORTED, Vectors, WireError, decode, encode,
+    Aliases, Answer, End, Fleeting, Hello, Intake, Message, News, SUPPORTED, Vectors, WireError, decode,
+    encode,
 };
 use std::collections::VecDeque;
 
@@ -61,7 +62,7 @@ pub(crate) fn message_seeds() -> Vec<Bytes> {
         Message::News(News { aliased: vec![(0, 12)], others: vector.clone() }),
         Message::Prune(vec![origin.node]),
         Message::WantAck(Dot { origin, seq: 9 }),
-        Message::Ack { last: Dot { origin, seq: 1 }, is_hindered: true },
+        Message::Ack { last: Dot { origin, seq: 1 }, intake: Intake::Stalled },
         Message::Graft(vec![origin.node]),
         Message::Pull { id: 1, from: Some(vector) },
         Message::PullState { id: 2, from: Bytes::new(), vectors: Some(Vectors::default()), abridged: true },

@@ -36,6 +36,7 @@ mod config;
 mod digest;
 mod event;
 mod link;
+mod meter;
 mod routes;
 
 pub use cluster::{Cluster, SlowestPeer};

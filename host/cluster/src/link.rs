@@ -2,9 +2,10 @@
 
 use crate::event::{LinkId, Millis, PeerView};
 use bytes::Bytes;
-use numax_crdt::{Dot, NodeId, Origin, VersionVector};
+use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_swim::Swim;
 use numax_wire::{Assembly, Hello, Vectors};
+use std::collections::BTreeMap;
 
 /// State of one link.
 #[derive(Debug)]
@@ -18,8 +19,6 @@ pub(crate) struct Link {
     pub(crate) protocol: u32,
     /// What the peer is known to have: this is not pushed to it.
     pub(crate) known: VersionVector,
-    /// What of that this node lacked when the link came up, once that is known.
-    pub(crate) missed: Option<VersionVector>,
     /// Whether the peer has compared its vector with ours. Before that nothing is pushed to it: much of what it would get
     /// it may have, and anti-entropy, which starts at once, finds out.
     pub(crate) compared: bool,
@@ -63,29 +62,30 @@ pub(crate) struct Link {
     pub(crate) heard: Millis,
     /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
     pub(crate) lags_until: Millis,
-    /// How far it is with this node's batches, once it has been asked.
-    pub(crate) acks: Option<Acks>,
-    /// The batch up to which it wants acknowledgements.
-    pub(crate) wants_ack: Option<Dot>,
-    /// Until when more of its own batches are taken to be in the link, while it wants that: the last one was pushed in order.
-    pub(crate) pushes_until: Millis,
+    pub(crate) wanted_acks: BTreeMap<Origin, WantedAck>,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
 }
 
 /// Bytes of fleeting messages, by their publisher and the first segment of their topic.
-type Overflow = std::collections::BTreeMap<(NodeId, String), u64>;
+type Overflow = BTreeMap<(NodeId, String), u64>;
 
-/// What a peer has acknowledged.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Acks {
-    pub(crate) last: Dot,
-    /// When it last answered, and when it last got on; at the earliest, when the wait for it began.
-    pub(crate) answered: Millis,
-    pub(crate) moved: Millis,
-    /// The batch that was awaited when it began to say that it is hindered.
-    pub(crate) hindered_at: Option<u64>,
+/// The batch of an origin up to which a peer wants acknowledgements.
+#[derive(Debug, Default)]
+pub(crate) struct WantedAck {
+    pub(crate) seq: u64,
+    pub(crate) since: Millis,
+    /// The last answer.
+    pub(crate) told: u64,
+    /// Until when more of that origin is taken to be in the link: the last batch was pushed in order.
+    pub(crate) pushes_until: Millis,
+}
+
+impl WantedAck {
+    pub(crate) fn is_open(&self) -> bool {
+        self.told < self.seq
+    }
 }
 
 /// Something that a peer was asked for.
@@ -149,7 +149,6 @@ impl Link {
             hello: None,
             protocol: 0,
             known: VersionVector::default(),
-            missed: None,
             compared: false,
             ahead: VersionVector::default(),
             answered: false,
@@ -171,9 +170,7 @@ impl Link {
             dropped: false,
             heard: Millis(0),
             lags_until: Millis(0),
-            acks: None,
-            wants_ack: None,
-            pushes_until: Millis(0),
+            wanted_acks: BTreeMap::new(),
             ingesting: 0,
             serving: Serving::default(),
         }
@@ -185,7 +182,17 @@ impl Link {
 
     /// Whether batches of this origin are late only because the link is full of them. A pull would put them there twice.
     pub(crate) fn carries(&self, origin: &Origin, now: Millis) -> bool {
-        now < self.pushes_until && self.wants_ack.is_some_and(|batch| batch.origin == *origin)
+        self.wanted_acks.get(origin).is_some_and(|wanted| wanted.is_open() && now < wanted.pushes_until)
+    }
+
+    /// Pushes were not taken, so those in the link come behind a gap.
+    pub(crate) fn lost_pushes(&mut self) {
+        self.wanted_acks.values_mut().for_each(|wanted| wanted.pushes_until = Millis(0));
+    }
+
+    /// The origins of which the peer is still to get acknowledgements.
+    pub(crate) fn waits_for(&self) -> impl Iterator<Item = &Origin> {
+        self.wanted_acks.iter().filter(|(_, wanted)| wanted.is_open()).map(|(origin, _)| origin)
     }
 
     /// Whether the peer is known to have no address.

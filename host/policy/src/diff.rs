@@ -53,11 +53,20 @@ impl Diff {
                 memory_max_mb,
                 ops_per_sec,
                 bytes_written_per_sec,
+                bytes_sent_per_sec,
                 storage_max_mb,
                 share_percent,
             } = policy.quotas;
-            [cpu_ms_per_run, memory_max_mb, ops_per_sec, bytes_written_per_sec, storage_max_mb, share_percent]
-                .map(|limit| limit.unwrap_or(u64::MAX))
+            [
+                cpu_ms_per_run,
+                memory_max_mb,
+                ops_per_sec,
+                bytes_written_per_sec,
+                bytes_sent_per_sec,
+                storage_max_mb,
+                share_percent,
+            ]
+            .map(|limit| limit.unwrap_or(u64::MAX))
         };
         limits(new).into_iter().zip(limits(old)).any(|(new, old)| new < old) || !beyond(old, new).is_empty()
     }
@@ -142,6 +151,7 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         memory_max_mb,
         ops_per_sec,
         bytes_written_per_sec,
+        bytes_sent_per_sec,
         storage_max_mb,
         share_percent,
     } = policy.quotas;
@@ -160,6 +170,7 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         ("quotas.memory_max_mb", quota(memory_max_mb)),
         ("quotas.ops_per_sec", quota(ops_per_sec)),
         ("quotas.bytes_written_per_sec", quota(bytes_written_per_sec)),
+        ("quotas.bytes_sent_per_sec", quota(bytes_sent_per_sec)),
         ("quotas.storage_max_mb", quota(storage_max_mb)),
         ("quotas.share_percent", quota(share_percent)),
     ]

@@ -313,6 +313,7 @@ fn quotas(value: &Value<'_>) -> Quotas {
         "memory_max_mb",
         "ops_per_sec",
         "bytes_written_per_sec",
+        "bytes_sent_per_sec",
         "storage_max_mb",
         "share_percent",
     ];
@@ -324,6 +325,7 @@ fn quotas(value: &Value<'_>) -> Quotas {
         memory_max_mb: number("memory_max_mb", 4096),
         ops_per_sec: number("ops_per_sec", u64::MAX),
         bytes_written_per_sec: number("bytes_written_per_sec", u64::MAX),
+        bytes_sent_per_sec: number("bytes_sent_per_sec", u64::MAX),
         storage_max_mb: number("storage_max_mb", u64::MAX),
         share_percent: number("share_percent", 100),
     }

@@ -96,6 +96,8 @@ pub struct Quotas {
     pub ops_per_sec: Option<u64>,
     /// Bytes of written keys and values a second, over all instances of the module on this node.
     pub bytes_written_per_sec: Option<u64>,
+    /// Bytes a second that its requests and sockets send. Without it, what a few connections get of the line.
+    pub bytes_sent_per_sec: Option<u64>,
     /// MiB under the keys that the module may write, whoever has written them. Without it, up to a tenth of the datastore's disk.
     pub storage_max_mb: Option<u64>,
     /// Its part of the node's instances, guests' memory, sockets and files, connections, and its folders' disks. Without it, four fifths of what others leave.

@@ -101,6 +101,7 @@ pub fn schema() -> Value {
         ("memory_max_mb", with(number("MiB of memory of one instance"), "maximum", json!(4096))),
         ("ops_per_sec", number("Writes a second, over all instances on a node")),
         ("bytes_written_per_sec", number("Bytes written a second, over all instances on a node")),
+        ("bytes_sent_per_sec", number("Bytes a second that its requests and sockets send from a node")),
         (
             "storage_max_mb",
             number("MiB under the keys that the module may write; without it up to a tenth of the disk"),

@@ -358,6 +358,9 @@ impl World<'_> {
             self.stats.acknowledged += 1;
             let fsync = self.config.durability == Durability::Fsync;
             dot.into_iter().for_each(|dot| self.oracle.acknowledged(node, dot, fsync));
+            if let Some(dot) = dot.filter(|_| self.plan.acks) {
+                self.step(node, Event::WantAck(dot));
+            }
         }
         self.inspect_leaving(node, &effects.leaving);
         let leaving =

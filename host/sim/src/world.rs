@@ -18,6 +18,9 @@ use rand::RngExt;
 /// given up and back-off all have to end; some ten rounds should do.
 const QUIET_MS: u64 = 120_000;
 
+/// The time for acknowledgements to arrive once they do.
+const ACKS_MS: u64 = 20_000;
+
 /// How often all write once more where dots were doubled, before it counts.
 const ROUNDS: u64 = 3;
 
@@ -50,6 +53,8 @@ pub(crate) struct World<'a> {
     /// How often all were asked to write once more, in a run in which dots are doubled.
     rounds: u64,
     done: bool,
+    /// Since when all have the same, while acknowledgements are still to come.
+    agreed: Option<u64>,
 }
 
 impl<'a> World<'a> {
@@ -74,6 +79,7 @@ impl<'a> World<'a> {
             slow_jobs: true,
             rounds: 0,
             done: false,
+            agreed: None,
         };
         for (node, start) in
             plan.nodes.iter().enumerate().filter_map(|(index, node)| Some((index, node.start?)))
@@ -386,8 +392,21 @@ impl<'a> World<'a> {
                 (0..=node).for_each(|_| self.turn(node, &[], false));
             }
         }
+        self.done = self.done && self.all_is_acknowledged();
         if !self.done {
             self.schedule.put(self.now + 500, What::Check);
         }
+    }
+
+    /// Once all have everything, no writer may be held back for long: the protocol's own time-outs would hide nodes that wait for each other.
+    fn all_is_acknowledged(&mut self) -> bool {
+        let waits = |life: &Life| life.cluster.slowest_peer().is_some_and(|peer| !peer.allowances.is_empty());
+        let Some(node) = self.nodes.iter().position(|node| node.life.as_ref().is_some_and(waits)) else {
+            return true;
+        };
+        if *self.agreed.get_or_insert(self.now) + ACKS_MS * self.plan.slower < self.now {
+            self.oracle.violation("flow", format!("node {node} waits for peers that have all its batches"));
+        }
+        false
     }
 }

@@ -1,7 +1,7 @@
 //! Messages to frames and back.
 
 use crate::frame::{DecodeError, HEADER_BYTES, MAX_FRAME};
-use crate::message::{self, Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
+use crate::message::{self, Class, Fleeting, Hello, Intake, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
 use crate::{MAX_ALIASES, ProtocolRange, WireError};
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes, put_origin, put_varint};
@@ -79,9 +79,9 @@ pub fn encode(message: &Message) -> Bytes {
         }
         Message::Fleeting(message) => put_fleeting(&mut out, message),
         Message::WantAck(batch) => put_dot(&mut out, batch),
-        Message::Ack { last, is_hindered } => {
+        Message::Ack { last, intake } => {
             put_dot(&mut out, last);
-            out.push(u8::from(*is_hindered));
+            put_intake(&mut out, *intake);
         }
         Message::Skipped { .. } => {}
     }
@@ -142,7 +142,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::NEWS => Message::News(news(&mut body)?),
         message::PRUNE => Message::Prune(writers(&mut body)?),
         message::WANT_ACK => Message::WantAck(dot(&mut body)?),
-        message::ACK => Message::Ack { last: dot(&mut body)?, is_hindered: flag(&mut body)? },
+        message::ACK => Message::Ack { last: dot(&mut body)?, intake: intake(&mut body)? },
         message::GRAFT => Message::Graft(writers(&mut body)?),
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         _ => return Err(DecodeError::UnknownType(kind)),
@@ -203,6 +203,27 @@ fn flag(body: &mut Reader) -> Result<bool, CodecError> {
         0 => Ok(false),
         1 => Ok(true),
         _ => Err(malformed("flag")),
+    }
+}
+
+fn put_intake(out: &mut Vec<u8>, intake: Intake) {
+    match intake {
+        Intake::Steady => out.push(0),
+        Intake::Stalled => out.push(1),
+        Intake::CatchingUp { allowance } => {
+            out.push(2);
+            put_varint(out, allowance);
+        }
+    }
+}
+
+fn intake(body: &mut Reader) -> Result<Intake, CodecError> {
+    const WHAT: &str = "intake";
+    match body.u8(WHAT)? {
+        0 => Ok(Intake::Steady),
+        1 => Ok(Intake::Stalled),
+        2 => Ok(Intake::CatchingUp { allowance: body.varint(WHAT)? }),
+        _ => Err(malformed(WHAT)),
     }
 }
 

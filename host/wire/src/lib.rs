@@ -34,6 +34,6 @@ pub use answer::{Answer, Assembly, End};
 pub use codec::{MAX_ANSWER, MAX_BATCHES, MAX_LABEL, MAX_PARTS, decode, encode};
 pub use error::{Backoff, WireError};
 pub use frame::{DecodeError, MAX_FRAME};
-pub use message::{Class, Fleeting, Hello, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
+pub use message::{Class, Fleeting, Hello, Intake, MAX_PAYLOAD, Message, News, RowsDigest, Vectors};
 pub use protocol::{PROTOCOL_VERSION, SUPPORTED, negotiate};
 pub use range::ProtocolRange;

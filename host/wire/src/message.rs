@@ -98,6 +98,20 @@ pub struct Fleeting {
     pub payload: Bytes,
 }
 
+/// How a node takes batches. The further down, the less its lag is the doing of those who write now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Intake {
+    /// As they come.
+    Steady,
+    /// It works through pages of log or state.
+    CatchingUp {
+        /// Bytes a second that each writer may add meanwhile.
+        allowance: u64,
+    },
+    /// Its log refuses them, or hangs.
+    Stalled,
+}
+
 /// One message between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
@@ -161,10 +175,10 @@ pub enum Message {
     WantAck(Dot),
     /// The answer to that.
     Ack {
-        /// The last batch of that origin that the sender has applied; number 0 for none, or while it cannot pass them on.
+        /// The last batch of that origin that the sender has applied, and those to whom it passes them on; number 0 for none.
         last: Dot,
-        /// It is catching up, or cannot take batches.
-        is_hindered: bool,
+        /// Of whoever has least.
+        intake: Intake,
     },
     /// Something that a module has published.
     Fleeting(Fleeting),

@@ -1,5 +1,6 @@
 //! The state machine: events to effects. Each module below adds one concern to it, and only they see its fields.
 
+mod acks;
 mod close;
 mod compare;
 mod fleeting;
@@ -19,6 +20,7 @@ pub use self::flow::SlowestPeer;
 use self::close::Failures;
 use self::compare::Comparison;
 use self::fleeting::Publishers;
+use self::flow::Awaited;
 use self::join::Joining;
 use self::members::profile;
 use self::missing::Missing;
@@ -27,10 +29,11 @@ use self::push::{Ingest, Source};
 use self::state::Transfer;
 use crate::event::{Effect, Event, LinkId, Millis, PeerView};
 use crate::link::{Link, Wanted};
+use crate::meter::Meter;
 use crate::routes::Routes;
 use crate::{Config, Identity};
 use bytes::Bytes;
-use numax_crdt::{Dot, NodeId, Origin, Read, Told, VersionVector};
+use numax_crdt::{NodeId, Origin, Read, Told, VersionVector};
 use numax_swim::{self as swim, Swim};
 use numax_wire::{Aliases, Answer, Message, News, WireError};
 use rand::rngs::ChaCha8Rng;
@@ -75,10 +78,8 @@ pub struct Cluster {
     transfer: Option<Transfer>,
     /// Batches that are on their way into the log, by request.
     ingests: BTreeMap<u64, Ingest>,
-    /// The last batch of this node that peers are to acknowledge.
-    awaited: Option<Dot>,
-    /// Until when this node's own acknowledgements say that it is hindered.
-    hindered_until: Millis,
+    awaited: BTreeMap<Origin, Awaited>,
+    meter: Meter,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     reads: BTreeMap<u64, (LinkId, u64, Answer)>,
     comparison: Comparison,
@@ -114,8 +115,8 @@ impl Cluster {
             aliases: Aliases::default(),
             transfer: None,
             ingests: BTreeMap::new(),
-            awaited: None,
-            hindered_until: Millis(0),
+            awaited: BTreeMap::new(),
+            meter: Meter::default(),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),
             joining: None,
@@ -165,7 +166,7 @@ impl Cluster {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 runs.filter_map(<[_]>::last).for_each(|(dot, _)| self.advanced(*dot));
                 self.push(&batches, fx);
-                self.acknowledge(|origin| batches.iter().any(|(dot, _)| dot.origin == *origin), fx);
+                self.acknowledge_progress(fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),
@@ -281,7 +282,7 @@ impl Cluster {
             }
             Message::Prune(writers) => self.set_child(link, &writers, false),
             Message::WantAck(batch) => self.peer_wants_ack(link, batch, fx),
-            Message::Ack { last, is_hindered } => self.peer_ack(link, last, is_hindered),
+            Message::Ack { last, intake } => self.peer_ack(link, last, intake, fx),
             Message::Graft(writers) => self.set_child(link, &writers, true),
             Message::Fleeting(message) => self.fleeting(link, message, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
@@ -301,6 +302,7 @@ impl Cluster {
             self.tell_members(swim::Event::LinkDown { peer: gone.peer }, fx);
         }
         self.routes.link_down(link);
+        self.awaited.values_mut().for_each(|awaited| awaited.link_down(link));
         self.joining.iter_mut().for_each(|joining| joining.lost(link));
         self.go_on(fx);
     }
@@ -334,6 +336,7 @@ impl Cluster {
         }
         let ready = self.links.iter().filter(|(_, link)| link.ready()).map(|(id, _)| *id);
         ready.collect::<Vec<_>>().into_iter().for_each(|link| self.tell_aliases(link, fx));
+        self.forget_acks();
         self.remind_of_acks(fx);
         self.missing.adapt();
         self.publishers.forget_silent(self.now);

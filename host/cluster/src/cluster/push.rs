@@ -126,7 +126,7 @@ impl Cluster {
         };
         let page = if let Source::Page(end) = source { Some(end) } else { None };
         if page.is_none() && state.ingesting > 0 && state.ingesting + bytes > self.config.ingest_bytes {
-            state.pushes_until = self.now;
+            state.lost_pushes();
             let batches = batches.len() as u64;
             return fx.push(Effect::Report(Report::PushDropped { peer: state.peer, batches }));
         }
@@ -140,8 +140,8 @@ impl Cluster {
                 self.received.set(origin, seq);
             }
             if source == Source::Push {
-                if origin.node == state.peer {
-                    state.pushes_until = self.now.plus(if have >= before { NEXT_PUSH_MS } else { 0 });
+                if let Some(wanted) = state.wanted_acks.get_mut(&origin) {
+                    wanted.pushes_until = self.now.plus(if have >= before { NEXT_PUSH_MS } else { 0 });
                 }
                 match self.routes.of(origin.node, &mut self.rng).pushed(link, state.peer, dot) {
                     Arrival::First => self.missing.count_push(seq <= have),
@@ -165,12 +165,6 @@ impl Cluster {
         state.known.merge(&last);
         state.known.merge(&needs);
         state.ingesting += bytes;
-        // Pages of what was written since then are the doing of its writers.
-        if page == Some(End::More)
-            && state.missed.as_ref().is_some_and(|missed| !self.own.covers_vector(missed))
-        {
-            self.note_hindrance();
-        }
         self.ingests.insert(request, Ingest { link, bytes, came: self.now, last, needs, page });
         fx.push(Effect::Ask { request, ask: Ask::Ingest(batches) });
     }
@@ -181,8 +175,16 @@ impl Cluster {
         };
         if !matches!(outcome, Ok(Ingested { rejected: 0, .. })) {
             last.iter().for_each(|(origin, _)| self.received.set(*origin, 0));
-            self.links.entry(link).and_modify(|state| state.pushes_until = self.now);
-            self.note_hindrance();
+            self.links.entry(link).and_modify(Link::lost_pushes);
+            // Those that find no room to wait for others say nothing of the log.
+            if outcome.is_err() || self.own.covers_vector(&needs) {
+                self.meter.stalls(self.now);
+            }
+        } else if matches!(outcome, Ok(Ingested { applied: 1.., .. })) {
+            self.meter.took(bytes, self.now);
+            if page == Some(End::More) {
+                self.meter.catches_up(self.now);
+            }
         }
         let Some(state) = self.links.get_mut(&link) else { return };
         state.ingesting = state.ingesting.saturating_sub(bytes);

@@ -184,6 +184,7 @@ impl Cluster {
         match page {
             Some(page) => {
                 (transfer.taking, transfer.giver) = (Some(request), Some(link));
+                self.meter.took(page.len(), self.now);
                 fx.push(Effect::Ask { request, ask: Ask::TakePage(page) });
             }
             None => {
@@ -225,6 +226,7 @@ impl Cluster {
                 (transfer.state, transfer.has_begun) = (state, true);
                 if moved {
                     transfer.failing_since = None;
+                    self.meter.catches_up(self.now);
                 }
                 if first {
                     self.nobody_is_behind();
@@ -240,6 +242,7 @@ impl Cluster {
                 self.go_on(fx);
             }
             Err(reason) => {
+                self.meter.stalls(self.now);
                 let sender = transfer.sender;
                 fx.push(Effect::Report(Report::IngestFailed { reason }));
                 if transfer.differs.is_some() && transfer.state.from.is_empty() {

@@ -51,7 +51,6 @@ impl Cluster {
         let ours = in_parts(&self.own, theirs.len());
         if ours == theirs {
             state.known.merge(&self.own);
-            state.missed.get_or_insert_default();
             return self.compared(link, fx);
         }
         let busy = self.recent.within(self.config.sync_interval_ms, self.now);
@@ -81,8 +80,6 @@ impl Cluster {
         if state.known.len() > MAX_ORIGINS {
             return self.malformed(link, format!("more than {MAX_ORIGINS} origins"), fx);
         }
-        let lacking = vector.iter().filter(|(origin, seq)| *seq > self.own.get(origin));
-        state.missed.get_or_insert_with(|| lacking.map(|(origin, seq)| (*origin, seq)).collect());
         self.expect(link, vector);
         self.compared(link, fx);
     }

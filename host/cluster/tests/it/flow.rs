@@ -3,15 +3,15 @@
 use crate::node::{Node, batch, origin, page, pulled, sent, vector};
 use numax_cluster::{Config, Effect, Event, LinkId};
 use numax_crdt::{Dot, Origin};
-use numax_swim::{Claim, Life, Profile, Says};
+use numax_wire::Intake::{self, CatchingUp, Stalled, Steady};
 use numax_wire::{End, Message};
 
 fn dot(seq: u64) -> Dot {
     Dot { origin: origin(1), seq }
 }
 
-fn ack(seq: u64, is_hindered: bool) -> Message {
-    Message::Ack { last: dot(seq), is_hindered }
+fn ack(seq: u64, intake: Intake) -> Message {
+    Message::Ack { last: dot(seq), intake }
 }
 
 /// Node 1, which waits for its ninth batch to be on node 2.
@@ -26,7 +26,7 @@ fn writer() -> Node {
 /// What the slowest peer has, and whether nobody has to crawl.
 fn slowest(node: &mut Node) -> Option<(u64, bool)> {
     node.step(Event::Timer);
-    node.core.slowest_peer().map(|peer| (peer.last.unwrap().seq, peer.unhindered.is_none()))
+    node.core.slowest_peer().map(|peer| (peer.last.unwrap().seq, peer.allowances.is_empty()))
 }
 
 #[test]
@@ -34,15 +34,15 @@ fn a_node_acknowledges_only_while_it_is_asked_and_says_when_it_cannot_take_batch
     let mut node = Node::new(2, Config::default());
     node.ready(1, 1, &[]);
     assert_eq!(node.apply(&[batch(1, 1, 5)]), []);
-    assert_eq!(sent(&node.frame(1, Message::WantAck(dot(1)))), [(1, &ack(1, false))]);
+    assert_eq!(sent(&node.frame(1, Message::WantAck(dot(1)))), [(1, &ack(1, Steady))]);
     node.frame(1, Message::WantAck(dot(3)));
-    assert_eq!(sent(&node.apply(&[batch(1, 2, 5)])), [(1, &ack(2, false))]);
+    assert_eq!(sent(&node.apply(&[batch(1, 2, 5)])), [(1, &ack(2, Steady))]);
     let [Effect::Ask { request, .. }] = node.frame(1, Message::Push(vec![batch(1, 3, 5).1]))[..] else {
         panic!()
     };
     node.failed(request, "the disk is full");
-    assert_eq!(sent(&node.pass(400)), [(1, &ack(2, true)); 2]);
-    assert_eq!(sent(&node.apply(&[batch(1, 3, 5)])), [(1, &ack(3, true))]);
+    assert_eq!(sent(&node.pass(400)), [(1, &ack(2, Stalled)); 2]);
+    assert_eq!(sent(&node.apply(&[batch(1, 3, 5)])), [(1, &ack(3, Stalled))]);
     assert_eq!(node.apply(&[batch(1, 4, 5)]), []);
 }
 
@@ -52,11 +52,11 @@ fn the_peer_that_has_least_of_the_present_origin_sets_the_pace() {
     node.ready(3, 3, &[]);
     node.step(Event::WantAck(dot(12)));
     for (link, seq, least) in [(2, 7, 0), (3, 4, 4), (3, 2, 4), (3, u64::MAX, 7), (2, 13, 12)] {
-        node.frame(link, ack(seq, false));
+        node.frame(link, ack(seq, Steady));
         assert_eq!(slowest(&mut node), Some((least, least == 12)));
     }
     node.step(Event::WantAck(Dot { origin: Origin { start: 77, ..origin(1) }, seq: 2 }));
-    (2..=3).for_each(|link| drop(node.frame(link, ack(14, false))));
+    (2..=3).for_each(|link| drop(node.frame(link, ack(14, Steady))));
     assert_eq!(slowest(&mut node), Some((0, false)));
 }
 
@@ -66,40 +66,38 @@ fn a_silent_peer_is_asked_again_and_neither_it_nor_a_stuck_one_is_waited_for() {
     assert!(sent(&node.round()).contains(&(2, &Message::WantAck(dot(9)))));
     assert_eq!(slowest(&mut node), Some((0, true)));
     node.pass(4_300);
-    assert_eq!(slowest(&mut node), None);
-    for (seq, is_hindered, patience) in [(1, false, 120), (2, true, 30)] {
+    assert_eq!(slowest(&mut node), Some((9, true)));
+    for (seq, intake, patience) in [(1, Steady, 120), (2, Stalled, 30)] {
         for second in 0..=patience {
-            node.frame(2, ack(seq, is_hindered));
+            node.frame(2, ack(seq, intake));
             node.step(Event::Backlog(vec![(LinkId(2), 50_000)]));
-            assert_eq!(slowest(&mut node), (second < patience).then_some((seq, is_hindered)), "{second}");
+            let expected = if second < patience { (seq, intake == Stalled) } else { (9, true) };
+            assert_eq!(slowest(&mut node), Some(expected), "{second}");
             node.pass(1_000);
         }
     }
 }
 
 #[test]
-fn a_hindered_peer_does_not_hide_a_slow_one() {
+fn a_stalled_peer_does_not_hide_a_slow_one() {
     let mut node = writer();
     node.ready(3, 3, &[]);
     node.step(Event::WantAck(dot(12)));
-    node.frame(2, ack(1, true));
-    node.frame(3, ack(7, false));
+    node.frame(2, ack(1, Stalled));
+    node.frame(3, ack(7, Steady));
     assert_eq!(
-        node.core.slowest_peer().map(|peer| (peer.last, peer.unhindered)),
-        Some((Some(dot(1)), Some(7)))
+        node.core.slowest_peer().map(|peer| (peer.last, peer.allowances)),
+        Some((Some(dot(1)), vec![(7, 0)]))
     );
 }
 
 #[test]
-fn a_catch_up_excuses_only_what_was_written_before_it() {
+fn a_peer_that_catches_up_sets_the_pace_however_long_it_takes() {
     let mut node = writer();
-    node.frame(2, ack(1, true));
-    node.step(Event::WantAck(dot(20)));
-    for (seq, says, counts) in
-        [(5, false, true), (9, true, false), (10, true, false), (11, false, false), (11, true, true)]
-    {
-        node.frame(2, ack(seq, says));
-        assert_eq!(slowest(&mut node), Some((seq, counts)));
+    for _ in 0..200 {
+        node.pass(1_000);
+        node.frame(2, ack(1, CatchingUp { allowance: 500 }));
+        assert_eq!(node.core.slowest_peer().unwrap().allowances, [(1, 500)]);
     }
 }
 
@@ -124,36 +122,44 @@ fn what_waits_in_a_full_link_is_pulled_only_behind_a_gap_or_after_long() {
 }
 
 #[test]
-fn pages_are_a_hindrance_only_while_they_bring_what_was_written_before_the_link() {
-    for (had, is_hindered) in [(&[(1, 9)][..], true), (&[], false)] {
-        let mut node = Node::new(2, Config::default());
-        let mut effects = node.ready(1, 1, had);
-        effects.extend(node.frame(1, Message::Vector(vector(&[(1, 9)]))));
-        effects.extend(node.pass(400));
-        let (_, id, _) = pulled(&effects).unwrap();
-        node.frame(1, page(id, vec![batch(1, 1, 5).1], End::More));
-        node.frame(1, Message::WantAck(dot(9)));
-        assert!(sent(&node.pass(200)).contains(&(1, &ack(0, is_hindered))), "{had:?}");
+fn a_node_that_has_taken_a_page_divides_its_allowance_among_writers() {
+    let mut node = Node::new(2, Config::default());
+    let (_, id, _) = pulled(&node.ready(1, 1, &[(1, 9)])).unwrap();
+    let effects = node.frame(1, page(id, vec![batch(1, 1, 16_000).1], End::More));
+    node.carry_out(effects.into_iter().next().unwrap()).unwrap();
+    for (writer, about) in [(1, 900..1_100), (3, 450..550)] {
+        node.frame(1, Message::WantAck(Dot { origin: origin(writer), seq: 9 }));
+        let effects = node.pass(200);
+        let allows = |message: &Message| matches!(message, Message::Ack { intake: CatchingUp { allowance }, .. } if about.contains(allowance));
+        assert!(sent(&effects).iter().any(|(_, message)| allows(message)), "{effects:?}");
     }
 }
 
+/// Node 2, which has three batches of node 1 and links with 3 and 4, and was asked for them by 3.
+fn relay() -> Node {
+    let mut node = Node::new(2, Config::default());
+    (3..=4).for_each(|peer: u8| drop(node.ready(peer.into(), peer, &[])));
+    node.apply(&[1, 2, 3].map(|seq| batch(1, seq, 5)));
+    assert_eq!(sent(&node.frame(3, Message::WantAck(dot(3)))), [(4, &Message::WantAck(dot(3)))]);
+    node
+}
+
 #[test]
-fn between_peers_that_do_not_listen_a_full_link_to_one_holds_back_the_other() {
-    for (addresses, meanwhile) in [(vec![], 0), (vec!["n:1".to_owned()], 1)] {
-        let mut hub = Node::new(2, Config::default());
-        for peer in [1, 3] {
-            hub.ready(peer.into(), peer, &[]);
-            let profile = Profile::new(String::new(), addresses.clone(), Default::default()).unwrap();
-            let alive =
-                Claim { node: origin(peer).node, life: Life::default(), says: Says::Alive(profile.into()) };
-            hub.frame(peer.into(), Message::Members(numax_swim::Message::Claims(vec![alive])));
-        }
-        hub.apply(&[batch(1, 1, 5)]);
-        hub.frame(1, Message::WantAck(dot(2)));
-        for (bytes, seq) in [(3 << 20, meanwhile), (0, 1)] {
-            hub.step(Event::Backlog(vec![(LinkId(3), bytes)]));
-            assert_eq!(sent(&hub.pass(200)), [(1, &ack(seq, false))]);
-        }
+fn a_node_answers_for_its_children_but_only_to_the_first_who_has_asked() {
+    let mut node = relay();
+    assert_eq!(sent(&node.frame(4, Message::WantAck(dot(3)))), [(4, &ack(3, Steady))]);
+    for answer in [ack(1, CatchingUp { allowance: 7 }), ack(2, Stalled), ack(3, Steady)] {
+        assert_eq!(sent(&node.frame(4, answer.clone())), [(3, &answer)]);
+    }
+    assert_eq!(sent(&node.frame(3, Message::WantAck(dot(3)))), [(3, &ack(3, Steady))]);
+}
+
+#[test]
+fn a_child_that_is_silent_or_gone_holds_up_nobody() {
+    for (gone, later) in [(9, 5_400), (4, 200)] {
+        let mut node = relay();
+        node.step(Event::LinkDown { link: LinkId(gone) });
+        assert!(sent(&node.pass(later)).contains(&(3, &ack(3, Steady))));
     }
 }
 

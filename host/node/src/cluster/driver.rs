@@ -201,9 +201,10 @@ impl Driver {
         let peer = self.cluster.lagging_peer();
         self.bus.set_lagging(peer.is_some());
         let (slowest, flow) = (self.cluster.slowest_peer(), self.bus.flow());
-        if std::mem::replace(&mut self.slowest, slowest) != slowest {
-            match slowest {
-                Some(peer) => flow.acknowledged(peer.last, peer.unhindered, Instant::now()),
+        if self.slowest != slowest {
+            self.slowest.clone_from(&slowest);
+            match &slowest {
+                Some(peer) => flow.acknowledged(peer.last, &peer.allowances, Instant::now()),
                 None => flow.without_peers(),
             }
         }

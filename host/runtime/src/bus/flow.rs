@@ -4,6 +4,7 @@
 //! acknowledged within the time that a batch [may take](TARGET), and a little more. So it grows until batches take about that long, on any link and with any
 //! peer, and modules that all want more end up with equal parts, as flows do in FAST TCP.
 
+use crate::grant::CROWDED_BYTES_PER_SECOND;
 use numax_crdt::Dot;
 use numax_replica::CommitTicket;
 use std::collections::{BTreeMap, VecDeque};
@@ -26,6 +27,9 @@ const MAX_WINDOW: usize = 4 << 20;
 const RUN: usize = 32 << 10;
 const RUNS: f64 = 16.0;
 
+/// How many times slower than [`Pace::Slow`] a module crawls at worst.
+const CRAWL: usize = 16;
+
 /// The windows of a node's modules.
 #[derive(Debug, Default)]
 pub struct Flow {
@@ -42,7 +46,7 @@ struct State {
     windows: BTreeMap<usize, Window>,
     /// See [`Flow::acknowledged`].
     acknowledged: Option<Dot>,
-    unhindered: Option<u64>,
+    allowances: Vec<(u64, u64)>,
     /// How long an acknowledgement takes when nothing queues.
     base: Duration,
 }
@@ -78,8 +82,8 @@ pub(crate) enum Pace {
     Free,
     /// It is beyond that.
     Slow,
-    /// Batches are late for it, too. Never a stop: every node takes writes.
-    Crawl,
+    /// Batches are late for it, too: it is so many times slower than that. Never a stop: every node takes writes.
+    Crawl(usize),
 }
 
 impl Flow {
@@ -92,12 +96,12 @@ impl Flow {
         self.awaited.subscribe()
     }
 
-    /// The slowest peer has all of this node's batches up to the `last`. Modules crawl only for batches after the number that
-    /// the slowest has which is `unhindered` by anything but them.
-    pub fn acknowledged(&self, last: Option<Dot>, unhindered: Option<u64>, now: Instant) {
+    /// The slowest peer has all of this node's batches up to the `last`. Modules crawl only for late batches after
+    /// one of the numbers in `allowances`, and share the bytes a second that stand beside it.
+    pub fn acknowledged(&self, last: Option<Dot>, allowances: &[(u64, u64)], now: Instant) {
         let state = &mut *self.state();
         self.has_peers.store(true, Relaxed);
-        (state.acknowledged, state.unhindered) = (last, unhindered);
+        (state.acknowledged, state.allowances) = (last, allowances.to_vec());
         state.windows.values_mut().for_each(|window| window.release(last, &mut state.base, now));
     }
 
@@ -129,11 +133,19 @@ impl Flow {
         }
         let first_after = |seq| window.runs.partition_point(|run| run.last.seq <= seq);
         let waits_behind_another = state.windows.values().any(|other| other.under_way > 2 * window.under_way);
-        if waits_behind_another || !state.unhindered.map(first_after).is_some_and(is_late) {
-            return Pace::Slow;
+        let late = state.allowances.iter().filter(|(seq, _)| is_late(first_after(*seq)));
+        let writers = state.windows.values().filter(|it| it.under_way >= MIN_WINDOW).count() as u64;
+        match late.map(|(_, allowance)| allowance / writers).min() {
+            Some(share @ ..CROWDED_BYTES_PER_SECOND) if !waits_behind_another => {
+                self.has_held_back.store(true, Relaxed);
+                Pace::Crawl(
+                    usize::try_from(CROWDED_BYTES_PER_SECOND.div_ceil(share.max(1)))
+                        .unwrap_or(CRAWL)
+                        .min(CRAWL),
+                )
+            }
+            _ => Pace::Slow,
         }
-        self.has_held_back.store(true, Relaxed);
-        Pace::Crawl
     }
 
     /// A batch of at most so many bytes goes to the committer.
@@ -231,7 +243,7 @@ mod tests {
 
     fn linked() -> (Arc<Flow>, Instant) {
         let (flow, now) = (Arc::<Flow>::default(), Instant::now());
-        flow.acknowledged(None, Some(0), now);
+        flow.acknowledged(None, &[(0, 0)], now);
         (flow, now)
     }
 
@@ -252,7 +264,7 @@ mod tests {
             let (mut link, mut is_free, mut seq, mut longest) = (VecDeque::new(), start, 0, Duration::ZERO);
             for now in (0..30_000).map(|ms| start + Duration::from_millis(ms)) {
                 while let Some((_, seq)) = link.pop_front_if(|(back, _)| *back <= now) {
-                    flow.acknowledged(dot(seq), Some(0), now);
+                    flow.acknowledged(dot(seq), &[(0, 0)], now);
                 }
                 while let Some(module) =
                     (1..=2).find(|module| flow.pace(*module, BATCH as usize, || now) == Pace::Free)
@@ -281,11 +293,13 @@ mod tests {
         assert_eq!(*flow.awaited().borrow(), dot(3));
         let paces = |at| [1, 2, 3].map(|module| flow.pace(module, 1, || at));
         assert_eq!(paces(now), [Pace::Slow, Pace::Slow, Pace::Free]);
-        assert_eq!(paces(now + TARGET), [Pace::Crawl, Pace::Slow, Pace::Free]);
-        flow.acknowledged(None, Some(1), now);
+        assert_eq!(paces(now + TARGET), [Pace::Crawl(CRAWL), Pace::Slow, Pace::Free]);
+        flow.acknowledged(None, &[(0, 512 << 10), (1, 0)], now);
+        assert_eq!(paces(now + TARGET), [Pace::Crawl(4), Pace::Slow, Pace::Free]);
+        flow.acknowledged(None, &[(0, 2 << 20), (1, 0)], now);
         assert_eq!(paces(now + TARGET), [Pace::Slow, Pace::Slow, Pace::Free]);
         flow.without_peers();
-        flow.acknowledged(None, Some(0), now);
+        flow.acknowledged(None, &[(0, 0)], now);
         assert_eq!(paces(now + TARGET), [Pace::Free; 3]);
     }
 

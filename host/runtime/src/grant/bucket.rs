@@ -72,6 +72,11 @@ impl Bucket {
         Ok(())
     }
 
+    /// Whether that many are there.
+    pub(crate) fn has(&self, tokens: u64, now: Instant) -> bool {
+        self.refilled(now).nano >= i128::from(tokens) * NANO
+    }
+
     /// Takes them, whether they are there or not.
     pub(crate) fn overdraw(&self, tokens: u64, now: Instant) {
         self.refilled(now).take(tokens, now);

@@ -17,6 +17,7 @@ pub(crate) use blocked::BlockedGuest;
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
+pub(crate) use queues::Queues;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
 pub(crate) use storage::{STORES, list_ids};
@@ -33,7 +34,6 @@ use holders::Holders;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
-use queues::Queues;
 use quota::Held;
 use rate::Rate;
 use std::collections::BTreeSet;
@@ -62,7 +62,7 @@ const LOG_LINE: usize = 256;
 
 /// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
 /// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
-const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
+pub(crate) const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
@@ -77,8 +77,8 @@ const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
 /// The same while a peer lags.
 const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 
-/// Bytes of datagrams that one module sends in a second. They know no congestion, so all else on a line would give way to them.
-const DATAGRAM_BYTES_PER_SECOND: u64 = 512 << 10;
+/// Bytes that a module without `bytes_sent_per_sec` sends in a second whatever else is on the line. Datagrams know no congestion, and get no more.
+const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
 
 /// What a call takes of its module's quotas.
 #[derive(Clone, Copy, Debug)]
@@ -95,6 +95,7 @@ pub struct ModuleGrant {
     policy: Policy,
     ops: Option<Bucket>,
     bytes: Option<Bucket>,
+    sent: Rate,
     storage: Option<Arc<Storage>>,
     disk_share: DiskShare,
     folder_disks: Arc<FolderDisks>,
@@ -113,7 +114,6 @@ struct Lasting {
     log: Bucket,
     messages: Rate,
     lagging_messages: Rate,
-    datagrams: Rate,
     crowded: Rate,
     committing: FairQueue,
     holders: Holders,
@@ -169,7 +169,6 @@ impl ModuleGrant {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
             lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
-            datagrams: Rate::new(DATAGRAM_BYTES_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             queues: Queues::default(),
             committing: FairQueue::new(COMMITTING as usize),
@@ -183,6 +182,7 @@ impl ModuleGrant {
         };
         ModuleGrant {
             storage: Storage::new(&policy, deterministic.is_some()),
+            sent: Rate::new(quotas.bytes_sent_per_sec.unwrap_or(SENT_BYTES_PER_SECOND), now),
             disk_share: DiskShare::default(),
             folder_disks: Arc::default(),
             name,
@@ -305,9 +305,14 @@ impl ModuleGrant {
         }
     }
 
-    /// Waits until so many bytes of datagrams may be sent.
-    pub(crate) async fn pace_datagrams(&self, client: ClientId, bytes: usize) {
-        self.module.datagrams.wait(client, bytes, || 1).await;
+    /// Waits until its rate lets so many bytes go out through a socket.
+    pub(crate) async fn pace_sending(&self, client: ClientId, bytes: usize) {
+        if self.policy.quotas().bytes_sent_per_sec.is_some()
+            && !self.sent.bucket().has(bytes as u64, Instant::now())
+        {
+            self.exceeded(Quota::Sent);
+        }
+        self.sent.wait(client, bytes, || 1).await;
     }
 
     pub(crate) fn queues(&self) -> &Queues {
@@ -370,7 +375,7 @@ impl ModuleGrant {
     fn deny(&self, capability: Capability, subject: Subject<'_>) -> String {
         let Some(line) = denial::exact_line(capability, subject) else {
             self.refuse(
-                "uses a name that a policy cannot list exactly, such as a key with a * or a store with a /",
+                "uses a name that a policy cannot list exactly, such as a key with a *, a topic with a space or a store with a /",
             );
             return denial::NO_LINE.to_owned();
         };
@@ -474,8 +479,9 @@ impl ModuleGrant {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
         count.fetch_add(1, Ordering::Relaxed);
         // These run out through what others send or take, which says nothing of its calls.
-        use Quota::{Changes, Connections, Instances, Messages, NodeMemory, Open, Window};
-        if !matches!(quota, Instances | NodeMemory | Open | Connections | Changes | Messages | Window) {
+        use Quota::{Changes, Connections, Instances, Messages, NodeMemory, Open, Sent, Window};
+        if !matches!(quota, Instances | NodeMemory | Open | Connections | Changes | Messages | Window | Sent)
+        {
             self.module.processors.make_heavy();
         }
         if let Some(warning) = quota.warning()
@@ -494,6 +500,7 @@ impl ModuleGrant {
         let bucket = match quota {
             Quota::Ops => self.ops.as_ref()?,
             Quota::Bytes => self.bytes.as_ref()?,
+            Quota::Sent => self.policy.quotas().bytes_sent_per_sec.map(|_| self.sent.bucket())?,
             Quota::Log => &self.module.log,
             _ => return None,
         };
@@ -581,7 +588,7 @@ mod tests {
         }
         let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
         assert!(tokio::time::timeout(moment, lagging).await.is_err());
-        assert!(tokio::time::timeout(moment, flooding.pace_datagrams(ClientId(0), 1 << 30)).await.is_err());
+        assert!(tokio::time::timeout(moment, flooding.pace_sending(ClientId(0), 1 << 30)).await.is_err());
     }
 
     #[test]

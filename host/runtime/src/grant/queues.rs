@@ -1,4 +1,4 @@
-//! What a module does on threads that all modules share. It has a few places for each, at which its clients take turns.
+//! What a module does on threads that all modules share, and on their line. It has a few places for each, at which its clients take turns.
 
 use crate::fair::FairQueue;
 
@@ -19,6 +19,12 @@ pub(crate) struct Queues {
     pub(crate) syncs: FairQueue,
     pub(crate) closes: FairQueue,
     pub(crate) served_reads: FairQueue,
+    pub(crate) uploads: FairQueue,
+}
+
+impl Queues {
+    /// Connections that send as fast as they can at a time. A visitor's gets as much of the line as each of them.
+    pub(crate) const UPLOADS: usize = 4;
 }
 
 impl Default for Queues {
@@ -30,6 +36,7 @@ impl Default for Queues {
             syncs: FairQueue::new(FILE_CALLS / 2),
             closes: FairQueue::new(FILE_CALLS / 4),
             served_reads: FairQueue::new(FILE_CALLS),
+            uploads: FairQueue::new(Queues::UPLOADS),
         }
     }
 }

@@ -45,11 +45,13 @@ pub enum Quota {
     Disk,
     /// Its [window](crate::Flow). Exceeded by each commit that has to wait because a peer gets its batches late.
     Window,
+    /// Bytes a second through its sockets and requests. Exceeded by writes that wait.
+    Sent,
 }
 
 impl Quota {
     /// All of them.
-    pub const ALL: [Quota; 15] = {
+    pub const ALL: [Quota; 16] = {
         use Quota::*;
         [
             Cpu,
@@ -67,6 +69,7 @@ impl Quota {
             Connections,
             Disk,
             Window,
+            Sent,
         ]
     };
 
@@ -88,6 +91,7 @@ impl Quota {
             Quota::Connections => "connections",
             Quota::Disk => "disk",
             Quota::Window => "replication_window",
+            Quota::Sent => "bytes_sent_per_sec",
         }
     }
 
@@ -100,6 +104,9 @@ impl Quota {
             ),
             Quota::Window => Some(
                 "the module writes more than a peer or its link takes, so its commits wait; see network.flow_control",
+            ),
+            Quota::Sent => Some(
+                "the module's requests and sockets wait to send; if the line has room, set or raise bytes_sent_per_sec under [quotas] in its policy",
             ),
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Changes => Some("it was too slow for the changes and is told of every value"),

@@ -10,8 +10,9 @@ const PART: usize = 16 << 10;
 
 #[derive(Debug)]
 pub(super) struct Rate {
-    /// Held by whoever's turn it is.
-    bucket: Mutex<Bucket>,
+    bucket: Bucket,
+    /// Held by whoever takes from it.
+    turn: Mutex<()>,
     /// One call of a client at a time waits for that.
     lines: PerKey<ClientId>,
     /// And one of about each size. Many that took turns at parts would all be through at the same moment, and late.
@@ -20,7 +21,16 @@ pub(super) struct Rate {
 
 impl Rate {
     pub(super) fn new(per_second: u64, now: Instant) -> Rate {
-        Rate { bucket: Bucket::new(per_second, now).into(), lines: PerKey::new(1), sizes: PerKey::new(1) }
+        Rate {
+            bucket: Bucket::new(per_second, now),
+            turn: Mutex::default(),
+            lines: PerKey::new(1),
+            sizes: PerKey::new(1),
+        }
+    }
+
+    pub(super) fn bucket(&self) -> &Bucket {
+        &self.bucket
     }
 
     /// Waits until so many bytes may pass, each counting `price` times, or until that is 0. Returns how many have not been
@@ -30,11 +40,11 @@ impl Rate {
         let _only = self.sizes.acquire(bytes.leading_zeros(), 1).await;
         let mut owed = bytes;
         while owed > 0 {
-            let bucket = self.bucket.lock().await;
+            let _turn = self.turn.lock().await;
             owed -= loop {
                 let price @ 1.. = price() else { return owed };
                 let part = owed.min(PART.div_ceil(price));
-                let Err(wait) = bucket.take((part * price) as u64, Instant::now()) else { break part };
+                let Err(wait) = self.bucket.take((part * price) as u64, Instant::now()) else { break part };
                 tokio::time::sleep(wait).await;
             };
         }

@@ -3,7 +3,7 @@
 use super::handles::Handles;
 use crate::deterministic::Deterministic;
 use crate::outbound::sockets::Sockets;
-use crate::outbound::{Lingering, Port};
+use crate::outbound::{Lingering, Pacer, Port};
 use crate::session::Session;
 use crate::shares::{Lent, Open};
 use crate::turn::Tags;
@@ -54,6 +54,8 @@ pub(crate) struct Outputs {
     pub(crate) is_head: bool,
     /// Streams to sockets and files, which have no gate of their own.
     pub(crate) direct: BTreeMap<u32, Direct>,
+    /// Of those streams that lead onto the line.
+    pub(crate) pacers: BTreeMap<u32, Pacer>,
     /// The room of its sockets and files.
     open: BTreeMap<u32, Open>,
     /// Instead, of those that are connections.
@@ -90,6 +92,7 @@ impl Outputs {
     pub(crate) fn closed(&mut self, handle: u32) {
         self.stdio.remove(&handle);
         self.direct.remove(&handle);
+        self.pacers.remove(&handle);
         self.open.remove(&handle);
         self.connected.remove(&handle);
         self.files.remove(&handle);

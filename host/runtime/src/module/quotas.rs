@@ -26,7 +26,7 @@ impl Module {
                     (ms(grant.processors().longest()), policy.cpu_ms_per_run.or(usual))
                 }
                 Quota::Memory => (mib(&held.largest), policy.memory_max_mb.or(Some(DEFAULT_MEMORY >> 20))),
-                Quota::Ops | Quota::Bytes | Quota::Log => grant.rate(quota).unzip(),
+                Quota::Ops | Quota::Bytes | Quota::Log | Quota::Sent => grant.rate(quota).unzip(),
                 Quota::Storage => {
                     let (used, limit) = grant.storage().map(|storage| storage.standing()).unwrap_or_default();
                     (used, policy.storage_max_mb.or(limit))

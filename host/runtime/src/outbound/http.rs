@@ -1,5 +1,6 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
+use super::pacing::{Paced, Pacer};
 use super::{Lingering, Network, Port};
 use crate::grant::Cost;
 use crate::sips::Sips;
@@ -61,6 +62,10 @@ pub(crate) fn send(
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
         let mut room = Lingering::new(room, Port::default());
         let (input, output) = connect(&network, &addresses, end, &mut room).await?.into_split();
+        let output = match Pacer::new(&network.grant, output.local_addr().ok().zip(output.peer_addr().ok())) {
+            Some(pacer) => Either::Left(Paced::new(output, pacer, network.cpu.client())),
+            None => Either::Right(output),
+        };
         let room = Arc::new(room);
         let stream = tokio::io::join(Sips::of(input), output);
         let stream = if origin.tls {

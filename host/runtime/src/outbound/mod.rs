@@ -7,12 +7,14 @@
 mod http;
 mod lingering;
 pub(crate) mod lookup;
+mod pacing;
 mod ports;
 pub(crate) mod sockets;
 mod tls;
 
 pub(crate) use http::{Exchange, send};
 pub(crate) use lingering::Lingering;
+pub(crate) use pacing::{PACKET_HEADERS, Pacer};
 pub(crate) use ports::{Port, Ports};
 pub(crate) use tls::Tls;
 

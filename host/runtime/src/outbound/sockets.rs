@@ -1,7 +1,7 @@
 //! TCP and UDP: wasmtime's sockets, with a filter on their addresses, a limit on their number and a time for connecting.
 //! Guests are clients: they neither listen nor choose their port.
 
-use super::{Network, Port};
+use super::{Network, Pacer, Port};
 use crate::grant::Cost;
 use crate::instance::{Data, Direct};
 use crate::shares::{BUFFERS, Open};
@@ -244,7 +244,9 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
             d.outputs.direct.insert(output.rep(), Direct::Socket);
             let local = HostTcpSocket::local_address(&mut d.sockets(), Resource::new_borrow(handle));
             let remote = HostTcpSocket::remote_address(&mut d.sockets(), Resource::new_borrow(handle));
-            d.outputs.connected(handle, local.ok().map(Into::into).zip(remote.ok().map(Into::into)));
+            let ends = local.ok().map(Into::into).zip(remote.ok().map(Into::into));
+            d.outputs.connected(handle, ends);
+            d.outputs.pacers.extend(Pacer::new(d.session.grant(), ends).map(|pacer| (output.rep(), pacer)));
         } else if let Some(code) = streams.as_ref().err().and_then(|error| error.downcast_ref())
             && !matches!(code, ErrorCode::WouldBlock | ErrorCode::NotInProgress | ErrorCode::InvalidState)
         {

@@ -17,8 +17,19 @@ const PACED_WRITE: usize = 128;
 /// The same for a batch, while its module [crawls](Pace::Crawl): it costs a peer as much as several writes.
 const PACED_BATCH: usize = 512;
 
-/// How many times slower that is.
-const CRAWL: usize = 16;
+/// The size of a batch, by each of the measures that limit it.
+#[derive(Clone, Copy)]
+struct Measures {
+    /// In the log or in the rows, whichever is more.
+    bytes: usize,
+    /// Bytes that go to peers at most.
+    sent: usize,
+    writes: usize,
+    /// See [`Draft::weight`].
+    weight: usize,
+    /// What it had stored before its last addition, if it adds anything.
+    added_at: Option<usize>,
+}
 
 impl Session {
     /// A commit point: what was written since the last one gets its place in the log. Returns when it has; output waits
@@ -101,8 +112,10 @@ impl Session {
         };
         self.grant.owe(batch.bytes().saturating_sub(charged));
         let sent = if batch.is_local() { 0 } else { batch.bytes() };
+        let measures =
+            Measures { bytes: stored.max(batch.bytes()), sent, writes: batch.len(), weight, added_at };
         // Only now, or all commits of the module would wait for this one's turn on another thread.
-        let room = self.room_to_commit(stored.max(batch.bytes()), sent, batch.len(), weight, added_at).await;
+        let room = self.room_to_commit(measures).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
         drop(holder);
         self.keep_outbox_memory();
@@ -145,15 +158,11 @@ impl Session {
     }
 
     /// Waits until a batch may go to the committer, and counts it as stored. One that adds something is held against the quota as it
-    /// was before that, since others may have filled it meanwhile. Of its bytes at most so many are `sent` to peers. Gives what the
+    /// was before that, since others may have filled it meanwhile. Gives what the
     /// committer is to call, which holds the room.
     async fn room_to_commit(
         &mut self,
-        bytes: usize,
-        sent: usize,
-        writes: usize,
-        weight: usize,
-        added_at: Option<usize>,
+        Measures { bytes, sent, writes, weight, added_at }: Measures,
     ) -> Result<impl FnOnce(&CommitTicket) + Send + use<>, SessionError> {
         let reader = self.open().await?.reader.clone();
         let (bus, module) = (self.backend.bus(), self.grant.identity());
@@ -168,9 +177,9 @@ impl Session {
             _ if is_relieved() => 0,
             Pace::Free => (reader.is_crowded() || bus.is_lagging()).into(),
             Pace::Slow => 1,
-            Pace::Crawl => {
+            Pace::Crawl(times) => {
                 crawls.call_once(|| grant.exceeded(Quota::Window));
-                (load.max(PACED_BATCH) * CRAWL).div_ceil(paced.max(1))
+                (load.max(PACED_BATCH) * times).div_ceil(paced.max(1))
             }
         };
         let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, price).await;
@@ -208,7 +217,8 @@ impl Session {
     ) -> Result<Result<bool, SessionError>, RunError> {
         let bytes = map.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
-        let room = match self.room_to_commit(bytes, bytes, 1, weight, Some(0)).await {
+        let measures = Measures { bytes, sent: bytes, writes: 1, weight, added_at: Some(0) };
+        let room = match self.room_to_commit(measures).await {
             Ok(room) => room,
             Err(refused) => return Ok(Err(refused)),
         };

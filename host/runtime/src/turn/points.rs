@@ -59,6 +59,9 @@ async fn may_write(
     let Some(&direct) = data.outputs.direct.get(&stream.rep()) else { return Ok(None) };
     data.session.wait_durable().await.map_err(|error| StreamError::Trap(error.into()))?;
     if direct == Direct::Socket {
+        if let Some(pacer) = data.outputs.pacers.get_mut(&stream.rep()).filter(|_| bytes > 0) {
+            Box::pin(pacer.wait(data.cpu.client(), usize::try_from(bytes).unwrap_or(usize::MAX))).await;
+        }
         return Ok(None);
     }
     counted(data).await;
@@ -67,6 +70,31 @@ async fn may_write(
         return Err(StreamError::LastOperationFailed(numax_os::files::disk_full().into()));
     }
     Ok(permit)
+}
+
+/// A splice into a socket that is paced by its bytes, which are known only once they are read.
+async fn paced_splice(
+    data: &mut Data,
+    output: Output,
+    input: Input,
+    most: u64,
+    blocks: bool,
+) -> StreamResult<u64> {
+    let stream = data.table.get_mut(&output)?;
+    let most = most.min(if blocks { stream.write_ready().await? } else { stream.check_write()? } as u64);
+    let bytes = match blocks {
+        _ if most == 0 => return Ok(0),
+        true => In::blocking_read(&mut data.table, input, most).await?,
+        false => In::read(&mut data.table, input, most)?,
+    };
+    let length = bytes.len() as u64;
+    may_write(data, &output, length).await?;
+    let stream = data.table.get_mut(&output)?;
+    match blocks {
+        true => stream.blocking_write_and_flush(bytes.into()).await?,
+        false => stream.write(bytes.into())?,
+    }
+    Ok(length)
 }
 
 /// Waits for one of these, and meanwhile ends attempts to connect that take too long.
@@ -165,6 +193,10 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
     });
     // A splice into a standard stream waits for the other side like any read: it stays a point.
     point!(l, "wasi:io/streams", "[method]output-stream.splice", |d, o: Output, i: Input, n: u64| {
+        if d.outputs.pacers.contains_key(&o.rep()) {
+            let r = paced_splice(d, o, i, n, false).await;
+            return stream(&mut d.table, r);
+        }
         written!(d, o, n, Out::splice(&mut d.table, o, i, n))
     });
     point!(
@@ -172,6 +204,10 @@ fn output_streams(l: &mut Wraps<'_>) -> Result<()> {
         "wasi:io/streams",
         "[method]output-stream.blocking-splice",
         |d, o: Output, i: Input, n: u64| {
+            if d.outputs.pacers.contains_key(&o.rep()) {
+                let r = paced_splice(d, o, i, n, true).await;
+                return stream(&mut d.table, r);
+            }
             // Without the permit: the other side may take as long as it likes.
             let r = match may_write(d, &o, n).await.map(drop) {
                 Ok(()) => Out::blocking_splice(&mut d.table, o, i, n).await,

@@ -3,7 +3,7 @@
 
 use super::point::{Wraps, point};
 use crate::outbound::sockets::{answer, connects};
-use crate::outbound::{let_task_begin, lookup};
+use crate::outbound::{PACKET_HEADERS, let_task_begin, lookup};
 use crate::shares::BUFFERS;
 use wasmtime::Result;
 use wasmtime::component::Resource;
@@ -18,9 +18,6 @@ type Tcp = Resource<TcpSocket>;
 type Udp = Resource<OutgoingDatagramStream>;
 type Net = Resource<Network>;
 type Datagrams = Vec<OutgoingDatagram>;
-
-/// About the bytes that a datagram takes on a line beside its own.
-const HEADERS: usize = 64;
 
 pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
     point!(
@@ -66,8 +63,8 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
         d.session.commit().await?;
         d.session.wait_durable().await?;
-        let bytes = all.iter().map(|datagram| datagram.data.len() + HEADERS).sum();
-        d.session.grant().clone().pace_datagrams(d.cpu.client(), bytes).await;
+        let bytes = all.iter().map(|datagram| datagram.data.len() + PACKET_HEADERS).sum();
+        d.session.grant().clone().pace_sending(d.cpu.client(), bytes).await;
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)
     });

@@ -6,11 +6,13 @@ use crate::guests::Guest;
 use crate::internet::{asked, upstream};
 use crate::logs;
 use crate::node::{Node, OPEN, engine_with, load, load_with, soon};
+use crate::quotas::standing;
 use crate::server::{Server, serve, serve_on};
-use numax_runtime::{HttpScript, ModuleOptions, Runtime};
+use numax_runtime::{HttpScript, ModuleOptions, Quota, Runtime};
 use std::io::{ErrorKind, Read};
 use std::time::Duration;
-use tokio::net::{TcpSocket, TcpStream, UdpSocket};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 
 const DENIED: &str = "ErrorCode::HttpRequestDenied";
 const PROHIBITED: &str = "ErrorCode::DestinationIpProhibited";
@@ -62,7 +64,7 @@ async fn a_request_leaves_no_handle_behind() {
         load(Guest::Outside, "outbound-handles", &format!("{OPEN}network.outbound = ['http://{at}']"));
     let server = serve(&node, module.clone()).await;
     assert!(does(&server, vec![format!("http http://{at}"); 50].join("\n")).await.starts_with("200"));
-    assert_eq!(crate::quotas::standing(&module, numax_runtime::Quota::Handles).used, Some(32));
+    assert_eq!(standing(&module, Quota::Handles).used, Some(32));
 }
 
 #[tokio::test]
@@ -170,11 +172,12 @@ async fn sockets_are_limited_in_number_and_in_their_time_to_connect() {
     let policy = format!("{OPEN}network.tcp = ['{at}']\nnetwork.outbound = ['http://{at}']");
     let module = load_with(&engine, Guest::Outside, "outbound-limits", &policy, ModuleOptions::default());
     let node = Node::new();
-    let server = serve_on(engine, &node, vec![module], |_| {}).await;
+    let server = serve_on(engine, &node, vec![module.clone()], |_| {}).await;
     assert_eq!(does(&server, format!("tcp {at}")).await, "TimedOut");
     assert_eq!(does(&server, format!("http http://{at}")).await, "ErrorCode::ConnectionTimeout");
     assert_eq!(does(&server, "sockets\nsockets").await, "8");
     logged("outbound-limits", "guests.max_open");
+    assert_eq!(standing(&module, Quota::Open).exceeded, 2);
 }
 
 #[tokio::test]
@@ -320,4 +323,41 @@ async fn a_closed_connection_keeps_its_room_while_the_system_holds_its_bytes() {
     assert_eq!(does(&server, format!("leave {at}\nleave {at}\nsockets")).await, "6");
     drop(deaf);
     soon("all room", async { while does(&server, "sockets").await != "8" {} }).await;
+}
+
+#[tokio::test]
+async fn whatever_a_module_sends_waits_for_its_quota() {
+    let (node, tls, tcp) = (Node::new(), upstream(true, None).await, upstream(false, Some("pong")).await);
+    let (speaker, udp) =
+        (TcpListener::bind("127.0.0.1:0").await.unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let (speaks, echoes, port) = (speaker.local_addr().unwrap(), udp.local_addr().unwrap(), tls.port());
+    tokio::spawn(async move { udp.send_to(b"pong", udp.recv_from(&mut [0; 9]).await?.1).await });
+    tokio::spawn(async move {
+        let mut stream = speaker.accept().await?.0;
+        stream.write_all(b"ping").await?;
+        let heard = stream.read_u32().await?;
+        stream.write_u32(heard.swap_bytes()).await
+    });
+    let grants = format!(
+        "network.outbound = ['https://api.test:{port}', 'https://{tls}']\nnetwork.tcp = ['{tcp}', '{speaks}']\nnetwork.udp = ['{echoes}']"
+    );
+    for (step, quota, answer) in [
+        (format!("http https://api.test:{port}"), 200, "200 POST / "),
+        (format!("tcp {tcp}"), 9, "pong"),
+        (format!("splice {}", speaks.port()), 9, "gnip"),
+        (format!("udp {echoes}"), 9, "pong"),
+    ] {
+        let module = load(
+            Guest::Outside,
+            "outbound-sent",
+            &format!("{OPEN}{grants}\n[quotas]\nbytes_sent_per_sec = {quota}"),
+        );
+        let got = does(&serve(&node, module.clone()).await, &step).await;
+        let standing = standing(&module, Quota::Sent);
+        assert!(
+            got.starts_with(answer) && standing.exceeded > 0 && standing.limit == Some(quota),
+            "{step}: {got}, {standing:?}"
+        );
+    }
+    logged("outbound-sent", "raise bytes_sent_per_sec");
 }

@@ -314,6 +314,9 @@ pub struct Plan {
     /// A clone has the memory of the process that it was made from.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub twins: bool,
+    /// Writers ask for acknowledgements, as those do that write much.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub acks: bool,
     /// For how long steps are taken, in milliseconds. Then all faults end and the nodes must come to agree.
     pub active_ms: u64,
     /// How bad the network is.
@@ -358,6 +361,7 @@ impl Plan {
             op_log_budget: never(),
             slower: 1,
             twins: false,
+            acks: false,
             active_ms: 0,
             net: NetFaults::default(),
             entries: Vec::new(),

@@ -39,6 +39,7 @@ impl Plan {
             op_log_budget: never(),
             slower: 1,
             twins: scenario == Scenario::Twins,
+            acks: seed.is_multiple_of(3),
             active_ms: rng.random_range(15_000..40_000),
             net: NetFaults::default(),
             entries: Vec::new(),

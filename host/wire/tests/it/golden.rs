@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_wire::{
-    Aliases, Answer, Class, DecodeError, End, Fleeting, Hello, MAX_FRAME, Message, News, ProtocolRange,
-    Vectors, WireError, decode, encode, unpack,
+    Aliases, Answer, Class, DecodeError, End, Fleeting, Hello, Intake, MAX_FRAME, Message, News,
+    ProtocolRange, Vectors, WireError, decode, encode, unpack,
 };
 
 fn vector() -> VersionVector {
@@ -81,7 +81,11 @@ fn version_1_keeps_its_bytes() {
     check(Message::Prune(vec![origin.node]), &format!("00 000d 01 {n11}"));
     let last = numax_crdt::Dot { origin, seq: 200 };
     check(Message::WantAck(last), &format!("00 0011 {spelled} c801"));
-    check(Message::Ack { last, is_hindered: true }, &format!("00 0012 {spelled} c801 01"));
+    for (intake, bytes) in
+        [(Intake::Steady, "00"), (Intake::Stalled, "01"), (Intake::CatchingUp { allowance: 300 }, "02 ac02")]
+    {
+        check(Message::Ack { last, intake }, &format!("00 0012 {spelled} c801 {bytes}"));
+    }
     check(Message::Graft(vec![origin.node]), &format!("00 000e 01 {n11}"));
     let fleeting =
         Fleeting { publisher: origin, number: 7, relay: true, topic: "a".into(), payload: "bc".into() };

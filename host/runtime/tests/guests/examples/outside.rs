@@ -58,10 +58,7 @@ fn step(words: &[&str]) -> io::Result<String> {
         }
         // Takes a lock, and closes a connection that takes no more bytes.
         ["clog", port] => {
-            let to = Ipv4SocketAddress { port: port.parse().expect("a port"), address: (127, 0, 0, 1) };
-            let tcp = create_tcp_socket(IpAddressFamily::Ipv4).expect("tcp");
-            tcp.start_connect(&instance_network(), IpSocketAddress::Ipv4(to)).expect("connect");
-            tcp.subscribe().block();
+            let tcp = connected(port);
             let (_input, output) = tcp.finish_connect().expect("streams");
             while output.check_write().expect("check") > 0 {
                 while let room @ 1.. = output.check_write().expect("check") {
@@ -70,6 +67,13 @@ fn step(words: &[&str]) -> io::Result<String> {
                 std::thread::sleep(std::time::Duration::from_millis(500));
             }
             step(&["lock"])?;
+        }
+        // Sends back what it hears first, and tells what it hears then.
+        ["splice", port] => {
+            let tcp = connected(port);
+            let (input, output) = tcp.finish_connect().expect("streams");
+            output.blocking_splice(&input, u64::MAX).expect("splice");
+            return io::read_to_string(&read_all(&input)[..]);
         }
         ["leave", to] => TcpStream::connect(to)?.write_all(&[0; 12_000])?,
         ["udp", to] => {
@@ -169,4 +173,12 @@ fn http(url: &str, impatient: Option<&&str>) -> Result<String, ErrorCode> {
             Err(e) => panic!("{e:?}"),
         }
     }
+}
+
+fn connected(port: &str) -> wasip2::sockets::tcp::TcpSocket {
+    let to = Ipv4SocketAddress { port: port.parse().expect("a port"), address: (127, 0, 0, 1) };
+    let tcp = create_tcp_socket(IpAddressFamily::Ipv4).expect("tcp");
+    tcp.start_connect(&instance_network(), IpSocketAddress::Ipv4(to)).expect("connect");
+    tcp.subscribe().block();
+    tcp
 }

@@ -1,0 +1,90 @@
+//! Acknowledgements: the side of [flow control](super::flow) that answers.
+//!
+//! A writer has links with only some nodes. So the question goes down its tree, and a node answers for its children too: to the writer, and to
+//! whoever was the first to ask for the newest batch. Others hear of the node alone, so none wait for each other in a circle, as in Chang's echo algorithm.
+
+use super::Cluster;
+use super::flow::IN_TRANSIT_MS;
+use crate::event::{Effect, LinkId};
+use crate::link::{Link, WantedAck};
+use numax_crdt::Dot;
+use numax_wire::Message;
+use std::collections::BTreeSet;
+
+/// A log that has not taken a batch within this time is stalled.
+const HUNG_MS: u64 = 5_000;
+
+/// Origins for which one link is answered, and for which children are asked. Each can cost a frame with every tick.
+const MAX_WRITERS: usize = 256;
+
+impl Cluster {
+    pub(super) fn peer_wants_ack(&mut self, link: LinkId, batch: Dot, fx: &mut Vec<Effect>) {
+        let Dot { origin, seq } = batch;
+        let has_room =
+            |link: &&mut Link| link.wanted_acks.len() < MAX_WRITERS || link.wanted_acks.contains_key(&origin);
+        let Some(state) = self.links.get_mut(&link).filter(has_room) else { return };
+        let wanted = state.wanted_acks.entry(origin).or_default();
+        // Who asks again has lost the answer.
+        (wanted.seq, wanted.told, wanted.since) = (seq, wanted.told.min(seq.saturating_sub(1)), self.now);
+        let is_new = self.awaited.get(&origin).map_or(self.awaited.len() < MAX_WRITERS, |it| it.seq < seq);
+        if is_new && origin.node != self.identity.node {
+            let mut children = self.routes.of(origin.node, &mut self.rng).children.clone();
+            children.retain(|child| {
+                *child != link && self.links.get(child).is_some_and(|it| it.peer != origin.node)
+            });
+            self.ask_for_acks(batch, Some(link), children, fx);
+        }
+        self.acknowledge_progress(fx);
+        self.tick_soon();
+    }
+
+    /// Answers those who wait, if there is more than they were told.
+    pub(super) fn acknowledge_progress(&mut self, fx: &mut Vec<Effect>) {
+        self.acknowledge(|wanted, seq| wanted.told < seq, fx);
+    }
+
+    fn acknowledge(&mut self, is_due: impl Fn(&WantedAck, u64) -> bool, fx: &mut Vec<Effect>) {
+        let writers = || self.links.values().flat_map(Link::waits_for).collect::<BTreeSet<_>>().len();
+        let own_intake = self.meter.intake(self.now, writers);
+        for (&link, state) in &mut self.links {
+            for (&origin, wanted) in state.wanted_acks.iter_mut().filter(|(_, wanted)| wanted.is_open()) {
+                let children = self
+                    .awaited
+                    .get(&origin)
+                    .filter(|it| it.asker == Some(link) || state.peer == origin.node);
+                let own = self.own.get(&origin);
+                let (seq, intake) = match children.and_then(|children| children.behind(self.now).min()) {
+                    Some((seq, intake, _)) if seq < own => (seq, intake.max(own_intake)),
+                    _ => (own, own_intake),
+                };
+                if is_due(wanted, seq) {
+                    wanted.told = seq;
+                    fx.push(Effect::Send {
+                        link,
+                        message: Message::Ack { last: Dot { origin, seq }, intake },
+                    });
+                }
+            }
+        }
+    }
+
+    /// Shows those who wait that this node is there, and keeps the time for its own waits.
+    pub(super) fn tick_acks(&mut self, fx: &mut Vec<Effect>) {
+        if self.ingests.values().next().is_some_and(|oldest| self.now.since(oldest.came) >= HUNG_MS) {
+            self.meter.stalls(self.now);
+        }
+        self.acknowledge(|_, _| true, fx);
+        if self.links.values().any(|link| link.waits_for().next().is_some())
+            || self.awaited.values().any(|awaited| awaited.behind(self.now).next().is_some())
+        {
+            self.tick_soon();
+        }
+    }
+
+    /// Forgets writers that have not asked for long.
+    pub(super) fn forget_acks(&mut self) {
+        let is_recent = |since| self.now.since(since) < IN_TRANSIT_MS;
+        self.awaited.retain(|_, awaited| awaited.asker.is_none() || is_recent(awaited.since));
+        self.links.values_mut().for_each(|link| link.wanted_acks.retain(|_, wanted| is_recent(wanted.since)));
+    }
+}

@@ -1,0 +1,68 @@
+//! What a node can tell writers of its own [`Intake`].
+
+use crate::event::Millis;
+use numax_wire::Intake;
+
+/// For how long a catch-up or a stall lasts after the last sign of it: both have pauses.
+const LASTS_MS: u64 = 10_000;
+
+/// About the time over which bytes are averaged. A page takes seconds on a slow link.
+const FADES_MS: u64 = 4_000;
+
+/// Of what a node takes while it catches up, all writers together may add one part in so many. So the catch-up ends.
+const PARTS: u64 = 4;
+
+#[derive(Debug, Default)]
+pub(crate) struct Meter {
+    /// Bytes that were taken lately, fading, as of the last time.
+    taken: (u64, Millis),
+    catches_up_until: Millis,
+    stalled_until: Millis,
+}
+
+impl Meter {
+    /// The datastore has taken so many bytes of peers.
+    pub(crate) fn took(&mut self, bytes: usize, now: Millis) {
+        let (before, at) = self.taken;
+        let left = before.saturating_add(bytes as u64).saturating_mul(FADES_MS);
+        self.taken = (left / (FADES_MS + now.since(at).min(LASTS_MS)), now);
+    }
+
+    /// It has taken a page, and more follow.
+    pub(crate) fn catches_up(&mut self, now: Millis) {
+        (self.catches_up_until, self.stalled_until) = (now.plus(LASTS_MS), now);
+    }
+
+    /// It has refused something, or does not answer.
+    pub(crate) fn stalls(&mut self, now: Millis) {
+        self.stalled_until = now.plus(LASTS_MS);
+    }
+
+    pub(crate) fn intake(&self, now: Millis, writers: impl FnOnce() -> usize) -> Intake {
+        if now < self.stalled_until {
+            Intake::Stalled
+        } else if now < self.catches_up_until {
+            let per_second = self.taken.0 * 1000 / FADES_MS;
+            Intake::CatchingUp { allowance: per_second / PARTS / writers().max(1) as u64 }
+        } else {
+            Intake::Steady
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writers_share_a_quarter_of_what_is_taken_whatever_the_size_of_pages() {
+        for pause in [10, 1_000, 8_000] {
+            let (mut meter, end) = (Meter::default(), Millis(80_000));
+            (0..=80_000).step_by(pause).for_each(|now| meter.took(1_200 * pause, Millis(now)));
+            meter.catches_up(end);
+            let intake = meter.intake(end, || 3);
+            assert!(matches!(intake, Intake::CatchingUp { allowance: 99_000..=101_000 }), "{intake:?}");
+            assert_eq!(meter.intake(end.plus(LASTS_MS), || 3), Intake::Steady);
+        }
+    }
+}
