@@ -21,11 +21,18 @@ def prepare(**files: str) -> tuple[dict[str, Any], set[str]]:
             path = project / (file.replace("__", "/") + ".py")
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
-        report = build.prepare(project, project / "app.py", out)
+        (project / "dangling").symlink_to("nowhere")
+        report = build.prepare(project, project / "app.py", out, [project / "uploads"])
         return report, {p.relative_to(out).as_posix() for p in out.rglob("*.py")}
 
 
 RUN = "def run():\n    pass\n"
+
+
+class Copy(unittest.TestCase):
+    def test_a_folder_that_the_module_writes_into_is_copied_only_if_it_has_sources(self) -> None:
+        self.assertEqual(prepare(app=RUN, uploads__x="")[1], {"app.py"})
+        self.assertEqual(prepare(app=f"import uploads.x\n{RUN}", uploads__x="")[1], {"app.py", "uploads/x.py"})
 
 
 class Interfaces(unittest.TestCase):

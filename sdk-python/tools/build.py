@@ -1,8 +1,8 @@
 """The first step of `numax build`: reads a module without running it, and prepares a folder to build from.
 
-    build.py PROJECT ENTRY OUT REPORT
+    build.py PROJECT ENTRY OUT REPORT [DATA...]
 
-copies the project's sources into OUT, and writes into REPORT, as JSON, the module to import, the interfaces that it imports and
+copies the project's sources into OUT, without the folders of DATA that the module writes into, and writes into REPORT, as JSON, the module to import, the interfaces that it imports and
 exports, and the warnings for its author. Messages for people go
 to standard error; the exit status is 1 when they say what is wrong. Needs Python 3.10 and no packages.
 """
@@ -13,7 +13,7 @@ import ast
 import json
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 HANDLERS = {"http": "incoming-handler", "run": "run", "init": "lifecycle", "shutdown": "lifecycle"}
@@ -231,7 +231,7 @@ def handlers(entry: Source, used: set[str]) -> set[str]:
     return found
 
 
-def prepare(project: Path, entry: Path, out: Path) -> dict[str, str | list[str]]:
+def prepare(project: Path, entry: Path, out: Path, data: Sequence[Path] = ()) -> dict[str, str | list[str]]:
     """Does what the module's documentation says; returns the report."""
     files = sources(project, entry)
     used = set[str]().union(*(f.used() for f in files))
@@ -240,17 +240,23 @@ def prepare(project: Path, entry: Path, out: Path) -> dict[str, str | list[str]]
     loaded = {m for f in files for node in at_top(f.tree) for m in imported(node)}
     warnings = [w for f in files for w in f.warnings(loaded)]
 
+    only_data = [folder for folder in data if not any((project / f.shown).is_relative_to(folder) for f in files)]
+
+    def ignored(folder: str, names: list[str]) -> set[str]:
+        needless = {name for name in names if (path := Path(folder, name)) in only_data or not path.exists()}
+        return needless | shutil.ignore_patterns(*IGNORED)(folder, names)
+
     shutil.rmtree(out, ignore_errors=True)
-    shutil.copytree(project, out, ignore=shutil.ignore_patterns(*IGNORED))
+    shutil.copytree(project, out, ignore=ignored)
     name = ".".join(entry.relative_to(project).with_suffix("").parts)
     return {"entry": name, "imports": ALWAYS + interfaces, "exports": found, "warnings": list(dict.fromkeys(warnings))}
 
 
 def main() -> None:
     """The command line."""
-    project, entry, out, report = map(Path, sys.argv[1:])
+    project, entry, out, report, *data = map(Path, sys.argv[1:])
     try:
-        result = prepare(project, entry, out)
+        result = prepare(project, entry, out, data)
     except Wrong as error:
         sys.exit(str(error))
     except OSError as error:

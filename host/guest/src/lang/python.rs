@@ -60,6 +60,9 @@ impl Toolchain for Python {
         ctx.step("read the module");
         let (mut prepare, file) = (tools.script(&["-S"]), work.join("report.json"));
         prepare.arg(&tools.driver).args([&project.dir, &manifest.entry, &work.join("source"), &file]);
+        if let Ok(policy) = numax_policy::Policy::load(&project.dir.join("policy.toml")) {
+            prepare.args(policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()));
+        }
         ctx.run(&mut prepare, "Repair what is named above and build again.")?;
         let text = fs::read_to_string(&file).map_err(BuildError::io("read", &file))?;
         let report: Report = serde_json::from_str(&text).map_err(internal)?;
