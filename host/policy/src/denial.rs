@@ -1,5 +1,6 @@
 //! What lifts a denial: the very line to add.
 
+use crate::TopicPattern;
 use crate::capability::{Capability, Subject};
 use crate::network::{Endpoint, Host, Outbound, is_metadata};
 use crate::text::quote;
@@ -28,12 +29,13 @@ pub fn line(capability: Capability, subject: &str) -> String {
 #[must_use]
 pub fn exact_line(capability: Capability, subject: Subject<'_>) -> Option<String> {
     let name = subject.text();
+    let is_no_topic = || name.len() > crate::parse::MAX_TOPIC || TopicPattern::parse(&name).is_err();
     let unfit = match (capability, subject) {
         (_, Subject::Keys(keys)) => keys.start().contains('*'),
         // A subscription is meant as a pattern.
-        (Capability::Subscribe, _) => name.len() > crate::parse::MAX_TOPIC,
+        (Capability::Subscribe, _) => is_no_topic(),
         (Capability::KeyValue, _) => crate::parse::store(&name).is_err(),
-        (Capability::Publish, _) => name.len() > crate::parse::MAX_TOPIC || name.contains(['*', '>']),
+        (Capability::Publish, _) => is_no_topic() || name.contains(['*', '>']),
         _ => name.contains('*'),
     };
     (!unfit).then(|| line(capability, &name))

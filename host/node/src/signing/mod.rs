@@ -146,6 +146,12 @@ impl Verifier {
 
     fn check(&self, subject: Subject<'_>, file: &Path) -> Result<Option<Verified>, Reason> {
         let Some(signed) = read(file)? else {
+            if !self.required && self.serials.has(subject.name) {
+                tracing::warn!(
+                    module = subject.name,
+                    "it was signed before, and is not now; policy.require_signature would refuse it"
+                );
+            }
             return if self.required { Err(Reason::Absent) } else { Ok(None) };
         };
         let stated = &signed.statement;

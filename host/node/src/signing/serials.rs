@@ -18,13 +18,17 @@ pub(super) struct Serials(pub(super) PathBuf);
 
 impl Serials {
     /// A module's name may hold any character, so its file is named by a hash.
-    fn file(&self, statement: &Statement) -> PathBuf {
-        self.0.join(format!("{}.sig", blake3::hash(statement.module.as_bytes())))
+    fn file(&self, module: &str) -> PathBuf {
+        self.0.join(format!("{}.sig", blake3::hash(module.as_bytes())))
+    }
+
+    pub(super) fn has(&self, module: &str) -> bool {
+        self.file(module).exists()
     }
 
     /// True for a statement that supersedes the accepted one, false for that one itself; any other is an error.
     pub(super) fn is_new(&self, statement: &Statement) -> Result<bool, Reason> {
-        match read(&self.file(statement))?.map(|accepted| accepted.statement) {
+        match read(&self.file(&statement.module))?.map(|accepted| accepted.statement) {
             Some(accepted) if accepted == *statement => Ok(false),
             Some(accepted) if accepted.serial >= statement.serial => {
                 Err(Reason::Superseded { serial: statement.serial, accepted: accepted.serial })
@@ -50,7 +54,7 @@ impl Serials {
         let mut file = File::create(&temporary)?;
         file.write_all(signed.to_string().as_bytes())?;
         file.sync_all()?;
-        fs::rename(temporary, self.file(&signed.statement))?;
+        fs::rename(temporary, self.file(&signed.statement.module))?;
         // The folder itself may be new.
         self.0.ancestors().take(2).try_for_each(sync_dir)
     }

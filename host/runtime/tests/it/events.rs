@@ -72,6 +72,7 @@ async fn what_cannot_be_published_is_refused_with_the_reason() {
     let cases = [
         ("publish", "news.of today", "has no space"),
         ("publish", "news.*", "is a pattern"),
+        ("publish", "a b", "cannot list"),
         ("publish", "secret", "messaging.publish"),
         ("large", "other", "too large"),
         ("flood", "other", "commit in between"),

@@ -134,6 +134,12 @@ fn validate(files: &[PathBuf], as_json: bool) -> Result<(), Failure> {
         match Policy::load(file) {
             Ok(policy) => {
                 let grants = policy.grants();
+                if policy.wasi() == numax_policy::WasiVersion::P3 {
+                    eprintln!(
+                        "warning: {}: this numax runs no module with wasi = \"0.3\"; remove the line",
+                        file.display()
+                    );
+                }
                 if !as_json {
                     eprintln!("{}: valid, {} grants", file.display(), grants.len());
                     grants.iter().for_each(|grant| print(grant));
