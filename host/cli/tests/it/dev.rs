@@ -80,6 +80,15 @@ fn a_save_reaches_the_page_and_a_mistake_leaves_the_last_version() {
     fs::write(shop.join("policy.toml"), "version = 1\n[capabilities]\nnetwork.srve = true\n").unwrap();
     dev.line("did you mean `capabilities.network.serve`");
     assert!(ask(address, "GET /items").starts_with("HTTP/1.1 200"));
+
+    fs::write(shop.join("policy.toml"), policy).unwrap();
+    fs::write(
+        &main,
+        text.replace("all, err1 := items.All()", "all, err1 := items.All()\npanic(\"as asked\")"),
+    )
+    .unwrap();
+    let failed = until(address, "GET /items", "as asked");
+    assert!(failed.starts_with("HTTP/1.1 500") && failed.contains("main."), "no stack: {failed}");
     keys.write_all(b"q").unwrap();
     dev.end().expect(0, &[]);
 }

@@ -390,3 +390,43 @@ fn a_failure_that_cannot_be_shown_is_no_panic() {
     let ended = crate::program::numax(folder.path()).args(["run", "none.wasm"]).stderr(broken).status();
     assert_eq!(ended.unwrap().code(), Some(1));
 }
+
+#[test]
+fn a_guest_answers_over_https_and_reaches_no_port_of_its_node() {
+    let (folder, made) =
+        (tempfile::tempdir().unwrap(), rcgen::generate_simple_self_signed(["app.test".to_owned()]).unwrap());
+    let write = |name: &str, text: String| fs::write(folder.path().join(name), text).unwrap();
+    write("cert.pem", made.cert.pem());
+    write("key.pem", made.signing_key.serialize_pem());
+    let policy = |servers: &[String]| {
+        format!("[capabilities]\nnetwork.serve = true\ncounters = ['*']\nnetwork.tcp = {servers:?}")
+    };
+    write("app.policy.toml", policy(&[]));
+    fs::copy(built::built().join("examples/outside.wasm"), folder.path().join("app.wasm")).unwrap();
+    let args = "run app.wasm --http 127.0.0.1:0 --http-cert cert.pem --http-key key.pem --listen 127.0.0.1:0 --observability-listen 127.0.0.1:0";
+    let mut node = Running::start(folder.path(), "node", &Vec::from_iter(args.split(' ')));
+    let own = ["listening on https://", "cluster listening on ", "metrics on http://"].map(|words| {
+        node.line(words).split_once(words).unwrap().1.split([' ', '/']).next().unwrap().to_owned()
+    });
+    write("app.policy.toml", policy(&own));
+    run(folder.path(), &["reload", "app"]).expect(0, &[]);
+
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(made.cert.der().clone()).unwrap();
+    let config = std::sync::Arc::new(
+        rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth(),
+    );
+    for step in own.iter().map(|address| format!("tcp {address}")) {
+        let client = rustls::ClientConnection::new(config.clone(), "app.test".try_into().unwrap()).unwrap();
+        let mut stream = rustls::StreamOwned::new(client, TcpStream::connect(&own[0]).unwrap());
+        write!(
+            stream,
+            "POST / HTTP/1.1\r\nhost: app.test\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{step}",
+            step.len()
+        )
+        .unwrap();
+        let answer = std::io::read_to_string(stream).unwrap();
+        assert!(answer.contains("PermissionDenied"), "{step}: {answer}");
+    }
+    node.line("calls a port of its own node");
+}

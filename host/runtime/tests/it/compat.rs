@@ -159,6 +159,24 @@ async fn modules_that_race_never_get_the_same_number() {
 }
 
 #[tokio::test]
+async fn the_watcher_of_the_first_draft_is_called_too() {
+    // The drafts differ in the name alone. A length in two bytes keeps that of the section.
+    let (mut bytes, name) = (fs::read(&*GUEST).unwrap(), b"\x22wasi:keyvalue/watcher@0.2.0-draft2");
+    let places = Vec::from_iter((0..bytes.len()).filter(|at| bytes[*at..].starts_with(name)));
+    assert!(!places.is_empty());
+    for at in places {
+        bytes[at..at + name.len()].copy_from_slice(b"\xa1\0wasi:keyvalue/watcher@0.2.0-draft");
+    }
+    let options = ModuleOptions { name: "compat-draft".to_owned(), ..ModuleOptions::default() };
+    let module =
+        numax_runtime::Artifact::new(bytes, policy(POLICY), options).unwrap().load(&engine()).unwrap();
+    let node = Node::new();
+    let _watcher = handlers::start(&node, module).await.unwrap();
+    run(&node, "set z/1 1").await;
+    until("the watcher", || logs::of("compat-draft").concat().contains("heard z/1=1;")).await;
+}
+
+#[tokio::test]
 async fn a_watcher_hears_of_local_and_remote_changes() {
     let (here, mut there) = (Node::new(), Node::elsewhere());
     let _watcher = handlers::start(&here, load("compat-watcher", POLICY, "")).await.unwrap();

@@ -190,7 +190,7 @@ async fn the_system() {
         ],
     )
     .await;
-    assert_eq!(logs::of("event=shelf:filled payload_len=65536").len(), 1);
+    assert!(!logs::of("event=shelf:filled payload_len=65536").is_empty());
 
     let got = answers(
         &node,
@@ -212,3 +212,12 @@ async fn the_system() {
     let names: Vec<_> = got[4].1[..got[4].0 as usize].split(|byte| *byte == b'\n').collect();
     assert!(names.len() == 41 && names.is_sorted());
 }
+
+/// The tests that guests in [other languages](super::languages) take too.
+pub const SCRIPTS: &[fn()] = &[
+    local_values,
+    scans,
+    one_key_in_every_family,
+    ids_of_elements_hold_on_other_nodes_and_after_removal,
+    the_system,
+];

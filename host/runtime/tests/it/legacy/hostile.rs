@@ -151,3 +151,10 @@ async fn a_key_with_a_star_is_never_suggested_as_a_pattern() {
     let lines = Vec::from_iter(logs::of("old-starred").into_iter().filter(|line| line.contains("local =")));
     assert!(matches!(&lines[..], [line] if line.contains("read = [\"a*\"]")), "{lines:?}");
 }
+
+/// The tests that guests in [other languages](super::languages) take too.
+pub const SCRIPTS: &[fn()] = &[
+    every_function_is_denied_without_its_grant,
+    a_bad_argument_is_an_error_code_and_changes_nothing,
+    local_and_replicated_writes_share_the_quota,
+];

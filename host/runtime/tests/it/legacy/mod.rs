@@ -1,7 +1,8 @@
-//! Core modules on the legacy ABI. The guests are written in the text format, so that they can pass any number.
+//! Core modules on the legacy ABI. Most guests are written in the text format, so that they can pass any number.
 
 mod functions;
 mod hostile;
+mod languages;
 mod runs;
 mod script;
 
@@ -25,11 +26,12 @@ random = true
 time = true
 "#;
 
-fn load(name: &str, policy_text: &str, wat: &str) -> Result<Module, LoadError> {
+fn load(name: &str, policy_text: &str, wat: &(impl AsRef<[u8]> + ?Sized)) -> Result<Module, LoadError> {
     let env =
         [("NX_SHOP", "north"), ("HOME", "/root")].map(|(name, value)| (name.into(), value.into())).into();
     let options = ModuleOptions { name: name.to_owned(), env, ..ModuleOptions::default() };
-    Artifact::new(wat::parse_str(wat).unwrap(), policy(policy_text), options)?.load(&engine())
+    Artifact::new(wat::parse_bytes(wat.as_ref()).unwrap().into_owned(), policy(policy_text), options)?
+        .load(&engine())
 }
 
 /// How a module ends, with its standard output and error.

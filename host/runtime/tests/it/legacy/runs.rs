@@ -18,6 +18,7 @@ fn counting(then: &str) -> String {
             (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
             (import "wasi_snapshot_preview1" "fd_pwrite" (func $pwrite (param i32 i32 i32 i64 i32) (result i32)))
             (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
+            (import "wasi_snapshot_preview1" "clock_time_get" (func $clock (param i32 i64 i32) (result i32)))
             (memory (export "memory") 17)
             (data (i32.const 0) "a\ff\0a\1b")
             (func $count (drop (call $inc (i32.const 0) (i32.const 1) (i64.const 1))))
@@ -35,7 +36,10 @@ fn counting(then: &str) -> String {
 async fn the_end_decides_over_the_last_turn() {
     let counters = "[capabilities]\ncounters = ['a']\n";
     let quota = |line| format!("{counters}[quotas]\n{line}");
+    let is_1970 = "(drop (call $clock (i32.const 0) (i64.const 0) (i32.const 0))) (call $exit (i64.eqz (i64.load (i32.const 0))))";
     for (then, policy, end, kept) in [
+        (is_1970, ALL, "exit 0", 1),
+        (is_1970, counters, "exit 1", 0),
         ("", ALL, "exit 0", 1),
         ("(call $exit (i32.const 0)) call $count", ALL, "exit 0", 1),
         ("(call $exit (i32.const 7))", ALL, "exit 7", 0),

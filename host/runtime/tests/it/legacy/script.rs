@@ -1,18 +1,19 @@
 //! A guest that is made from a list of calls, and prints what each returns and leaves in its output buffer.
 
+use super::languages::{LANGUAGE, Lowered};
 use super::{load, run};
 use crate::node::Node;
-use std::collections::BTreeSet;
-use std::fmt::Write;
 
 /// Bytes of the guest's memory.
 pub const MEMORY: u32 = 4 << 20;
 /// Where the memory holds nothing but zeroes.
 pub const ZEROES: u32 = 1 << 20;
 /// Where a call's result is stored. Its output buffer follows.
-const RESULT: u32 = 16;
+pub const RESULT: u32 = 16;
 /// Bytes that are printed for each call.
-const RECORD: usize = 1024;
+pub const RECORD: usize = 1024;
+/// Where the bytes of arguments are.
+pub const INPUTS: usize = 2 * RECORD;
 
 /// One argument, or a pointer with its length.
 #[derive(Clone, Copy, Debug)]
@@ -31,44 +32,24 @@ pub type Call<'a> = (&'a str, &'a [Arg<'a>]);
 /// A call with what it must return and write.
 pub type Case<'a> = (&'a str, &'a [Arg<'a>], i64, &'a [u8]);
 
-fn guest(calls: &[Call<'_>]) -> String {
-    let (mut imports, mut body, mut data) = (BTreeSet::new(), String::new(), Vec::<u8>::new());
+fn guest(calls: &[Call<'_>]) -> Vec<u8> {
+    let (mut lowered, mut data) = (Vec::new(), Vec::<u8>::new());
     for (name, args) in calls {
-        let span = |ptr: u32, len: u32| vec![("i32", u64::from(ptr)), ("i32", len.into())];
+        let span = |ptr: u32, len: u32| vec![(32, u64::from(ptr)), (32, len.into())];
         let numbers = args.iter().flat_map(|arg| match *arg {
             Arg::In(bytes) => {
                 data.extend(bytes);
-                span((2 * RECORD + data.len() - bytes.len()) as u32, bytes.len() as u32)
+                span((INPUTS + data.len() - bytes.len()) as u32, bytes.len() as u32)
             }
             Arg::Out(capacity) => span(RESULT + 8, capacity),
             Arg::Raw(ptr, len) => span(ptr, len),
-            Arg::U32(number) => vec![("i32", number.into())],
-            Arg::U64(number) => vec![("i64", number)],
+            Arg::U32(number) => vec![(32, number.into())],
+            Arg::U64(number) => vec![(64, number)],
         });
-        let (types, values): (String, String) =
-            numbers.map(|(ty, number)| (format!("{ty} "), format!("({ty}.const {number}) "))).unzip();
-        let (result, widen) =
-            if name.starts_with("time_") { ("i64", "") } else { ("i32", "i64.extend_i32_s") };
-        imports.insert(format!(r#"(import "nx" "{name}" (func ${name} (param {types}) (result {result})))"#));
-        writeln!(body, "(call ${name} {values}) {widen} call $print").unwrap();
+        let result = if name.starts_with("time_") { 64 } else { 32 };
+        lowered.push(Lowered { name, numbers: numbers.collect(), result });
     }
-    let data: String = data.iter().map(|byte| format!("\\{byte:02x}")).collect();
-    format!(
-        r#"(module {imports}
-            (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
-            (memory (export "memory") {pages})
-            (data (i32.const {inputs}) "{data}")
-            (func $print (param i64)
-                (i64.store (i32.const {RESULT}) (local.get 0))
-                (i32.store (i32.const 0) (i32.const {RESULT}))
-                (i32.store (i32.const 4) (i32.const {RECORD}))
-                (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))
-                (memory.fill (i32.const {RESULT}) (i32.const 0) (i32.const {RECORD})))
-            (func (export "run") {body}))"#,
-        imports = String::from_iter(imports),
-        pages = MEMORY >> 16,
-        inputs = 2 * RECORD,
-    )
+    LANGUAGE.get()(&lowered, &data)
 }
 
 /// What each call returns, and the beginning of its output buffer.
