@@ -14,8 +14,9 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 /// What the guest `hostile` does, and at which path; none for an attack of clients alone.
-const ATTACKS: [(&str, Option<&str>); 9] = [
+const ATTACKS: [(&str, Option<&str>); 10] = [
     ("an endless loop", Some("/loop")),
+    ("a handler that never rests", Some("/handler")),
     ("a memory bomb", Some("/memory")),
     ("a leak of handles", Some("/handles")),
     ("a leak of timers", Some("/timers")),

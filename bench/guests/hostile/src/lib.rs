@@ -1,11 +1,14 @@
 //! Each path takes as much of one thing as the node allows.
 
-use numax::Map;
 use numax::http::{Request, Result};
+use numax::{Change, Map};
 use std::hint::black_box;
 use std::mem::forget;
+use std::time::{Duration, Instant};
 
-numax::on!(http => handle);
+const ALARM: Map = Map("alarm");
+
+numax::on!(http => handle, watch(ALARM) => compute);
 
 fn handle(request: Request) -> Result<&'static str> {
     let step: fn() = match request.uri().path() {
@@ -16,6 +19,7 @@ fn handle(request: Request) -> Result<&'static str> {
         "/log" => || println!("{:200}", "x"),
         "/writes" => || write(1),
         "/values" => || write(1_000_000),
+        "/handler" => ring,
         "/recursion" => recurse,
         _ => return Ok("nothing"),
     };
@@ -35,4 +39,15 @@ fn recurse() {
         recurse();
         black_box(());
     }
+}
+
+fn ring() {
+    let _ = ALARM.set("field", [1].as_slice());
+    std::thread::sleep(Duration::from_millis(100));
+}
+
+/// Within its quota, or it would be paused.
+fn compute(_: &[Change]) {
+    let began = Instant::now();
+    while began.elapsed() < Duration::from_millis(150) {}
 }

@@ -77,9 +77,9 @@ impl Core {
         while group.read_for_peers < GROUP_READS
             && let Some((dot, bytes)) = first.take().or_else(|| ready.pop_front())
         {
-            let (before, read) = (self.before(group), self.read_bytes());
+            let (before, read) = (self.before(group), self.touched_bytes());
             let applied = self.apply_within_limit(group, dot, bytes, now_ms);
-            group.read_for_peers += self.read_bytes() - read;
+            group.read_for_peers += self.touched_bytes() - read;
             match applied {
                 Ok(()) => out.applied += 1,
                 Err(error) => {
@@ -103,10 +103,10 @@ impl Core {
         ready
     }
 
-    /// Bytes of rows that the group has read, those of a state transfer too.
-    fn read_bytes(&self) -> usize {
-        let incoming = self.incoming.as_ref().map_or(0, |incoming| incoming.rows.staging.read_bytes());
-        self.now.staging.read_bytes() + incoming
+    /// Bytes of rows that the group has read or named, those of a state transfer too.
+    fn touched_bytes(&self) -> usize {
+        let incoming = self.incoming.as_ref().map_or(0, |incoming| incoming.rows.staging.touched_bytes());
+        self.now.staging.touched_bytes() + incoming
     }
 
     /// Takes note if a batch has failed on a damaged row. All that builds on it waits until the rows are replaced.

@@ -22,6 +22,9 @@ use crate::{
     rows::{name, staging::StagedRows},
 };
 
+/// Bytes of rows that cost a peer about as much as one that it receives.
+const TOUCHED_PER_BYTE: usize = 16;
+
 impl Core {
     /// Adds a turn's batch to a group.
     pub(super) fn commit(
@@ -57,14 +60,16 @@ impl Core {
         let position = group.push(Some((dot, &bytes)), Source::Own, &batch.local)?;
         let mut changes = Changes::default();
         self.now.staging.folds.ahead = batch.folds;
+        let before = self.now.staging.touched_bytes();
         self.now.apply(dot, &whole.heads, &whole.ops, None, &mut changes)?;
+        let work = (self.now.staging.touched_bytes() - before) / TOUCHED_PER_BYTE;
         if let Some(incoming) = &mut self.incoming {
             incoming.take(&whole, true)?;
         }
         self.stage_local(batch.local);
         batch.holds.staged(&self.now.shared, &mut self.now.staging);
         group.holds.push(batch.holds);
-        let ticket = CommitTicket { position, dot: Some(dot), bytes: bytes.len() };
+        let ticket = CommitTicket { position, dot: Some(dot), bytes: bytes.len().max(work) };
         group.applied.push(Arc::new(Applied {
             position,
             dot: Some(dot),

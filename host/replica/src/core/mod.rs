@@ -95,7 +95,7 @@ pub struct CommitTicket {
     pub position: u64,
     /// Its name; none when it wrote nothing that is replicated.
     pub dot: Option<Dot>,
-    /// How much of it is replicated.
+    /// What it costs a peer: its replicated bytes, or more if it touches far more of rows.
     pub bytes: usize,
 }
 

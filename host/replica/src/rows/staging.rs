@@ -136,6 +136,11 @@ impl Staging {
         self.rows.borrow().read
     }
 
+    /// The same with the names of all that it has touched. Those can take hundreds of times what they take in a batch.
+    pub(crate) fn touched_bytes(&self) -> usize {
+        self.read_bytes() + self.rows.borrow().names.len()
+    }
+
     /// The [`footprint`] of the rows that the group has written.
     pub(crate) fn written_bytes(&self) -> u64 {
         let bytes = |row: &Row| footprint(row.name.len(), row.cell.as_ref().map_or(0, Bytes::len)) as u64;

@@ -158,3 +158,18 @@ fn a_group_takes_only_some_thousand_operations_of_peers() {
     };
     assert_eq!((done.applied, peer.ingest(rest).applied), (2, 2));
 }
+
+#[test]
+fn long_names_count_as_they_are_stored_and_not_as_they_travel() {
+    let (mut node, mut peer, long) = (Node::new(1), Node::new(2), key(&"\0".repeat(8000)));
+    let write = |batch| {
+        let add = |draft: &mut Draft| {
+            (0..=255).for_each(|n| draft.map_set(&long, &[batch, n], Bytes::new()).unwrap())
+        };
+        let (ticket, applied) = node.try_commit(add).unwrap();
+        assert!(ticket.bytes > 10 * applied[0].bytes.len());
+        applied[0].bytes.clone()
+    };
+    let taken = peer.one(Request::Peer(Ask::Ingest((0..6).map(write).collect())));
+    assert!(matches!(taken, Ok(Response::Partly(..))), "all were taken at once");
+}
