@@ -60,7 +60,7 @@ pub(crate) struct Link {
     pub(crate) dropped: bool,
     /// When its last frame came.
     pub(crate) heard: Millis,
-    /// Until when it is taken to lag, since a push was dropped or it has read on in our log.
+    /// Until when the link is taken to lag, since a push was dropped or one of its ends has taken a page of several.
     pub(crate) lags_until: Millis,
     pub(crate) wanted_acks: BTreeMap<Origin, WantedAck>,
     /// Bytes of the peer's batches that are on their way into the log.
@@ -188,11 +188,6 @@ impl Link {
     /// Pushes were not taken, so those in the link come behind a gap.
     pub(crate) fn lost_pushes(&mut self) {
         self.wanted_acks.values_mut().for_each(|wanted| wanted.pushes_until = Millis(0));
-    }
-
-    /// The origins of which the peer is still to get acknowledgements.
-    pub(crate) fn waits_for(&self) -> impl Iterator<Item = &Origin> {
-        self.wanted_acks.iter().filter(|(_, wanted)| wanted.is_open()).map(|(origin, _)| origin)
     }
 
     /// Whether the peer is known to have no address.

@@ -9,11 +9,13 @@ const LASTS_MS: u64 = 10_000;
 /// About the time over which bytes are averaged. A page takes seconds on a slow link.
 const FADES_MS: u64 = 4_000;
 
-/// Of what a node takes while it catches up, all writers together may add one part in so many. So the catch-up ends.
+/// Of what a node takes while it catches up, all writers together may add one part in so many.
 const PARTS: u64 = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
+    /// How many other nodes write much.
+    pub(crate) writers: usize,
     /// Bytes that were taken lately, fading, as of the last time.
     taken: (u64, Millis),
     catches_up_until: Millis,
@@ -38,12 +40,12 @@ impl Meter {
         self.stalled_until = now.plus(LASTS_MS);
     }
 
-    pub(crate) fn intake(&self, now: Millis, writers: impl FnOnce() -> usize) -> Intake {
+    pub(crate) fn intake(&self, now: Millis) -> Intake {
         if now < self.stalled_until {
             Intake::Stalled
         } else if now < self.catches_up_until {
             let per_second = self.taken.0 * 1000 / FADES_MS;
-            Intake::CatchingUp { allowance: per_second / PARTS / writers().max(1) as u64 }
+            Intake::CatchingUp { allowance: per_second / PARTS / self.writers.max(1) as u64 }
         } else {
             Intake::Steady
         }
@@ -57,12 +59,12 @@ mod tests {
     #[test]
     fn writers_share_a_quarter_of_what_is_taken_whatever_the_size_of_pages() {
         for pause in [10, 1_000, 8_000] {
-            let (mut meter, end) = (Meter::default(), Millis(80_000));
+            let (mut meter, end) = (Meter { writers: 3, ..Meter::default() }, Millis(80_000));
             (0..=80_000).step_by(pause).for_each(|now| meter.took(1_200 * pause, Millis(now)));
             meter.catches_up(end);
-            let intake = meter.intake(end, || 3);
+            let intake = meter.intake(end);
             assert!(matches!(intake, Intake::CatchingUp { allowance: 99_000..=101_000 }), "{intake:?}");
-            assert_eq!(meter.intake(end.plus(LASTS_MS), || 3), Intake::Steady);
+            assert_eq!(meter.intake(end.plus(LASTS_MS)), Intake::Steady);
         }
     }
 }

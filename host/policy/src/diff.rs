@@ -40,6 +40,7 @@ impl Diff {
         let gone = |of: fn(&Quotas) -> Option<u64>| of(&old.quotas).is_some() && of(&new.quotas).is_none();
         gone(|quotas| quotas.cpu_ms_per_run)
             || gone(|quotas| quotas.memory_max_mb)
+            || gone(|quotas| quotas.bytes_sent_per_sec)
             || gone(|quotas| quotas.storage_max_mb)
             || Self::revokes(old, new)
     }

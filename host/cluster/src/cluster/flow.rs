@@ -104,7 +104,7 @@ impl Cluster {
         })
     }
 
-    /// A peer that is there, and whose link is full or that catches up from this node. None without [`flow_control`](crate::Config::flow_control).
+    /// A peer that is there, and whose link is full or brings either end up to date. None without [`flow_control`](crate::Config::flow_control).
     #[must_use]
     pub fn lagging_peer(&self) -> Option<NodeId> {
         let lags = |link: &&Link| {
@@ -119,6 +119,14 @@ impl Cluster {
         };
         let links = self.links.values().filter(|_| self.config.flow_control);
         links.filter(lags).find(is_there).map(|link| link.peer)
+    }
+
+    /// This node has taken a page, and more follow. Each would wait behind a flood of its own modules.
+    pub(super) fn note_page(&mut self, giver: Option<LinkId>) {
+        self.meter.catches_up(self.now);
+        if let Some(link) = giver.and_then(|link| self.links.get_mut(&link)) {
+            link.lags_until = self.now.plus(self.config.sync_interval_ms);
+        }
     }
 
     /// All peers are to acknowledge a batch of this node.
@@ -172,7 +180,7 @@ impl Cluster {
             acks.moved = self.now;
         }
         (acks.seq, acks.intake, acks.answered) = (acks.seq.max(last.seq), intake, self.now);
-        self.acknowledge_progress(fx);
+        self.acknowledge_progress(last.origin, fx);
         self.tick_soon();
     }
 }

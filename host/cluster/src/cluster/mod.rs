@@ -164,9 +164,10 @@ impl Cluster {
             }
             Event::Applied(batches) => {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
-                runs.filter_map(<[_]>::last).for_each(|(dot, _)| self.advanced(*dot));
+                let lasts = runs.filter_map(<[_]>::last);
+                lasts.clone().for_each(|(dot, _)| self.advanced(*dot));
                 self.push(&batches, fx);
-                self.acknowledge_progress(fx);
+                lasts.for_each(|(dot, _)| self.acknowledge_progress(dot.origin, fx));
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),

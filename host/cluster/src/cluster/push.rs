@@ -61,7 +61,11 @@ impl Cluster {
     pub(super) fn push(&mut self, batches: &[(Dot, Bytes)], fx: &mut Vec<Effect>) {
         let fanout = self.fanout();
         let mut chosen: BTreeMap<LinkId, Vec<&(Dot, Bytes)>> = BTreeMap::new();
-        for batch @ (dot, _) in batches.iter().filter(|(dot, _)| !self.caught_up.covers(*dot)) {
+        // Of what came in bulk only the batch that children are asked for: it shows them the gap, which they would take for a full link.
+        let is_awaited = |dot: &Dot| self.awaited.get(&dot.origin).is_some_and(|it| it.seq == dot.seq);
+        for batch @ (dot, _) in
+            batches.iter().filter(|(dot, _)| !self.caught_up.covers(*dot) || is_awaited(dot))
+        {
             let mut room = fanout;
             for child in &self.routes.of(dot.origin.node, &mut self.rng).children {
                 // What a node has written it has, unless it lost it; then it asks for it.
@@ -183,7 +187,7 @@ impl Cluster {
         } else if matches!(outcome, Ok(Ingested { applied: 1.., .. })) {
             self.meter.took(bytes, self.now);
             if page == Some(End::More) {
-                self.meter.catches_up(self.now);
+                self.note_page(Some(link));
             }
         }
         let Some(state) = self.links.get_mut(&link) else { return };

@@ -226,7 +226,8 @@ impl Cluster {
                 (transfer.state, transfer.has_begun) = (state, true);
                 if moved {
                     transfer.failing_since = None;
-                    self.meter.catches_up(self.now);
+                    let giver = transfer.giver;
+                    self.note_page(giver);
                 }
                 if first {
                     self.nobody_is_behind();

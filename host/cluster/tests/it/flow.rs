@@ -127,6 +127,7 @@ fn a_node_that_has_taken_a_page_divides_its_allowance_among_writers() {
     let (_, id, _) = pulled(&node.ready(1, 1, &[(1, 9)])).unwrap();
     let effects = node.frame(1, page(id, vec![batch(1, 1, 16_000).1], End::More));
     node.carry_out(effects.into_iter().next().unwrap()).unwrap();
+    assert!(node.core.lagging_peer().is_some(), "or its next page would wait behind its own writers");
     for (writer, about) in [(1, 900..1_100), (3, 450..550)] {
         node.frame(1, Message::WantAck(Dot { origin: origin(writer), seq: 9 }));
         let effects = node.pass(200);
@@ -152,6 +153,15 @@ fn a_node_answers_for_its_children_but_only_to_the_first_who_has_asked() {
         assert_eq!(sent(&node.frame(4, answer.clone())), [(3, &answer)]);
     }
     assert_eq!(sent(&node.frame(3, Message::WantAck(dot(3)))), [(3, &ack(3, Steady))]);
+}
+
+#[test]
+fn another_who_asks_sooner_does_not_hide_a_slow_child() {
+    let mut node = relay();
+    node.ready(5, 5, &[]);
+    node.apply(&[batch(1, 4, 5)]);
+    assert_eq!(sent(&node.frame(5, Message::WantAck(dot(4)))), [(5, &ack(4, Steady))]);
+    assert_eq!(sent(&node.frame(3, Message::WantAck(dot(4)))), [(4, &Message::WantAck(dot(4)))]);
 }
 
 #[test]

@@ -210,7 +210,7 @@ impl Driver {
         }
         let peer = peer.or(slowest.filter(|_| flow.has_held_back()).map(|slowest| slowest.peer));
         if let Some(peer) = peer.filter(|_| self.said.lag.due(Instant::now()).is_some()) {
-            tracing::info!(peer = %peer.short(), "a peer is behind; modules that write much are slowed until it has caught up (network.flow_control)");
+            tracing::info!(peer = %peer.short(), "replication with a peer, or through it, is behind; modules that write much are slowed meanwhile (network.flow_control)");
         }
     }
 

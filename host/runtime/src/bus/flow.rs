@@ -27,6 +27,9 @@ const MAX_WINDOW: usize = 4 << 20;
 const RUN: usize = 32 << 10;
 const RUNS: f64 = 16.0;
 
+/// A module that has made no run for so long needs no part of an allowance.
+const WRITES: Duration = Duration::from_secs(5);
+
 /// How many times slower than [`Pace::Slow`] a module crawls at worst.
 const CRAWL: usize = 16;
 
@@ -134,7 +137,8 @@ impl Flow {
         let first_after = |seq| window.runs.partition_point(|run| run.last.seq <= seq);
         let waits_behind_another = state.windows.values().any(|other| other.under_way > 2 * window.under_way);
         let late = state.allowances.iter().filter(|(seq, _)| is_late(first_after(*seq)));
-        let writers = state.windows.values().filter(|it| it.under_way >= MIN_WINDOW).count() as u64;
+        let writes = |it: &Window| it.runs.back().is_some_and(|run| now < run.committed + WRITES);
+        let writers = state.windows.iter().filter(|(of, it)| **of == module || writes(it)).count() as u64;
         match late.map(|(_, allowance)| allowance / writers).min() {
             Some(share @ ..CROWDED_BYTES_PER_SECOND) if !waits_behind_another => {
                 self.has_held_back.store(true, Relaxed);
@@ -148,7 +152,7 @@ impl Flow {
         }
     }
 
-    /// A batch of at most so many bytes goes to the committer.
+    /// A batch of about so many bytes goes to the committer.
     pub(crate) fn send(self: &Arc<Self>, module: usize, bytes: usize) -> Sending {
         let flow = (bytes > 0 && self.has_peers.load(Relaxed)).then(|| {
             let mut state = self.state();
@@ -216,6 +220,8 @@ impl Sending {
         }
         let window = windows.entry(self.module).or_default();
         (window.under_way, window.loose) = (window.under_way - self.bytes + bytes, window.loose + bytes);
+        // A batch can cost a peer more than its bytes, and earns credit for that.
+        window.credit = window.credit.saturating_sub(bytes.saturating_sub(self.bytes));
         let Some(last) = dot.filter(|_| window.loose >= RUN && window.loose as f64 >= window.size() / RUNS)
         else {
             return;
@@ -295,8 +301,9 @@ mod tests {
         assert_eq!(paces(now), [Pace::Slow, Pace::Slow, Pace::Free]);
         assert_eq!(paces(now + TARGET), [Pace::Crawl(CRAWL), Pace::Slow, Pace::Free]);
         flow.acknowledged(None, &[(0, 512 << 10), (1, 0)], now);
-        assert_eq!(paces(now + TARGET), [Pace::Crawl(4), Pace::Slow, Pace::Free]);
-        flow.acknowledged(None, &[(0, 2 << 20), (1, 0)], now);
+        assert_eq!(paces(now + TARGET), [Pace::Crawl(7), Pace::Slow, Pace::Free]);
+        assert_eq!(paces(now + WRITES), [Pace::Crawl(2), Pace::Slow, Pace::Free]);
+        flow.acknowledged(None, &[(0, 3 << 20), (1, 0)], now);
         assert_eq!(paces(now + TARGET), [Pace::Slow, Pace::Slow, Pace::Free]);
         flow.without_peers();
         flow.acknowledged(None, &[(0, 0)], now);

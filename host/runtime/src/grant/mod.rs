@@ -218,6 +218,7 @@ impl ModuleGrant {
         ModuleGrant {
             ops: go_on(self.ops, &before.ops),
             bytes: go_on(self.bytes, &before.bytes),
+            sent: self.sent.after(&before.sent),
             storage: self
                 .storage
                 .map(|new| before.storage.clone().filter(|old| old.counts_as(&new)).unwrap_or(new)),

@@ -29,6 +29,11 @@ impl Rate {
         }
     }
 
+    /// The same with what another has left, and takes from now on.
+    pub(super) fn after(self, before: &Rate) -> Rate {
+        Rate { bucket: before.bucket.at_rate(self.bucket.per_second()), ..self }
+    }
+
     pub(super) fn bucket(&self) -> &Bucket {
         &self.bucket
     }

@@ -28,6 +28,10 @@ const LOOK: Duration = Duration::from_millis(8);
 /// Bytes that wasmtime lets a guest write to a socket at once.
 const WRITE: usize = 64 << 10;
 
+/// Writes of so many bytes wait for the rate as if they were of one client.
+const BULK: usize = 4 << 10;
+const ALL_UPLOADS: ClientId = ClientId(usize::MAX - 1);
+
 /// About the bytes that a packet takes on a line beside its own.
 pub(crate) const PACKET_HEADERS: usize = 64;
 
@@ -57,9 +61,11 @@ impl Pacer {
     pub(crate) async fn wait(&mut self, client: ClientId, bytes: usize) {
         let (grant, bytes, began) = (&self.grant, bytes.min(WRITE), Instant::now());
         if self.slot.strong_count() == 0 {
+            // Or a handshake or a query would wait behind all uploads of its client.
+            let line = if bytes >= BULK && !has_quota(grant) { ALL_UPLOADS } else { client };
             tokio::select! {
                 biased;
-                () = grant.pace_sending(client, bytes + PACKET_HEADERS) => {}
+                () = grant.pace_sending(line, bytes + PACKET_HEADERS) => {}
                 place = grant.queues().uploads.acquire(client), if !has_quota(grant) => {
                     let slot = Arc::new(());
                     self.slot = Arc::downgrade(&slot);
@@ -157,7 +163,7 @@ mod tests {
         let grant =
             Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
         let of_flood = grant.clone();
-        tokio::spawn(async move { of_flood.pace_sending(ClientId(0), 1 << 40).await });
+        tokio::spawn(async move { of_flood.pace_sending(ALL_UPLOADS, 1 << 40).await });
         tokio::task::yield_now().await;
         let deaf = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         socket2::SockRef::from(&deaf).set_recv_buffer_size(1).unwrap();
