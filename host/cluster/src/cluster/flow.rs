@@ -92,7 +92,9 @@ impl Cluster {
         let behind = awaited.behind(self.now);
         let slowest = behind.clone().min().and_then(|(seq, _, link)| Some((seq, self.links.get(&link)?)));
         let (seq, link) = slowest.unwrap_or((awaited.seq, any));
-        let allowances = behind.filter_map(|(seq, intake, _)| match intake {
+        // What has not left waits for this node's own disk.
+        let lacking = behind.filter(|(seq, ..)| *seq < self.own.get(&origin));
+        let allowances = lacking.filter_map(|(seq, intake, _)| match intake {
             Intake::Steady => Some((seq, 0)),
             Intake::CatchingUp { allowance } => Some((seq, allowance)),
             Intake::Stalled => None,

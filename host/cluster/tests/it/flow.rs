@@ -18,6 +18,7 @@ fn ack(seq: u64, intake: Intake) -> Message {
 fn writer() -> Node {
     let mut node = Node::new(1, Config::default());
     assert_eq!(node.core.slowest_peer(), None);
+    node.apply(&Vec::from_iter((1..=12).map(|seq| batch(1, seq, 5))));
     node.ready(2, 2, &[]);
     assert_eq!(sent(&node.step(Event::WantAck(dot(9)))), [(2, &Message::WantAck(dot(9)))]);
     node
@@ -57,7 +58,7 @@ fn the_peer_that_has_least_of_the_present_origin_sets_the_pace() {
     }
     node.step(Event::WantAck(Dot { origin: Origin { start: 77, ..origin(1) }, seq: 2 }));
     (2..=3).for_each(|link| drop(node.frame(link, ack(14, Steady))));
-    assert_eq!(slowest(&mut node), Some((0, false)));
+    assert_eq!(slowest(&mut node), Some((0, true)), "nobody crawls for what has not left");
 }
 
 #[test]
@@ -177,8 +178,8 @@ fn a_child_that_is_silent_or_gone_holds_up_nobody() {
 fn pushes_that_keep_a_link_a_quarter_full_give_way_to_a_page() {
     let mut node = writer();
     node.step(Event::Backlog(vec![(LinkId(2), 3 << 20)]));
-    assert_eq!(sent(&node.apply(&[batch(1, 1, 5)])).len(), 1);
+    assert_eq!(sent(&node.apply(&[batch(1, 13, 5)])).len(), 1);
     let [read] = node.frame(2, Message::Pull { id: 1, from: Some(vector(&[(1, 1)])) }).try_into().unwrap();
     node.carry_out(read).unwrap();
-    assert_eq!(sent(&node.apply(&[batch(1, 2, 5)])), []);
+    assert_eq!(sent(&node.apply(&[batch(1, 14, 5)])), []);
 }

@@ -37,6 +37,7 @@ impl Core {
         let hlc = if batch.ops.is_empty() { Hlc::ZERO } else { self.tick(now_ms) };
         // All operations are resolved before any is staged, so that none sees another.
         let mut ops = Vec::with_capacity(batch.ops.len());
+        let touched = self.now.staging.touched_bytes();
         let allowed = GROUP_READS.max(self.now.staging.read_bytes() + batch.reads());
         for op in batch.ops {
             if self.now.staging.read_bytes() > allowed {
@@ -60,9 +61,8 @@ impl Core {
         let position = group.push(Some((dot, &bytes)), Source::Own, &batch.local)?;
         let mut changes = Changes::default();
         self.now.staging.folds.ahead = batch.folds;
-        let before = self.now.staging.touched_bytes();
         self.now.apply(dot, &whole.heads, &whole.ops, None, &mut changes)?;
-        let work = (self.now.staging.touched_bytes() - before) / TOUCHED_PER_BYTE;
+        let work = (self.now.staging.touched_bytes() - touched) / TOUCHED_PER_BYTE;
         if let Some(incoming) = &mut self.incoming {
             incoming.take(&whole, true)?;
         }

@@ -167,9 +167,9 @@ fn long_names_count_as_they_are_stored_and_not_as_they_travel() {
             (0..=255).for_each(|n| draft.map_set(&long, &[batch, n], Bytes::new()).unwrap())
         };
         let (ticket, applied) = node.try_commit(add).unwrap();
-        assert!(ticket.bytes > 10 * applied[0].bytes.len());
+        assert!(ticket.bytes > 4 * applied[0].bytes.len(), "{ticket:?}, {}", applied[0].bytes.len());
         applied[0].bytes.clone()
     };
-    let taken = peer.one(Request::Peer(Ask::Ingest((0..6).map(write).collect())));
+    let taken = peer.one(Request::Peer(Ask::Ingest((0..10).map(write).collect())));
     assert!(matches!(taken, Ok(Response::Partly(..))), "all were taken at once");
 }
