@@ -5,6 +5,7 @@ mod blocked;
 mod bucket;
 mod error;
 mod holders;
+mod log_room;
 mod queues;
 mod quota;
 mod rate;
@@ -17,6 +18,7 @@ pub(crate) use blocked::BlockedGuest;
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
+pub(crate) use log_room::{LOOK_AGAIN, LogRoom};
 pub(crate) use queues::Queues;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
@@ -112,6 +114,7 @@ pub struct ModuleGrant {
 struct Lasting {
     identity: usize,
     log: Bucket,
+    log_room: LogRoom,
     messages: Rate,
     lagging_messages: Rate,
     crowded: Rate,
@@ -167,6 +170,7 @@ impl ModuleGrant {
         let module = Lasting {
             identity: NEXT.fetch_add(1, Ordering::Relaxed),
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
+            log_room: LogRoom::default(),
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
             lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
@@ -471,8 +475,26 @@ impl ModuleGrant {
 
     /// The same for a line whose length is the guest's choice.
     pub(crate) fn may_log_bytes(&self, bytes: usize) -> bool {
-        let lines = u64::try_from(1 + bytes / LOG_LINE).unwrap_or(u64::MAX);
-        self.module.log.take(lines, self.now()).inspect_err(|_| self.exceeded(Quota::Log)).is_ok()
+        let lines = 1 + bytes / LOG_LINE;
+        let may = self.has_log_room() && self.module.log.take(lines as u64, self.now()).is_ok();
+        match may {
+            true => self.log_room().count(lines * LOG_LINE, Instant::now()),
+            false => self.exceeded(Quota::Log),
+        }
+        may
+    }
+
+    pub(crate) fn log_room(&self) -> &LogRoom {
+        &self.module.log_room
+    }
+
+    /// Whether the disk can take more of its output.
+    pub(crate) fn has_log_room(&self) -> bool {
+        let has = self.deterministic.is_some() || !self.log_room().is_used_up(Instant::now());
+        if !has {
+            self.warn_once("the datastore's disk is nearly full, so the module logs a line a second; make room, and rotate the node's log");
+        }
+        has
     }
 
     /// Counts that it has wanted more than a quota gives, and says so now and then.

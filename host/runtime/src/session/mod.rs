@@ -119,6 +119,7 @@ impl Session {
         shares: Arc<Shares>,
         cpu: Arc<CpuMeter>,
     ) -> Session {
+        grant.log_room().on(&backend);
         let (gate, writer) = (Gate::new(), next_writer());
         let turn_memory = Lent::nothing(shares.clone(), grant.clone());
         Session {

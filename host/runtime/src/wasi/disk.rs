@@ -47,8 +47,7 @@ impl DiskReserve {
         let for_rows = self.datastore.filter(|then| then.device == disk.device);
         let for_rows = for_rows.map_or(0, |then| then.free.max(shared) / 2);
         let for_rows = for_rows.saturating_sub(stored.saturating_sub(self.stored));
-        // An eighth is twice what a datastore keeps free of a small disk.
-        self.set.unwrap_or(RESERVE.min(disk.total / 8).max(for_rows))
+        self.set.unwrap_or(usual_reserve(disk).max(for_rows))
     }
 
     /// What is free of the datastore's disk, with what these folders hold there; none if they cannot be counted now. Blocking.
@@ -57,6 +56,11 @@ impl DiskReserve {
         let Some((disk, there)) = by_disk(folders).remove(&datastore.device) else { return Some(0) };
         Some(disk.free.saturating_add(usage(&there)?.bytes).min(datastore.total))
     }
+}
+
+/// Bytes that guests leave free on any disk. An eighth is twice what a datastore keeps free of a small one.
+pub(crate) fn usual_reserve(disk: Space) -> u64 {
+    RESERVE.min(disk.total / 8)
 }
 
 /// The disks of these folders, each with those on it that lie in no other. Blocking.

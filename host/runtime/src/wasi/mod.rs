@@ -28,7 +28,7 @@ mod throttle;
 
 pub(crate) use borders::Borders;
 pub use borders::{Guarded, Paths};
-pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks};
+pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks, usual_reserve};
 pub(crate) use folder_share::{FilesInUse, Growth};
 pub(crate) use hooks::{Hooks, WAITING};
 pub(crate) use stdio::LineLog;
@@ -85,7 +85,8 @@ pub(crate) fn context(
             b.inherit_stdout().stderr(Throttled::new(std::io::stderr()));
         }
         Stdio::Shared if deterministic.is_none() => {
-            b.stdout(Throttled::new(std::io::stdout())).stderr(Throttled::new(std::io::stderr()));
+            b.stdout(Throttled::new(std::io::stdout()).among_modules(grant));
+            b.stderr(Throttled::new(std::io::stderr()).among_modules(grant));
         }
         // A guest can tell whether it has to wait, so that would differ from run to run.
         Stdio::Inherit | Stdio::Shared => {

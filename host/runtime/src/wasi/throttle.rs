@@ -1,6 +1,7 @@
 //! An output of a command that shares it with the node's log. A command that writes too much has to wait; dropping
 //! instead would lose its last words, which say why it failed.
 
+use crate::grant::{LOOK_AGAIN, ModuleGrant};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -22,11 +23,21 @@ pub(super) struct Throttled<S> {
     inner: S,
     /// When all that was written is paid for.
     paid: Arc<Mutex<Instant>>,
+    /// Of a command with neighbours, whose disk it must not fill.
+    grant: Option<Arc<ModuleGrant>>,
 }
 
 impl<S> Throttled<S> {
     pub(super) fn new(inner: S) -> Self {
-        Throttled { inner, paid: Arc::new(Mutex::new(Instant::now())) }
+        Throttled { inner, paid: Arc::new(Mutex::new(Instant::now())), grant: None }
+    }
+
+    pub(super) fn among_modules(self, grant: &Arc<ModuleGrant>) -> Self {
+        Throttled { grant: Some(grant.clone()), ..self }
+    }
+
+    fn has_room(&self) -> bool {
+        self.grant.as_ref().is_none_or(|grant| grant.has_log_room())
     }
 
     /// Counts so many bytes, and says how long to wait behind them.
@@ -50,7 +61,11 @@ impl<S: StdoutStream> StdoutStream for Throttled<S> {
     }
 
     fn p2_stream(&self) -> Box<dyn OutputStream> {
-        Box::new(Throttled { inner: self.inner.p2_stream(), paid: self.paid.clone() })
+        Box::new(Throttled {
+            inner: self.inner.p2_stream(),
+            paid: self.paid.clone(),
+            grant: self.grant.clone(),
+        })
     }
 }
 
@@ -60,6 +75,9 @@ impl Pollable for Throttled<Box<dyn OutputStream>> {
         let wait = self.wait_after(0);
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
+        }
+        while !self.has_room() {
+            tokio::time::sleep(LOOK_AGAIN).await;
         }
         self.inner.ready().await;
     }
@@ -71,6 +89,11 @@ impl OutputStream for Throttled<Box<dyn OutputStream>> {
         if self.wait_after(bytes.len()) > BURST {
             return Err(StreamError::trap("a write that was not permitted"));
         }
+        // A guest that has waited for its permit seldom gets here.
+        if !self.has_room() {
+            return Ok(());
+        }
+        self.grant.iter().for_each(|grant| grant.log_room().count(bytes.len(), Instant::now()));
         self.inner.write(bytes)
     }
 
@@ -79,7 +102,11 @@ impl OutputStream for Throttled<Box<dyn OutputStream>> {
     }
 
     fn check_write(&mut self) -> StreamResult<usize> {
-        Ok(if self.wait_after(0).is_zero() { self.inner.check_write()?.min(PERMIT) } else { 0 })
+        Ok(if self.wait_after(0).is_zero() && self.has_room() {
+            self.inner.check_write()?.min(PERMIT)
+        } else {
+            0
+        })
     }
 }
 

@@ -426,3 +426,22 @@ async fn all_instances_of_a_module_keep_to_its_share() {
     assert_eq!(get(server.addr(), "/grow?60").await.status(), 503);
     assert_eq!(standing(&module, Quota::NodeMemory).limit, Some(60), "a quarter is for what has ended");
 }
+
+#[tokio::test]
+async fn a_module_that_has_logged_much_logs_little_while_the_disk_is_nearly_full() {
+    // The disk of these nodes has nothing free.
+    let (node, module) =
+        (Node::new(), load(Guest::Web, "quotas-log-room", &format!("{OPEN}[quotas]\ncpu_ms_per_run = 50")));
+    let server = serve_with(&node, vec![module], |_| {}).await;
+    let logged = async || {
+        get(server.addr(), "/shout").await;
+        logs::of("quotas-log-room")
+    };
+    soon("the warning", async { while !logged().await.iter().any(|line| line.contains("rotate")) {} }).await;
+    let before = logged().await.len();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(logged().await.len() < before + 100);
+    // One of no size has no reserve.
+    node.disk.store(0, Ordering::Relaxed);
+    soon("more lines", async { while logged().await.len() < before + 1000 {} }).await;
+}
