@@ -293,8 +293,11 @@ impl Keeper {
             // Whoever hears it says it.
             Some(first) => drop(first.send(Err(error))),
             None => {
-                let module = self.config.name();
-                tracing::warn!(module, %error, ?pause, "the module failed; it starts again");
+                let (module, error) = (self.config.name(), error.to_string());
+                // It can fail several times a second, each time with kilobytes of stack.
+                if self.status.borrow().module.as_ref().is_none_or(|it| it.grant().may_log(&[&error])) {
+                    tracing::warn!(module, %error, ?pause, "the module failed; it starts again");
+                }
             }
         }
         pause

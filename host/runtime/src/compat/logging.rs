@@ -36,7 +36,7 @@ fn log(grant: &ModuleGrant, level: Level, mut context: String, mut message: Stri
             // Lines below the node's level do not use up the rate.
             if tracing::enabled!(target: "numax::guest", tracing::Level::$level) {
                 // Line by line, so that a guest cannot forge a record of the node's.
-                for line in message.lines().flat_map(|line| line.split('\r')).take_while(|line| grant.may_log_bytes(context.len() + line.len())) {
+                for line in message.lines().flat_map(|line| line.split('\r')).take_while(|line| grant.may_log(&[&context, line])) {
                     tracing::event!(target: "numax::guest", tracing::Level::$level, module = %grant.name(), context, "{line}");
                 }
             }

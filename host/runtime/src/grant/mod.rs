@@ -62,6 +62,9 @@ const LOG_LINES_PER_SECOND: u64 = 1000;
 /// A line counts once more for each so many bytes.
 const LOG_LINE: usize = 256;
 
+/// Bytes that a control character takes there.
+const ESCAPED: usize = 6;
+
 /// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
 /// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
 pub(crate) const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
@@ -469,13 +472,10 @@ impl ModuleGrant {
     }
 
     /// Whether another line of its output may go to the log. What is over the rate is dropped and counted.
-    pub(crate) fn may_log(&self) -> bool {
-        self.may_log_bytes(0)
-    }
-
-    /// The same for a line whose length is the guest's choice.
-    pub(crate) fn may_log_bytes(&self, bytes: usize) -> bool {
-        let lines = 1 + bytes / LOG_LINE;
+    /// The `texts` are those parts of it that the guest has chosen.
+    pub fn may_log(&self, texts: &[&str]) -> bool {
+        let escaped = |c: char| if c.is_control() { ESCAPED } else { c.len_utf8() };
+        let lines = 1 + texts.iter().flat_map(|text| text.chars()).map(escaped).sum::<usize>() / LOG_LINE;
         let may = self.has_log_room() && self.module.log.take(lines as u64, self.now()).is_ok();
         match may {
             true => self.log_room().count(lines * LOG_LINE, Instant::now()),
@@ -612,6 +612,12 @@ mod tests {
         let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
         assert!(tokio::time::timeout(moment, lagging).await.is_err());
         assert!(tokio::time::timeout(moment, flooding.pace_sending(ClientId(0), 1 << 30)).await.is_err());
+    }
+
+    #[test]
+    fn output_counts_as_it_is_escaped() {
+        let grant = ModuleGrant::new("test".to_owned(), Policy::default_denied(), None);
+        assert!(grant.may_log(&[&"\u{1}".repeat(200_000)]) && !grant.may_log(&[]));
     }
 
     #[test]

@@ -320,7 +320,7 @@ impl Worker {
             return failed(&RunError::Commit("the log failed".to_owned()));
         }
         let mut response = response.unwrap_or_else(|code| {
-            if grant.may_log() {
+            if grant.may_log(&[&code.to_string()]) {
                 tracing::warn!(module = grant.name(), %code, "the guest answered with an error");
             }
             plain(StatusCode::BAD_GATEWAY, "the module answered with an error")
@@ -427,7 +427,7 @@ fn say(grant: &ModuleGrant, target: &Uri, error: &RunError, busy: &Seldom) -> Op
 
 /// Logs why a request has failed, unless its module has logged too much. Gives the id of that line.
 fn log_failure(grant: &ModuleGrant, target: &Uri, error: &str) -> Option<String> {
-    grant.may_log_bytes(error.len()).then(|| {
+    grant.may_log(&[error]).then(|| {
         let id = format!("{:016x}", rand::random::<u64>());
         // Without the query, which may have secrets.
         let path = format!("{:.200}", target.path());

@@ -55,7 +55,7 @@ pub(super) fn code(session: &Session, function: &str, answer: Answer) -> wasmtim
         // Denials are logged where they are decided.
         Err(Failure::Internal(SessionError::Denied(_))) => INTERNAL,
         Err(Failure::Internal(error)) => {
-            if session.grant().may_log() {
+            if session.grant().may_log(&[&error.to_string()]) {
                 tracing::warn!(module = %session.grant().name(), "{function} answers {INTERNAL}: {error}");
             }
             INTERNAL

@@ -71,7 +71,7 @@ pub(super) async fn hash_blake3(mut c: Call<'_>, input: Span, out: Span) -> Answ
 
 pub(super) async fn host_log_v2(c: Call<'_>, message: Span) -> Answer {
     let message = String::from_utf8_lossy(c.memory.bytes("message", message, MAX_MESSAGE)?);
-    if !c.data.session.grant().may_log_bytes(message.len()) {
+    if !c.data.session.grant().may_log(&[&message]) {
         return Ok(0);
     }
     if c.data.legacy().settings.structured_log {
@@ -128,7 +128,7 @@ pub(super) async fn event_emit(c: Call<'_>, name: Span, payload: Span) -> Answer
     if grant.policy().allows(Capability::Publish, name) {
         messaging::Host::publish(with_room(&mut c.data.session).await?, name.to_owned(), payload.to_vec())
             .await?;
-    } else if grant.may_log() {
+    } else if grant.may_log(&[name]) {
         tracing::info!(target: "numax::guest", module = %grant.name(), event = name, payload_len = payload.len());
     }
     Ok(0)

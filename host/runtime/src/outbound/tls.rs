@@ -39,7 +39,7 @@ impl Tls {
             Ok(rustls::Error::InvalidCertificate(why)) => {
                 // The guest's error has no place for it. It can list all names that the server claims.
                 let why: String = why.to_string().chars().take(200).collect();
-                if network.grant.may_log_bytes(why.len()) {
+                if network.grant.may_log(&[&why]) {
                     tracing::warn!(module = network.grant.name(), %host, why, "a server's certificate is refused");
                 }
                 Error::TlsCertificateError

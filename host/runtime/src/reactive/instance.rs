@@ -130,7 +130,7 @@ impl Instance {
             (!wanted.watch.is_empty(), self.change.is_some(), "change-handler"),
             (!wanted.topics.is_empty(), self.message.is_some(), "message-handler"),
         ] {
-            if registered && !handler {
+            if registered && !handler && self.module.grant().may_log(&[]) {
                 tracing::warn!(
                     module = self.module.name(),
                     "it asks for events and does not export {export}"
@@ -146,9 +146,9 @@ impl Instance {
     /// Logs a handler's error as the guest's output is: cut short, and not more often than that.
     fn log_error(&self, handler: &str, done: &Result<(), String>) {
         if let Err(error) = done
-            && self.module.grant().may_log()
+            && let error = &error[..error.floor_char_boundary(MAX_LOGGED)]
+            && self.module.grant().may_log(&[error])
         {
-            let error = &error[..error.floor_char_boundary(MAX_LOGGED)];
             tracing::warn!(
                 module = self.module.name(),
                 error,

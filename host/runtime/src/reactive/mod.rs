@@ -302,7 +302,7 @@ impl Reactive {
                 let module = instance.module();
                 if dropped > 0 {
                     module.grant().exceeded(Quota::Messages);
-                    if module.grant().may_log() {
+                    if module.grant().may_log(&[]) {
                         tracing::warn!(module = module.name(), dropped, "it is too slow for its messages");
                     }
                 }
@@ -341,7 +341,7 @@ impl Reactive {
             self.has_moved_on = result.is_err();
             let (module, key) = (grant.name(), format!("{key:?}"));
             match fate {
-                _ if !grant.may_log_bytes(key.len()) => {}
+                _ if !grant.may_log(&[&key]) => {}
                 Fate::Postponed(delay) => {
                     tracing::warn!(module, %kind, %key, ?delay, "a change is postponed: the node lacks something that its handler needs");
                 }

@@ -120,7 +120,7 @@ fn finish(l: &mut Wraps<'_>) -> Result<()> {
             r => r,
         };
         if let Err(error) = &r
-            && d.session.grant().may_log()
+            && d.session.grant().may_log(&[])
         {
             let module = d.session.grant().name();
             tracing::warn!(module, %error, "{NOT_WHOLE}");

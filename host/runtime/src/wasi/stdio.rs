@@ -53,9 +53,9 @@ impl LineLog {
 impl Inner {
     /// False if the module has logged too much.
     fn say(&self, line: &[u8]) -> bool {
-        let may = self.grant.may_log_bytes(line.len());
+        let text = String::from_utf8_lossy(line);
+        let may = self.grant.may_log(&[text.trim_end()]);
         if may {
-            let text = String::from_utf8_lossy(line);
             tracing::info!(target: "numax::guest", module = %self.grant.name(), stream = self.stream, "{}", text.trim_end().replace('\r', "\\r"));
             let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
             if said.len() < MAX_LINE {
