@@ -6,6 +6,9 @@ use numax_wire::Intake;
 /// For how long a catch-up or a stall lasts after the last sign of it: both have pauses.
 const LASTS_MS: u64 = 10_000;
 
+/// A log that has taken no batch for so long hangs. A weak machine needs seconds for the largest, and is only slow.
+const HUNG_MS: u64 = 15_000;
+
 /// About the time over which bytes are averaged. A page takes seconds on a slow link.
 const FADES_MS: u64 = 4_000;
 
@@ -20,6 +23,8 @@ pub(crate) struct Meter {
     taken: (u64, Millis),
     catches_up_until: Millis,
     stalled_until: Millis,
+    /// When a batch of a peer was last applied.
+    applied: Millis,
 }
 
 impl Meter {
@@ -35,7 +40,19 @@ impl Meter {
         (self.catches_up_until, self.stalled_until) = (now.plus(LASTS_MS), now);
     }
 
-    /// It has refused something, or does not answer.
+    /// It has applied a batch of a peer.
+    pub(crate) fn applies(&mut self, now: Millis) {
+        (self.applied, self.stalled_until) = (now, now);
+    }
+
+    /// Batches wait for it.
+    pub(crate) fn waits_since(&mut self, since: Millis, now: Millis) {
+        if now.since(since.max(self.applied)) >= HUNG_MS {
+            self.stalls(now);
+        }
+    }
+
+    /// It has refused something.
     pub(crate) fn stalls(&mut self, now: Millis) {
         self.stalled_until = now.plus(LASTS_MS);
     }

@@ -11,9 +11,6 @@ use numax_crdt::{Dot, Origin};
 use numax_wire::{Intake, Message};
 use std::ops::RangeBounds;
 
-/// A log that has not taken a batch within this time is stalled.
-const HUNG_MS: u64 = 5_000;
-
 /// A writer that has not asked for so long needs no allowance.
 const WRITES_MS: u64 = 5_000;
 
@@ -92,8 +89,8 @@ impl Cluster {
 
     /// Shows those who wait that this node is there, and keeps the time for its own waits.
     pub(super) fn tick_acks(&mut self, fx: &mut Vec<Effect>) {
-        if self.ingests.values().next().is_some_and(|oldest| self.now.since(oldest.came) >= HUNG_MS) {
-            self.meter.stalls(self.now);
+        if let Some(oldest) = self.ingests.values().next() {
+            self.meter.waits_since(oldest.came, self.now);
         }
         self.meter.writers = self
             .awaited

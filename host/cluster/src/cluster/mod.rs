@@ -166,6 +166,9 @@ impl Cluster {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 let lasts = runs.filter_map(<[_]>::last);
                 lasts.clone().for_each(|(dot, _)| self.advanced(*dot));
+                if lasts.clone().any(|(dot, _)| dot.origin.node != self.identity.node) {
+                    self.meter.applies(self.now);
+                }
                 self.push(&batches, fx);
                 lasts.for_each(|(dot, _)| self.acknowledge_progress(dot.origin, fx));
             }

@@ -43,8 +43,23 @@ fn a_node_acknowledges_only_while_it_is_asked_and_says_when_it_cannot_take_batch
     };
     node.failed(request, "the disk is full");
     assert_eq!(sent(&node.pass(400)), [(1, &ack(2, Stalled)); 2]);
-    assert_eq!(sent(&node.apply(&[batch(1, 3, 5)])), [(1, &ack(3, Stalled))]);
+    assert_eq!(sent(&node.apply(&[batch(1, 3, 5)])), [(1, &ack(3, Steady))]);
     assert_eq!(node.apply(&[batch(1, 4, 5)]), []);
+}
+
+#[test]
+fn a_log_that_gets_on_is_not_stalled_however_long_its_queue() {
+    let mut node = Node::new(2, Config::default());
+    node.ready(1, 1, &[]);
+    node.frame(1, Message::Push((1..=99).map(|seq| batch(1, seq, 5).1).collect()));
+    for second in 1..=50 {
+        node.frame(1, Message::WantAck(dot(99)));
+        if second <= 30 {
+            node.apply(&[batch(1, second, 5)]);
+        }
+        let expected = ack(second.min(30), if second < 45 { Steady } else { Stalled });
+        assert!(sent(&node.pass(1_000)).contains(&(1, &expected)), "{second}");
+    }
 }
 
 #[test]
