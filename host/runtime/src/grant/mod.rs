@@ -85,6 +85,9 @@ const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 /// Bytes that a module without `bytes_sent_per_sec` sends in a second whatever else is on the line. Datagrams know no congestion, and get no more.
 const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
 
+/// Connections that a module without that quota attempts in a second.
+const CONNECTS_PER_SECOND: u64 = 2000;
+
 /// What a call takes of its module's quotas.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cost {
@@ -120,6 +123,7 @@ struct Lasting {
     log_room: LogRoom,
     messages: Rate,
     lagging_messages: Rate,
+    connects: Rate,
     crowded: Rate,
     committing: FairQueue,
     holders: Holders,
@@ -176,6 +180,7 @@ impl ModuleGrant {
             log_room: LogRoom::default(),
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
             lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
+            connects: Rate::new(CONNECTS_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             queues: Queues::default(),
             committing: FairQueue::new(COMMITTING as usize),
@@ -321,6 +326,10 @@ impl ModuleGrant {
             self.exceeded(Quota::Sent);
         }
         self.sent.wait(client, bytes, || 1).await;
+    }
+
+    pub(crate) async fn pace_connect(&self, client: ClientId) {
+        self.module.connects.wait(client, 1, || 1).await;
     }
 
     pub(crate) fn queues(&self) -> &Queues {

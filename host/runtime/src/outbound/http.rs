@@ -1,6 +1,6 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
-use super::pacing::{Paced, Pacer};
+use super::pacing::{Paced, Pacer, pace_connect};
 use super::{Lingering, Network, Port};
 use crate::grant::Cost;
 use crate::sips::Sips;
@@ -185,7 +185,11 @@ async fn connect(
             continue;
         };
         room.connects(port);
-        let attempt = timeout(time, TcpStream::connect(address)).await;
+        let attempt = async {
+            pace_connect(&network.grant, network.cpu.client(), *address).await;
+            TcpStream::connect(address).await
+        };
+        let attempt = timeout(time, attempt).await;
         let stream = attempt.as_ref().ok().and_then(|stream| stream.as_ref().ok());
         room.connected(stream.and_then(|stream| stream.local_addr().ok().zip(stream.peer_addr().ok())));
         error = match attempt {

@@ -14,7 +14,7 @@ mod tls;
 
 pub(crate) use http::{Exchange, send};
 pub(crate) use lingering::Lingering;
-pub(crate) use pacing::{PACKET_HEADERS, Pacer};
+pub(crate) use pacing::{PACKET_HEADERS, Pacer, pace_connect};
 pub(crate) use ports::{Port, Ports};
 pub(crate) use tls::Tls;
 

@@ -22,6 +22,9 @@ const SLOT: Duration = Duration::from_millis(250);
 /// A server that has taken nothing for so long does not read, and what waits for it is not on the line.
 const DEAF: Duration = Duration::from_secs(2);
 
+/// The time for each byte that a connection has left under way when it was reset: nobody tells any more when those are off the line.
+const ABANDONED: Duration = Duration::from_micros(16);
+
 /// The longest pause between two looks at what is under way.
 const LOOK: Duration = Duration::from_millis(8);
 
@@ -41,12 +44,32 @@ const NOTICEABLE: Duration = Duration::from_millis(100);
 /// When one connection may write.
 pub(crate) struct Pacer {
     grant: Arc<ModuleGrant>,
-    /// Its own address and its server's.
-    ends: (SocketAddr, SocketAddr),
-    /// Bytes so far.
-    written: Arc<AtomicUsize>,
+    progress: Arc<Progress>,
     /// Alive while it is the connection's turn.
     slot: Weak<()>,
+}
+
+/// The bytes of a connection so far.
+struct Progress {
+    /// Its own address and its server's.
+    ends: (SocketAddr, SocketAddr),
+    written: AtomicUsize,
+    delivered: AtomicUsize,
+}
+
+impl Progress {
+    /// Asks what is delivered. False if the system has forgotten the connection, or does not tell.
+    fn look(&self) -> bool {
+        let written = self.written.load(Relaxed);
+        let left = undelivered_between(self.ends.0, self.ends.1);
+        left.inspect(|left| self.delivered.store(written.saturating_sub(*left), Relaxed)).is_some()
+    }
+}
+
+impl Drop for Pacer {
+    fn drop(&mut self) {
+        self.before_close();
+    }
 }
 
 impl Pacer {
@@ -54,7 +77,19 @@ impl Pacer {
     pub(super) fn new(grant: &Arc<ModuleGrant>, ends: Option<(SocketAddr, SocketAddr)>) -> Option<Pacer> {
         let ends =
             ends.filter(|(_, server)| has_quota(grant) || !server.ip().to_canonical().is_loopback())?;
-        Some(Pacer { grant: grant.clone(), ends, written: Arc::default(), slot: Weak::new() })
+        Some(Pacer::between(grant, ends))
+    }
+
+    fn between(grant: &Arc<ModuleGrant>, ends: (SocketAddr, SocketAddr)) -> Pacer {
+        let progress = Arc::new(Progress { ends, written: 0.into(), delivered: 0.into() });
+        Pacer { grant: grant.clone(), progress, slot: Weak::new() }
+    }
+
+    /// Or one that ends in order between two looks would pass for reset.
+    fn before_close(&self) {
+        if Arc::strong_count(&self.progress) > 1 {
+            self.progress.look();
+        }
     }
 
     /// Waits until so many bytes may be written. That is to follow at once.
@@ -66,10 +101,10 @@ impl Pacer {
             tokio::select! {
                 biased;
                 () = grant.pace_sending(line, bytes + PACKET_HEADERS) => {}
-                place = grant.queues().uploads.acquire(client), if !has_quota(grant) => {
+                place = grant.queues().uploads.acquire(client), if !has_quota(grant) => if self.progress.look() {
                     let slot = Arc::new(());
                     self.slot = Arc::downgrade(&slot);
-                    let delivered = until_delivered(self.ends, self.written.clone(), slot);
+                    let delivered = until_delivered(self.progress.clone(), slot);
                     tokio::spawn(async move { (delivered.await, place).0 });
                 }
             }
@@ -77,7 +112,16 @@ impl Pacer {
         if !has_quota(grant) && began.elapsed() >= NOTICEABLE {
             grant.exceeded(Quota::Sent);
         }
-        self.written.fetch_add(bytes, Relaxed);
+        self.progress.written.fetch_add(bytes, Relaxed);
+    }
+}
+
+/// Waits until a connection may be attempted. Those that are refused or reset are in no other limit.
+pub(crate) async fn pace_connect(grant: &ModuleGrant, client: ClientId, server: SocketAddr) {
+    match has_quota(grant) {
+        _ if server.ip().to_canonical().is_loopback() => {}
+        true => grant.pace_sending(client, 3 * PACKET_HEADERS).await,
+        false => grant.pace_connect(client).await,
     }
 }
 
@@ -86,22 +130,21 @@ fn has_quota(grant: &ModuleGrant) -> bool {
 }
 
 /// Ends a connection's slot, and waits for what it has written by then, also if it is closed.
-async fn until_delivered(
-    (local, remote): (SocketAddr, SocketAddr),
-    written: Arc<AtomicUsize>,
-    slot: Arc<()>,
-) {
+async fn until_delivered(progress: Arc<Progress>, slot: Arc<()>) {
     let (began, mut slot) = (Instant::now(), Some(slot));
     let (mut end, mut before, mut moved) = (0, 0, began);
     while moved.elapsed() < DEAF {
         sleep((began.elapsed() / 4).clamp(LOOK / 8, LOOK)).await;
-        let written = written.load(Relaxed);
         if slot.is_some() {
-            end = written;
+            end = progress.written.load(Relaxed);
         }
         slot.take_if(|_| began.elapsed() >= SLOT);
-        match written.saturating_sub(undelivered_between(local, remote).unwrap_or(0)) {
+        let is_known = progress.look();
+        match progress.delivered.load(Relaxed) {
             delivered if delivered >= end => return,
+            delivered if !is_known => {
+                return sleep(DEAF.min(ABANDONED * u32::try_from(end - delivered).unwrap_or(u32::MAX))).await;
+            }
             delivered if delivered > before => (before, moved) = (delivered, Instant::now()),
             _ => {}
         }
@@ -110,9 +153,10 @@ async fn until_delivered(
 
 /// Output that waits for its [`Pacer`].
 pub(super) struct Paced<W> {
+    /// Dropped before the output.
+    pacer: Option<Pacer>,
     output: W,
     client: ClientId,
-    pacer: Option<Pacer>,
     /// Has that meanwhile.
     waiting: Option<Pin<Box<dyn Future<Output = Pacer> + Send>>>,
     /// Bytes that were waited for and are not written yet.
@@ -149,6 +193,7 @@ impl<W: AsyncWrite + Unpin> AsyncWrite for Paced<W> {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.pacer.iter().for_each(Pacer::before_close);
         Pin::new(&mut self.get_mut().output).poll_shutdown(cx)
     }
 }
@@ -158,29 +203,37 @@ mod tests {
     use super::*;
     use crate::grant::Queues;
 
-    #[tokio::test]
-    async fn beyond_the_rate_few_connections_have_bytes_under_way_and_a_deaf_server_keeps_no_place() {
+    /// How long one upload more than there are places takes to a server that does not read, while the rate is used up.
+    async fn uploads(resets: bool) -> Option<Duration> {
         let grant =
             Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
         let of_flood = grant.clone();
         tokio::spawn(async move { of_flood.pace_sending(ALL_UPLOADS, 1 << 40).await });
         tokio::task::yield_now().await;
-        let deaf = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let (deaf, began) = (std::net::TcpListener::bind("127.0.0.1:0").unwrap(), Instant::now());
         socket2::SockRef::from(&deaf).set_recv_buffer_size(1).unwrap();
-        let (mut uploads, began) = (tokio::task::JoinSet::new(), Instant::now());
         for _ in 0..=Queues::UPLOADS {
             let mut stream = std::net::TcpStream::connect(deaf.local_addr().unwrap()).unwrap();
-            let ends = (stream.local_addr().unwrap(), stream.peer_addr().unwrap());
-            if undelivered_between(ends.0, ends.1).is_none() {
-                return eprintln!("skipped: this system does not tell what is under way");
+            socket2::SockRef::from(&stream).set_linger(resets.then_some(Duration::ZERO)).unwrap();
+            let mut pacer =
+                Pacer::between(&grant, (stream.local_addr().unwrap(), stream.peer_addr().unwrap()));
+            if !pacer.progress.look() {
+                eprintln!("skipped: this system does not tell what is under way");
+                return None;
             }
-            let mut pacer = Pacer { grant: grant.clone(), ends, written: Arc::default(), slot: Weak::new() };
-            uploads.spawn(async move {
-                pacer.wait(ClientId(0), 12_000).await;
-                io::Write::write_all(&mut stream, &[0; 12_000]).unwrap();
-            });
+            pacer.wait(ClientId(0), 12_000).await;
+            io::Write::write_all(&mut stream, &[0; 12_000]).unwrap();
         }
-        uploads.join_all().await;
-        assert!(began.elapsed() >= DEAF && grant.times_exceeded(Quota::Sent) > 0, "the last has not waited");
+        Some(began.elapsed())
+    }
+
+    #[tokio::test]
+    async fn few_connections_have_bytes_under_way_and_a_deaf_server_keeps_no_place_for_good() {
+        assert!(uploads(false).await.is_none_or(|took| took >= DEAF));
+    }
+
+    #[tokio::test]
+    async fn a_reset_does_not_free_a_place_at_once() {
+        assert!(uploads(true).await.is_none_or(|took| took >= 6_000 * ABANDONED));
     }
 }

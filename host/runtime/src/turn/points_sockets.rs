@@ -3,7 +3,7 @@
 
 use super::point::{Wraps, point};
 use crate::outbound::sockets::{answer, connects};
-use crate::outbound::{PACKET_HEADERS, let_task_begin, lookup};
+use crate::outbound::{PACKET_HEADERS, let_task_begin, lookup, pace_connect};
 use crate::shares::BUFFERS;
 use wasmtime::Result;
 use wasmtime::component::Resource;
@@ -26,6 +26,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "[method]tcp-socket.start-connect",
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
             d.session.wait_durable().await?;
+            pace_connect(&d.session.grant().clone(), d.cpu.client(), to.into()).await;
             let handle = socket.rep();
             let Some(port) = d.sockets.port(to.into()) else { return Ok((Err(ErrorCode::AddressInUse),)) };
             // Without a size the system takes megabytes for a peer that does not read. If this fails, so does connecting.
