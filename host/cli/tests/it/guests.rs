@@ -430,3 +430,15 @@ fn a_guest_answers_over_https_and_reaches_no_port_of_its_node() {
     }
     node.line("calls a port of its own node");
 }
+
+#[test]
+fn a_long_failure_is_not_repeated_whole() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    let policy = format!("[capabilities]\nfs = [{{ host = '{}', guest = '/a' }}]", "x".repeat(100_000));
+    fs::write(folder.path().join("reactor.policy.toml"), policy).unwrap();
+    let mut node =
+        Running::start(folder.path(), "node", &["run", "web.wasm", "reactor.wasm", "--http", "127.0.0.1:0"]);
+    node.line("has the rest");
+    assert!(node.line("it starts again").len() < 5000);
+}

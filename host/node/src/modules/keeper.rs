@@ -15,6 +15,9 @@ use super::http::Http;
 use super::load::Loader;
 use crate::config::ModuleConfig;
 
+/// Bytes of a failure that are logged at each further attempt. Why a module does not load can take a megabyte.
+const MAX_REPEATED: usize = 4 << 10;
+
 /// How long a version may take to start before that is said, and a later one takes its place.
 pub(super) const PATIENCE: Duration = Duration::from_secs(3);
 
@@ -293,7 +296,11 @@ impl Keeper {
             // Whoever hears it says it.
             Some(first) => drop(first.send(Err(error))),
             None => {
-                let (module, error) = (self.config.name(), error.to_string());
+                let (module, mut error) = (self.config.name(), error.to_string());
+                if error.len() > MAX_REPEATED {
+                    error.truncate(error.floor_char_boundary(MAX_REPEATED));
+                    error.push_str(" ... (`numax modules --json` has the rest)");
+                }
                 // It can fail several times a second, each time with kilobytes of stack.
                 if self.status.borrow().module.as_ref().is_none_or(|it| it.grant().may_log(&[&error])) {
                     tracing::warn!(module, %error, ?pause, "the module failed; it starts again");
