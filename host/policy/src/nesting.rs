@@ -37,12 +37,14 @@ const HANDLES: u64 = 640 << 10;
 /// The most bytes that describe core modules for as long as they are loaded, whether they are instantiated or not.
 const MAX_DESCRIBED: u64 = 48 << 20;
 
-/// The core modules so far.
+/// What the file has defined so far.
 #[derive(Default)]
 struct Defined {
     /// The greatest [`overhead`].
     heaviest: u64,
     described: u64,
+    /// Of components at all levels, instantiated or not. Reading them takes several times as much.
+    bytes: usize,
 }
 
 /// What a component makes.
@@ -160,6 +162,10 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
         rest = rest.get(consumed..).ok_or_else(NotWasm::cut)?;
         if !matches!(payload, Payload::CustomSection(_)) {
             size.bytes += consumed;
+            defined.bytes += consumed;
+        }
+        if defined.bytes > MAX_BYTES {
+            break;
         }
         // What gets an index by an import, an export or an alias.
         let mut kinds = Vec::new();
@@ -198,7 +204,7 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
                     }
                 }
             }
-            Payload::ComponentTypeSection(section) if size.bytes <= MAX_BYTES => {
+            Payload::ComponentTypeSection(section) => {
                 let types = whole.get(section.range()).ok_or_else(NotWasm::cut)?;
                 let mut reader = BinaryReader::new(types, section.range().start);
                 (0..reader.read_var_u32()?).try_for_each(|_| skip_type(&mut reader, 0))?;
@@ -258,6 +264,13 @@ mod tests {
             let parts = format!("(component {inside}) {}", "(instance (instantiate 0))".repeat(9));
             assert_eq!(checked(&parts).unwrap() / HANDLES, tables);
         }
+    }
+
+    #[test]
+    fn components_that_are_never_instantiated_count_too() {
+        let part = format!("(component (import {:?} (func)))", "n".repeat(90_000));
+        assert!(checked(&part.repeat(40)).is_ok());
+        assert!(matches!(checked(&part.repeat(50)), Err(NotWasm::TooLarge(_))));
     }
 
     #[test]
