@@ -12,6 +12,9 @@ use crate::surface::NotWasm;
 /// Bytes of a component written out, without its core modules.
 const MAX_BYTES: usize = 4 << 20;
 
+/// Bytes of one section of types. A type is read whole, at up to seventy times its size.
+const MAX_TYPES: usize = 1 << 20;
+
 /// Composing components nests them once for each step.
 const MAX_DEPTH: usize = 32;
 
@@ -204,6 +207,9 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
                     }
                 }
             }
+            Payload::ComponentTypeSection(_) if consumed > MAX_TYPES => {
+                return Err(NotWasm::TooLarge("its types have too many declarations or names".into()));
+            }
             Payload::ComponentTypeSection(section) => {
                 let types = whole.get(section.range()).ok_or_else(NotWasm::cut)?;
                 let mut reader = BinaryReader::new(types, section.range().start);
@@ -271,6 +277,14 @@ mod tests {
         let part = format!("(component (import {:?} (func)))", "n".repeat(90_000));
         assert!(checked(&part.repeat(40)).is_ok());
         assert!(matches!(checked(&part.repeat(50)), Err(NotWasm::TooLarge(_))));
+    }
+
+    #[test]
+    fn a_type_of_megabytes_is_not_read() {
+        let export = format!("(export {:?} (type (sub resource)))", "n".repeat(90_000));
+        let [small, large] =
+            [11, 12].map(|times| checked(&format!("(type (instance {}))", export.repeat(times))));
+        assert!(small.is_ok() && matches!(large, Err(NotWasm::TooLarge(_))));
     }
 
     #[test]
