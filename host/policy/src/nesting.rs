@@ -12,7 +12,7 @@ use crate::surface::NotWasm;
 /// Bytes of a component written out, without its core modules.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Bytes of one section of types. A type is read whole, at up to seventy times its size.
+/// Bytes of a file's types of components. A type is read whole, at up to seventy times its size.
 const MAX_TYPES: usize = 1 << 20;
 
 /// Composing components nests them once for each step.
@@ -48,6 +48,7 @@ struct Defined {
     described: u64,
     /// Of components at all levels, instantiated or not. Reading them takes several times as much.
     bytes: usize,
+    type_bytes: usize,
 }
 
 /// What a component makes.
@@ -207,10 +208,11 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
                     }
                 }
             }
-            Payload::ComponentTypeSection(_) if consumed > MAX_TYPES => {
+            Payload::ComponentTypeSection(_) if defined.type_bytes + consumed > MAX_TYPES => {
                 return Err(NotWasm::TooLarge("its types have too many declarations or names".into()));
             }
             Payload::ComponentTypeSection(section) => {
+                defined.type_bytes += consumed;
                 let types = whole.get(section.range()).ok_or_else(NotWasm::cut)?;
                 let mut reader = BinaryReader::new(types, section.range().start);
                 (0..reader.read_var_u32()?).try_for_each(|_| skip_type(&mut reader, 0))?;
@@ -280,10 +282,10 @@ mod tests {
     }
 
     #[test]
-    fn a_type_of_megabytes_is_not_read() {
+    fn megabytes_of_types_are_not_read() {
         let export = format!("(export {:?} (type (sub resource)))", "n".repeat(90_000));
         let [small, large] =
-            [11, 12].map(|times| checked(&format!("(type (instance {}))", export.repeat(times))));
+            [11, 12].map(|times| checked(&format!("(component (type (instance {export})))").repeat(times)));
         assert!(small.is_ok() && matches!(large, Err(NotWasm::TooLarge(_))));
     }
 
