@@ -48,27 +48,7 @@ impl Diff {
     /// Whether the new policy lacks a grant, or has a quota that is new or tighter.
     #[must_use]
     pub fn revokes(old: &Policy, new: &Policy) -> bool {
-        let limits = |policy: &Policy| {
-            let Quotas {
-                cpu_ms_per_run,
-                memory_max_mb,
-                ops_per_sec,
-                bytes_written_per_sec,
-                bytes_sent_per_sec,
-                storage_max_mb,
-                share_percent,
-            } = policy.quotas;
-            [
-                cpu_ms_per_run,
-                memory_max_mb,
-                ops_per_sec,
-                bytes_written_per_sec,
-                bytes_sent_per_sec,
-                storage_max_mb,
-                share_percent,
-            ]
-            .map(|limit| limit.unwrap_or(u64::MAX))
-        };
+        let limits = |policy| quotas(policy).map(|(_, limit)| limit.unwrap_or(u64::MAX));
         limits(new).into_iter().zip(limits(old)).any(|(new, old)| new < old) || !beyond(old, new).is_empty()
     }
 }
@@ -147,6 +127,23 @@ fn words<T: ToString>(entries: Vec<&T>) -> Vec<String> {
 
 /// Where folders count from is a change only if both policies `have_folders`.
 fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> {
+    let Http { reuse, files, routes: _ } = &policy.http;
+    let unset = || "unset".to_owned();
+    let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
+    // The one comment that has a meaning.
+    let from_project = policy.text.starts_with(BUILT) && have_folders;
+    let mut all = vec![
+        ("base of fs", quote(if from_project { ".." } else { "." })),
+        ("wasi", quote(if policy.wasi == WasiVersion::P2 { "0.2" } else { "0.3" })),
+        ("http.files", files.as_ref().map_or_else(unset, |folder| quote(&folder.to_string_lossy()))),
+        ("http.reuse.max", reuse.max.to_string()),
+        ("http.reuse.idle", format!("{:?}", reuse.idle)),
+    ];
+    all.extend(quotas(policy).map(|(name, limit)| (name, quota(limit))));
+    all
+}
+
+fn quotas(policy: &Policy) -> [(&'static str, Option<u64>); 7] {
     let Quotas {
         cpu_ms_per_run,
         memory_max_mb,
@@ -156,24 +153,14 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         storage_max_mb,
         share_percent,
     } = policy.quotas;
-    let Http { reuse, files, routes: _ } = &policy.http;
-    let unset = || "unset".to_owned();
-    let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
-    // The one comment that has a meaning.
-    let from_project = policy.text.starts_with(BUILT) && have_folders;
-    vec![
-        ("base of fs", quote(if from_project { ".." } else { "." })),
-        ("wasi", quote(if policy.wasi == WasiVersion::P2 { "0.2" } else { "0.3" })),
-        ("http.files", files.as_ref().map_or_else(unset, |folder| quote(&folder.to_string_lossy()))),
-        ("http.reuse.max", reuse.max.to_string()),
-        ("http.reuse.idle", format!("{:?}", reuse.idle)),
-        ("quotas.cpu_ms_per_run", quota(cpu_ms_per_run)),
-        ("quotas.memory_max_mb", quota(memory_max_mb)),
-        ("quotas.ops_per_sec", quota(ops_per_sec)),
-        ("quotas.bytes_written_per_sec", quota(bytes_written_per_sec)),
-        ("quotas.bytes_sent_per_sec", quota(bytes_sent_per_sec)),
-        ("quotas.storage_max_mb", quota(storage_max_mb)),
-        ("quotas.share_percent", quota(share_percent)),
+    [
+        ("quotas.cpu_ms_per_run", cpu_ms_per_run),
+        ("quotas.memory_max_mb", memory_max_mb),
+        ("quotas.ops_per_sec", ops_per_sec),
+        ("quotas.bytes_written_per_sec", bytes_written_per_sec),
+        ("quotas.bytes_sent_per_sec", bytes_sent_per_sec),
+        ("quotas.storage_max_mb", storage_max_mb),
+        ("quotas.share_percent", share_percent),
     ]
 }
 

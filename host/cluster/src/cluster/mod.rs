@@ -62,7 +62,7 @@ pub struct Cluster {
     own: VersionVector,
     /// Batches that follow on `own` without a gap and were handed to the datastore, where they may wait for others.
     received: VersionVector,
-    /// Batches that came in bulk. They are not pushed on: neighbours have them, or are pulling them too.
+    /// Batches that came in bulk. They are not pushed on, unless awaited: neighbours have them, or are pulling them too.
     caught_up: VersionVector,
     routes: Routes,
     recent: Recent,

@@ -318,11 +318,13 @@ impl ModuleGrant {
         }
     }
 
+    pub(crate) fn has_send_quota(&self) -> bool {
+        self.policy.quotas().bytes_sent_per_sec.is_some()
+    }
+
     /// Waits until its rate lets so many bytes go out through a socket.
     pub(crate) async fn pace_sending(&self, client: ClientId, bytes: usize) {
-        if self.policy.quotas().bytes_sent_per_sec.is_some()
-            && !self.sent.bucket().has(bytes as u64, Instant::now())
-        {
+        if self.has_send_quota() && !self.sent.bucket().has(bytes as u64, Instant::now()) {
             self.exceeded(Quota::Sent);
         }
         self.sent.wait(client, bytes, || 1).await;
@@ -532,7 +534,7 @@ impl ModuleGrant {
         let bucket = match quota {
             Quota::Ops => self.ops.as_ref()?,
             Quota::Bytes => self.bytes.as_ref()?,
-            Quota::Sent => self.policy.quotas().bytes_sent_per_sec.map(|_| self.sent.bucket())?,
+            Quota::Sent if self.has_send_quota() => self.sent.bucket(),
             Quota::Log => &self.module.log,
             _ => return None,
         };

@@ -76,7 +76,7 @@ impl Pacer {
     /// None over loopback, which is no line, unless the module has a quota.
     pub(super) fn new(grant: &Arc<ModuleGrant>, ends: Option<(SocketAddr, SocketAddr)>) -> Option<Pacer> {
         let ends =
-            ends.filter(|(_, server)| has_quota(grant) || !server.ip().to_canonical().is_loopback())?;
+            ends.filter(|(_, server)| grant.has_send_quota() || !server.ip().to_canonical().is_loopback())?;
         Some(Pacer::between(grant, ends))
     }
 
@@ -97,11 +97,11 @@ impl Pacer {
         let (grant, bytes, began) = (&self.grant, bytes.min(WRITE), Instant::now());
         if self.slot.strong_count() == 0 {
             // Or a handshake or a query would wait behind all uploads of its client.
-            let line = if bytes >= BULK && !has_quota(grant) { ALL_UPLOADS } else { client };
+            let line = if bytes >= BULK && !grant.has_send_quota() { ALL_UPLOADS } else { client };
             tokio::select! {
                 biased;
                 () = grant.pace_sending(line, bytes + PACKET_HEADERS) => {}
-                place = grant.queues().uploads.acquire(client), if !has_quota(grant) => if self.progress.look() {
+                place = grant.queues().uploads.acquire(client), if !grant.has_send_quota() => if self.progress.look() {
                     let slot = Arc::new(());
                     self.slot = Arc::downgrade(&slot);
                     let delivered = until_delivered(self.progress.clone(), slot);
@@ -109,7 +109,7 @@ impl Pacer {
                 }
             }
         }
-        if !has_quota(grant) && began.elapsed() >= NOTICEABLE {
+        if !grant.has_send_quota() && began.elapsed() >= NOTICEABLE {
             grant.exceeded(Quota::Sent);
         }
         self.progress.written.fetch_add(bytes, Relaxed);
@@ -118,15 +118,11 @@ impl Pacer {
 
 /// Waits until a connection may be attempted. Those that are refused or reset are in no other limit.
 pub(crate) async fn pace_connect(grant: &ModuleGrant, client: ClientId, server: SocketAddr) {
-    match has_quota(grant) {
+    match grant.has_send_quota() {
         _ if server.ip().to_canonical().is_loopback() => {}
         true => grant.pace_sending(client, 3 * PACKET_HEADERS).await,
         false => grant.pace_connect(client).await,
     }
-}
-
-fn has_quota(grant: &ModuleGrant) -> bool {
-    grant.policy().quotas().bytes_sent_per_sec.is_some()
 }
 
 /// Ends a connection's slot, and waits for what it has written by then, also if it is closed.
@@ -157,7 +153,7 @@ pub(super) struct Paced<W> {
     pacer: Option<Pacer>,
     output: W,
     client: ClientId,
-    /// Has that meanwhile.
+    /// Has the pacer while a write waits.
     waiting: Option<Pin<Box<dyn Future<Output = Pacer> + Send>>>,
     /// Bytes that were waited for and are not written yet.
     allowed: usize,

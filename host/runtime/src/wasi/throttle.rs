@@ -89,7 +89,7 @@ impl OutputStream for Throttled<Box<dyn OutputStream>> {
         if self.wait_after(bytes.len()) > BURST {
             return Err(StreamError::trap("a write that was not permitted"));
         }
-        // A guest that has waited for its permit seldom gets here.
+        // Dropped: the room can end after a permit was given, and a guest need not ask for one.
         if !self.has_room() {
             return Ok(());
         }
