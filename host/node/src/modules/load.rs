@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::{Mutex, Notify, OnceCell};
 
 use super::ModuleError;
 use super::guarded::{establish, guarded};
@@ -15,6 +15,9 @@ use crate::{Node, NodeError};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
+
+/// For how long one that has not come as far as the compiler keeps the next waiting.
+const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Memory below which the budgets of guests, connections and storage do not fit together. A machine of 512 MiB shows less than that.
 const LEAST_MIB: u64 = 450;
@@ -27,7 +30,7 @@ pub(super) struct Loader {
     cache: Option<PathBuf>,
     /// Made for the first module.
     runtime: OnceCell<Runtime>,
-    /// Held while a module is loaded: each takes a thread, and compiling all processors and much memory.
+    /// Held while a module is loaded: each takes a thread and memory for its file, and compiling all processors and much memory.
     loading: Mutex<()>,
 }
 
@@ -46,10 +49,13 @@ impl Loader {
         let engine = self.runtime().await?.engine();
         let mut node = Box::new(self.config.clone());
         node.trusted_keys = self.node.settings().borrow().trusted_keys.clone();
-        let mut loading = std::pin::pin!(load(engine, &node, config, before));
+        let queued = Arc::<Notify>::default();
+        let options = ModuleOptions { before, queued: queued.clone(), ..ModuleOptions::default() };
+        let mut loading = std::pin::pin!(load(engine, &node, config, options));
         if self.config.compiler.is_some() {
-            if let Ok(loaded) = tokio::time::timeout(SOON, &mut loading).await {
-                return loaded;
+            tokio::select! {
+                loaded = &mut loading => return loaded,
+                _ = tokio::time::timeout(PATIENCE, queued.notified()) => {}
             }
             // The compiler has a queue of its own, and modules that are compiled already need not wait for it.
             drop(turn);
@@ -112,7 +118,7 @@ pub async fn audit_log(config: &NodeConfig) -> Result<Option<Arc<AuditLog>>, Nod
         .map_err(|error| NodeError::Setting(format!("{source}: cannot open {}: {error}", path.display())))
 }
 
-/// Reads a module and its policy, verifies their signature, and compiles it unless the cache has it. It may come in the place of another version.
+/// Reads a module and its policy, verifies their signature, and compiles it unless the cache has it. The configuration completes the options.
 ///
 /// # Errors
 /// What is wrong with either.
@@ -120,7 +126,7 @@ pub async fn load(
     engine: &Engine,
     node: &NodeConfig,
     config: &ModuleConfig,
-    before: Option<Module>,
+    options: ModuleOptions,
 ) -> Result<Module, ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
@@ -133,14 +139,8 @@ pub async fn load(
         }
         let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
         let guarded = guarded(&node, &config, &policy);
-        let options = ModuleOptions {
-            name: name.clone(),
-            env: config.env.clone(),
-            structured_log,
-            before,
-            guarded,
-            ..ModuleOptions::default()
-        };
+        let options =
+            ModuleOptions { name: name.clone(), env: config.env.clone(), structured_log, guarded, ..options };
         let verified = verifier.verify(Subject {
             name: &name,
             module: &bytes,

@@ -5,12 +5,13 @@
 
 use super::cache::{Code, CodeCache};
 use super::lanes::{Lane, Lanes};
+use super::source::Source;
 use super::{Engine, EngineConfig};
 use numax_policy::legacy;
 use std::collections::HashMap;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -42,6 +43,9 @@ const TOO_MUCH: i32 = 99;
 /// What it then says, as wasmtime does of its own limits.
 const EXCEEDS: &str = "compiling it exceeds the configured maximum";
 
+/// How the process has ended, and what it has said.
+type Ended = (Option<i32>, String);
+
 /// A program whose command `compile BYTES [CACHE]` calls [`compile_for_parent`].
 #[derive(Debug)]
 pub(super) struct Compiler {
@@ -66,24 +70,22 @@ impl Compiler {
     }
 
     /// Has a module compiled. Blocking.
-    pub(super) fn compile(&self, hash: &blake3::Hash, wasm: &[u8]) -> wasmtime::Result<()> {
+    pub(super) fn compile(&self, source: &mut Source) -> wasmtime::Result<()> {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         refused().retain(|_, (until, _)| Instant::now() < *until);
         let mut was_slow = false;
         let (began, ended) = loop {
             let began = Instant::now();
             let Some(lane) = self.lanes().take(was_slow, began) else {
+                source.set_aside();
                 thread::sleep(PAUSE);
                 continue;
             };
             // Modules of the same code may have waited together.
-            if let Some((_, why)) = refused().get(hash) {
-                self.lanes().leave(lane);
-                wasmtime::bail!("{why}");
-            }
-            let ended = self.run(wasm, lane).transpose();
+            let why = refused().get(&source.hash).map(|(_, why)| why.clone());
+            let ended = why.map_or_else(|| self.run(source, lane), |why| Err(wasmtime::Error::msg(why)));
             self.lanes().leave(lane);
-            match ended {
+            match ended?.transpose() {
                 Some(ended) => break (began, ended),
                 None => was_slow = true,
             }
@@ -103,7 +105,7 @@ impl Compiler {
                 return Ok(());
             }
         };
-        refused().insert(*hash, (Instant::now() + REFUSAL.max(REST * began.elapsed()), why.clone()));
+        refused().insert(source.hash, (Instant::now() + REFUSAL.max(REST * began.elapsed()), why.clone()));
         wasmtime::bail!("{why}")
     }
 
@@ -111,8 +113,14 @@ impl Compiler {
         self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How the process has ended, and what it has said. None if it had to leave its lane.
-    fn run(&self, wasm: &[u8], lane: Lane) -> io::Result<Option<(Option<i32>, String)>> {
+    /// Fails if the module's file is gone; the inner error is that of a process that cannot be run.
+    fn run(&self, source: &mut Source, lane: Lane) -> wasmtime::Result<io::Result<Option<Ended>>> {
+        let started = self.start(source.bytes()?);
+        source.set_aside();
+        Ok(started.and_then(|(child, input)| self.wait(child, input, lane)))
+    }
+
+    fn start(&self, wasm: &[u8]) -> io::Result<(Child, ChildStdin)> {
         let mut command = Command::new(&self.program);
         command.arg("compile").arg(self.memory.to_string()).args(&self.cache);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
@@ -120,6 +128,11 @@ impl Compiler {
         let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
         // If that fails, how the process ends says why.
         let _ = input.write_all(&(wasm.len() as u64).to_le_bytes()).and_then(|()| input.write_all(wasm));
+        Ok((child, input))
+    }
+
+    /// None if the process had to leave its lane.
+    fn wait(&self, mut child: Child, input: ChildStdin, lane: Lane) -> io::Result<Option<Ended>> {
         while child.try_wait()?.is_none() {
             if self.lanes().must_leave(lane, Instant::now()) {
                 drop(input);
@@ -161,12 +174,12 @@ fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
     // With a pool, so that what does not fit into its places is found out here.
     let cache_dir = cache.map(Path::to_owned);
     let engine = Engine::new(EngineConfig { cache_dir, max_instances: 4, ..EngineConfig::default() })?;
-    let (hash, is_core) = (blake3::hash(&wasm), wasm.starts_with(&legacy::HEADER));
+    let (is_core, source) = (wasm.starts_with(&legacy::HEADER), &mut Source::from(wasm));
     let bytes =
-        if is_core { engine.compile_core(hash, &wasm)?.0.bytes() } else { engine.compile(&wasm)?.bytes() };
+        if is_core { engine.compile_core(source)?.0.bytes() } else { engine.compile(source)?.bytes() };
     let has_it = |cache: &CodeCache| match is_core {
-        true => cache.find::<wasmtime::Module>(engine.wasmtime(), &hash).is_some(),
-        false => Engine::known(cache, engine.wasmtime(), &hash).is_some(),
+        true => cache.find::<wasmtime::Module>(engine.wasmtime(), &source.hash).is_some(),
+        false => Engine::known(cache, engine.wasmtime(), &source.hash).is_some(),
     };
     let is_large = bytes > MAX_UNCACHED || peak.load(Ordering::Relaxed) > MAX_UNCACHED_PEAK;
     if let Some(folder) = cache.filter(|_| is_large && !engine.inner.cache.iter().all(has_it)) {

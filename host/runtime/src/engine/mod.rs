@@ -12,6 +12,7 @@ mod lanes;
 mod pool;
 mod preinit;
 mod profile;
+pub(crate) mod source;
 mod split;
 mod ticker;
 mod unwinding;
@@ -29,6 +30,7 @@ use crate::wasi::{Borders, FolderDisks};
 use cache::{Code, CodeCache};
 use numax_os::process::raise_open_files;
 use profile::Profiles;
+use source::Source;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -225,14 +227,14 @@ impl Engine {
         }
     }
 
-    /// The component in these bytes, which have this hash. Modules with the same bytes have one, for as long as any of them keeps
+    /// The component in these bytes. Modules with the same bytes have one, for as long as any of them keeps
     /// the [`Loaded`]: wasmtime's description of it takes more memory than an idle instance. Blocking.
-    pub(crate) fn component(&self, hash: blake3::Hash, wasm: &[u8]) -> wasmtime::Result<(Compiled, Loaded)> {
-        let loaded = self.inner.loaded.get(hash, OnceLock::new);
+    pub(crate) fn component(&self, source: &mut Source) -> wasmtime::Result<(Compiled, Loaded)> {
+        let loaded = self.inner.loaded.get(source.hash, OnceLock::new);
         let compiled = match loaded.get() {
             Some(compiled) => Compiled { cached: true, ..compiled.clone() },
             None => {
-                let compiled = self.compile_hashed(hash, wasm)?;
+                let compiled = self.compile(source)?;
                 loaded.get_or_init(|| compiled).clone()
             }
         };
@@ -241,17 +243,14 @@ impl Engine {
 
     /// The same from the cache, when it has been compiled before. Seconds long for a large module that is new, unless what is
     /// large of it is an engine that other modules have, too.
-    fn compile(&self, wasm: &[u8]) -> wasmtime::Result<Compiled> {
-        self.compile_hashed(blake3::hash(wasm), wasm)
-    }
-
-    fn compile_hashed(&self, hash: blake3::Hash, wasm: &[u8]) -> wasmtime::Result<Compiled> {
-        let engine = &self.inner.engine;
+    fn compile(&self, source: &mut Source) -> wasmtime::Result<Compiled> {
+        let (engine, hash) = (&self.inner.engine, source.hash);
         if let Some((compiled, cached)) =
-            self.without_compiling(&hash, wasm, |cache| Self::known(cache, engine, &hash))?
+            self.without_compiling(source, |cache| Self::known(cache, engine, &hash))?
         {
             return Ok(Compiled { cached, ..compiled });
         }
+        let wasm = source.bytes()?;
         let Some(cache) = &self.inner.cache else {
             return Ok(Compiled {
                 component: Code::compile(engine, wasm)?,
@@ -270,30 +269,25 @@ impl Engine {
         Ok(Compiled { component: cache.compile(engine, &hash, wasm)?, engines: Vec::new(), cached: false })
     }
 
-    /// The core module in these bytes, which have this hash, and whether the cache had it. Blocking.
-    pub(crate) fn compile_core(
-        &self,
-        hash: blake3::Hash,
-        wasm: &[u8],
-    ) -> wasmtime::Result<(wasmtime::Module, bool)> {
-        let engine = &self.inner.engine;
-        match (self.without_compiling(&hash, wasm, |cache| cache.find(engine, &hash))?, &self.inner.cache) {
+    /// The core module in these bytes, and whether the cache had it. Blocking.
+    pub(crate) fn compile_core(&self, source: &mut Source) -> wasmtime::Result<(wasmtime::Module, bool)> {
+        let (engine, hash) = (&self.inner.engine, source.hash);
+        match (self.without_compiling(source, |cache| cache.find(engine, &hash))?, &self.inner.cache) {
             (Some(found), _) => Ok(found),
-            (None, Some(cache)) => Ok((cache.compile(engine, &hash, wasm)?, false)),
-            (None, None) => Ok((Code::compile(engine, wasm)?, false)),
+            (None, Some(cache)) => Ok((cache.compile(engine, &hash, source.bytes()?)?, false)),
+            (None, None) => Ok((Code::compile(engine, source.bytes()?)?, false)),
         }
     }
 
     /// What the cache has, or has after another process has compiled it; and whether it had it before.
     fn without_compiling<T>(
         &self,
-        hash: &blake3::Hash,
-        wasm: &[u8],
+        source: &mut Source,
         find: impl Fn(&CodeCache) -> Option<T>,
     ) -> wasmtime::Result<Option<(T, bool)>> {
         let find = |cached| Some((find(self.inner.cache.as_ref()?)?, cached));
         match (find(true), &self.inner.compiler) {
-            (None, Some(compiler)) => compiler.compile(hash, wasm).map(|()| find(false)),
+            (None, Some(compiler)) => compiler.compile(source).map(|()| find(false)),
             (found, _) => Ok(found),
         }
     }

@@ -56,7 +56,7 @@ impl Engine {
     /// # Errors
     /// Why it cannot be compiled.
     pub fn precompile(&self, component: &[u8]) -> Result<(), String> {
-        self.compile(component).map(drop).map_err(|error| format!("{error:#}"))
+        self.compile(&mut component.to_vec().into()).map(drop).map_err(|error| format!("{error:#}"))
     }
 
     /// Has an interpreter load a module. Blocking.
@@ -71,7 +71,7 @@ impl Engine {
     }
 
     fn load(&self, job: &Preinit<'_>, output: &MemoryOutputPipe) -> wasmtime::Result<Vec<u8>> {
-        let compiled = self.compile(job.component)?;
+        let compiled = self.compile(&mut job.component.to_vec().into())?;
         let mut linker = Linker::new(self.wasmtime());
         wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
         compiled.offer(&mut linker)?;

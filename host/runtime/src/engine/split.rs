@@ -489,7 +489,7 @@ mod tests {
             let code = |byte| split(&component(byte, linked)).unwrap().engines.remove(0).1;
             assert!(code(1) == code(2) && code(1).len() > ENGINE);
             for (byte, cached) in [(1, false), (2, false), (1, true)] {
-                let compiled = engine.compile(&component(byte, linked)).unwrap();
+                let compiled = engine.compile(&mut component(byte, linked).into()).unwrap();
                 assert_eq!((compiled.engines.len(), compiled.cached), (1, cached));
                 let mut linker = wasmtime::component::Linker::new(engine.wasmtime());
                 compiled.offer(&mut linker).unwrap();
@@ -510,7 +510,7 @@ mod tests {
         for entry in code {
             std::fs::remove_file(&entry).unwrap();
             for (byte, linked) in [(1, false), (2, false), (1, true), (2, true)] {
-                assert_eq!(engine.compile(&component(byte, linked)).unwrap().engines.len(), 1);
+                assert_eq!(engine.compile(&mut component(byte, linked).into()).unwrap().engines.len(), 1);
             }
             assert!(entry.exists());
         }

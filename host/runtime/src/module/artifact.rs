@@ -1,18 +1,15 @@
-//! What a module is made of, read once: what was checked is what runs.
+//! What a module is made of: what was checked is what runs.
 
 use super::inspect;
 use super::{Exports, Inner, Module, ModuleOptions};
 use crate::engine::Engine;
+use crate::engine::source::{self, Gone, Source};
 use crate::error::{ImportReport, LoadError};
 use crate::grant::ModuleGrant;
 use crate::legacy::{Program, Settings};
-use numax_os::files::read_regular;
 use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion, init};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// Bytes of a module's file, which is in memory as a whole before anything is known of it.
-const MAX_MODULE: u64 = 256 << 20;
 
 /// A component with its policy. Nothing of it is compiled, so that it can be looked at within milliseconds.
 #[derive(Clone, Debug)]
@@ -44,7 +41,7 @@ impl Artifact {
     /// # Errors
     /// If there is no such file.
     pub fn read_bytes(path: &Path) -> Result<Vec<u8>, LoadError> {
-        read_regular(path, MAX_MODULE).map_err(|source| LoadError::Read { path: path.to_owned(), source })
+        source::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })
     }
 
     /// Its second half.
@@ -173,11 +170,9 @@ impl Artifact {
     }
 
     /// Compiles and links a core module, and says whether the cache had it.
-    fn link_legacy(&self, engine: &Engine, code: blake3::Hash) -> Result<(Exports, bool), LoadError> {
+    fn link_legacy(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let (module, cached) = engine
-            .compile_core(code, &self.component)
-            .map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        let (module, cached) = engine.compile_core(source).map_err(|e| not_loaded(name.clone(), e))?;
         let id = self.path.as_ref().map_or_else(|| name.clone(), |path| path.to_string_lossy().into_owned());
         let program = Program::link(&module, Settings { id, structured_log: self.options.structured_log })
             .map_err(|e| LoadError::CoreModule { module: name.clone(), detail: format!("{e:#}") })?;
@@ -190,11 +185,9 @@ impl Artifact {
     }
 
     /// The same for a component.
-    fn link(&self, engine: &Engine, code: blake3::Hash) -> Result<(Exports, bool), LoadError> {
+    fn link(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let (compiled, loaded) = engine
-            .component(code, &self.component)
-            .map_err(|e| not_loaded(name.clone(), format!("{e:#}")))?;
+        let (compiled, loaded) = engine.component(source).map_err(|e| not_loaded(name.clone(), e))?;
         if let Some(profiles) = engine.profiles() {
             profiles.begin(&self.options.name, &compiled);
         }
@@ -217,14 +210,18 @@ impl Artifact {
     ///
     /// # Errors
     /// As [`Artifact::check`], and if it is invalid inside. Nothing of the module has run.
-    pub fn load(self, engine: &Engine) -> Result<Module, LoadError> {
+    pub fn load(mut self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
         let _paths = engine.borders().admit(&self.options.name, &self.policy, &self.options.guarded)?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.options.name, &self.policy);
-        let code = blake3::hash(&self.component);
+        let source = &mut Source::new(
+            std::mem::take(&mut self.component),
+            self.path.clone(),
+            self.options.queued.clone(),
+        );
         let (exports, cached) =
-            if self.is_legacy() { self.link_legacy(engine, code) } else { self.link(engine, code) }?;
+            if self.is_legacy() { self.link_legacy(engine, source) } else { self.link(engine, source) }?;
         let Artifact { surface, policy, files, options, .. } = self;
         let ModuleOptions { name, env, mut args, before, .. } = options;
         if surface.core && args.is_empty() {
@@ -241,7 +238,7 @@ impl Artifact {
             None => grant,
         };
         let inner = Inner {
-            code,
+            code: source.hash,
             grant: Arc::new(grant),
             env,
             args,
@@ -268,7 +265,11 @@ fn with_real_parent(path: &Path) -> Option<PathBuf> {
 const LIMITS: [&str; 2] = ["exceeds the configured maximum", "which exceeds the limit of"];
 
 /// Why a component could not be compiled.
-fn not_loaded(module: String, detail: String) -> LoadError {
+fn not_loaded(module: String, error: wasmtime::Error) -> LoadError {
+    let detail = match error.downcast() {
+        Ok(Gone { path, source }) => return LoadError::Read { path, source },
+        Err(error) => format!("{error:#}"),
+    };
     match LIMITS.iter().any(|limit| detail.contains(limit)) {
         true => LoadError::TooLarge { module, detail },
         false => LoadError::Corrupt { module, detail },

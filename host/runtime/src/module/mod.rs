@@ -32,6 +32,8 @@ pub struct ModuleOptions {
     pub before: Option<Module>,
     /// What neither its folders may reach, nor for writing those of other modules.
     pub guarded: Guarded,
+    /// Told when it waits for the process that compiles, with its file no longer in memory.
+    pub queued: Arc<tokio::sync::Notify>,
 }
 
 /// What a module is, by what it exports. A module can be several of these.

@@ -81,7 +81,9 @@ async fn modules(
     let engine = blocking(|| Engine::new(settings)).await?.map_err(Failure::failed)?;
     let mut modules = Vec::new();
     for module in wanted {
-        let module = load(&engine, config, &module, None).await.map_err(Failure::module)?;
+        let module = load(&engine, config, &module, numax_runtime::ModuleOptions::default())
+            .await
+            .map_err(Failure::module)?;
         let kind = module.kind();
         if kind.reactive() {
             return Err(Failure::usage(format!(
