@@ -60,7 +60,9 @@ impl Toolchain for Python {
         ctx.step("read the module");
         let (mut prepare, file) = (tools.script(&["-S"]), work.join("report.json"));
         prepare.arg(&tools.driver).args([&project.dir, &manifest.entry, &work.join("source"), &file]);
-        if let Ok(policy) = numax_policy::Policy::load(&project.dir.join("policy.toml")) {
+        let own =
+            numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
+        if let Some(Ok(policy)) = own.map(|file| numax_policy::Policy::load(&file)) {
             prepare.args(policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()));
         }
         ctx.run(&mut prepare, "Repair what is named above and build again.")?;
