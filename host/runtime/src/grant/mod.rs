@@ -5,7 +5,8 @@ mod blocked;
 mod bucket;
 mod error;
 mod holders;
-mod log_room;
+mod log;
+mod pace;
 mod queues;
 mod quota;
 mod rate;
@@ -18,7 +19,8 @@ pub(crate) use blocked::BlockedGuest;
 pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
-pub(crate) use log_room::{LOOK_AGAIN, LogRoom};
+pub(crate) use log::LOOK_AGAIN;
+pub(crate) use pace::CROWDED_BYTES_PER_SECOND;
 pub(crate) use queues::Queues;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
@@ -29,13 +31,15 @@ use crate::audit::AuditLog;
 use crate::cpu::Processors;
 use crate::deadlocks::Exclusive;
 use crate::deterministic::Deterministic;
-use crate::fair::{ClientId, FairQueue, PerKey};
+use crate::fair::PerKey;
 use crate::wasi::{DiskShare, FolderDisks};
 use bucket::Bucket;
 use holders::Holders;
+use log::{LOG_LINES_PER_SECOND, LogRoom};
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
+use pace::{Paces, SENT_BYTES_PER_SECOND};
 use quota::Held;
 use rate::Rate;
 use std::collections::BTreeSet;
@@ -44,7 +48,6 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use storage::Storage;
-use tokio::sync::OwnedSemaphorePermit;
 
 /// Distinct denials that are logged for one module. A guest that asks for a thousand different keys it may not have
 /// must not fill the log.
@@ -55,38 +58,6 @@ const MAX_LOGGED_BYTES: usize = 64 << 10;
 
 /// Bytes of a name beyond which nobody asks whether it is granted.
 const MAX_SUBJECT: usize = 64 << 10;
-
-/// Lines of output that one module may log a second, over all its instances.
-const LOG_LINES_PER_SECOND: u64 = 1000;
-
-/// A line counts once more for each so many bytes.
-const LOG_LINE: usize = 256;
-
-/// Bytes that a control character takes there.
-const ESCAPED: usize = 6;
-
-/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
-/// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
-pub(crate) const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
-
-/// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
-const COMMITTING: u32 = 256 << 10;
-
-/// What a batch counts of that at least: the committer may find megabytes of rows where its turn saw none.
-const LEAST_WEIGHT: u32 = 4 << 10;
-
-/// Bytes of messages that one module sends to other nodes in a second. More would push those of its neighbours out of the
-/// links' queues.
-const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
-
-/// The same while a peer lags.
-const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
-
-/// Bytes that a module without `bytes_sent_per_sec` sends in a second whatever else is on the line. Datagrams know no congestion, and get no more.
-const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
-
-/// Connections that a module without that quota attempts in a second.
-const CONNECTS_PER_SECOND: u64 = 2000;
 
 /// What a call takes of its module's quotas.
 #[derive(Clone, Copy, Debug)]
@@ -121,11 +92,7 @@ struct Lasting {
     identity: usize,
     log: Bucket,
     log_room: LogRoom,
-    messages: Rate,
-    lagging_messages: Rate,
-    connects: Rate,
-    crowded: Rate,
-    committing: FairQueue,
+    paces: Paces,
     holders: Holders,
     /// Those of the keys of atomic calls. Apart, since no guest runs while one is held, and guests may take long.
     atomics: Holders,
@@ -178,12 +145,8 @@ impl ModuleGrant {
             identity: NEXT.fetch_add(1, Ordering::Relaxed),
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             log_room: LogRoom::default(),
-            messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
-            lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
-            connects: Rate::new(CONNECTS_PER_SECOND, now),
-            crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
+            paces: Paces::new(now),
             queues: Queues::default(),
-            committing: FairQueue::new(COMMITTING as usize),
             holders: Holders::new(processors.number()),
             atomics: Holders::new(processors.number()),
             locks: PerKey::new(1),
@@ -285,53 +248,6 @@ impl ModuleGrant {
     /// The processors, as its calls share them.
     pub(crate) fn processors(&self) -> &Arc<Processors> {
         &self.module.processors
-    }
-
-    /// Waits until a batch of so many bytes, and of that [weight](numax_replica::Draft::weight), may go to the committer. Its
-    /// bytes have a [`price`](Rate::wait) while writers crowd it or a peer.
-    pub(crate) async fn room_to_commit(
-        &self,
-        client: ClientId,
-        bytes: usize,
-        weight: usize,
-        price: impl Fn() -> usize,
-    ) -> Option<OwnedSemaphorePermit> {
-        let weight = u32::try_from(weight).unwrap_or(u32::MAX).clamp(LEAST_WEIGHT, COMMITTING);
-        let mut owed = bytes;
-        loop {
-            // Asked with the room in hand, or all that have waited would go through in the first moment without a crowd.
-            let room = self.module.committing.acquire_many(client, weight).await;
-            if owed == 0 || price() == 0 {
-                return room;
-            }
-            // Without the room, or all would wait for one client's megabytes.
-            drop(room);
-            owed = self.module.crowded.wait(client, owed, &price).await;
-        }
-    }
-
-    /// Waits until a message of so many bytes may go to other nodes.
-    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize, is_lagging: impl Fn() -> bool) {
-        self.module.messages.wait(client, bytes, || 1).await;
-        if is_lagging() {
-            self.module.lagging_messages.wait(client, bytes, || is_lagging().into()).await;
-        }
-    }
-
-    pub(crate) fn has_send_quota(&self) -> bool {
-        self.policy.quotas().bytes_sent_per_sec.is_some()
-    }
-
-    /// Waits until its rate lets so many bytes go out through a socket.
-    pub(crate) async fn pace_sending(&self, client: ClientId, bytes: usize) {
-        if self.has_send_quota() && !self.sent.bucket().has(bytes as u64, Instant::now()) {
-            self.exceeded(Quota::Sent);
-        }
-        self.sent.wait(client, bytes, || 1).await;
-    }
-
-    pub(crate) async fn pace_connect(&self, client: ClientId) {
-        self.module.connects.wait(client, 1, || 1).await;
     }
 
     pub(crate) fn queues(&self) -> &Queues {
@@ -482,32 +398,6 @@ impl ModuleGrant {
         self.bytes.iter().for_each(|bucket| bucket.overdraw(bytes as u64, self.now()));
     }
 
-    /// Whether another line of its output may go to the log. What is over the rate is dropped and counted.
-    /// The `texts` are those parts of it that the guest has chosen.
-    pub fn may_log(&self, texts: &[&str]) -> bool {
-        let escaped = |c: char| if c.is_control() { ESCAPED } else { c.len_utf8() };
-        let lines = 1 + texts.iter().flat_map(|text| text.chars()).map(escaped).sum::<usize>() / LOG_LINE;
-        let may = self.has_log_room() && self.module.log.take(lines as u64, self.now()).is_ok();
-        match may {
-            true => self.log_room().count(lines * LOG_LINE, Instant::now()),
-            false => self.exceeded(Quota::Log),
-        }
-        may
-    }
-
-    pub(crate) fn log_room(&self) -> &LogRoom {
-        &self.module.log_room
-    }
-
-    /// Whether the disk can take more of its output.
-    pub(crate) fn has_log_room(&self) -> bool {
-        let has = self.deterministic.is_some() || !self.log_room().is_used_up(Instant::now());
-        if !has {
-            self.warn_once("the datastore's disk is nearly full, so the module logs a line a second; make room, and rotate the node's log");
-        }
-        has
-    }
-
     /// Counts that it has wanted more than a quota gives, and says so now and then.
     pub(crate) fn exceeded(&self, quota: Quota) {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
@@ -573,62 +463,6 @@ mod tests {
         without.charge(1).unwrap();
         without.committed();
         assert_eq!(old.counters().commits, 1);
-    }
-
-    #[tokio::test]
-    async fn floods_of_batches_and_messages_wait_in_their_own_module() {
-        let is_ready = |wait: std::pin::Pin<&mut dyn Future<Output = ()>>| {
-            wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
-        };
-        let commits = |grant: &ModuleGrant| {
-            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(ClientId(0), 1, 1, || 0).await) }))
-        };
-        let [flooding, neighbour] =
-            [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
-        let large = flooding.room_to_commit(ClientId(0), 1, 4 << 20, || 0).await;
-        assert!(!commits(&flooding));
-        assert!(commits(&neighbour));
-        drop(large);
-        assert!(commits(&flooding));
-        // While the log is crowded, a gibibyte waits and holds up nobody else.
-        let is_crowded = std::sync::atomic::AtomicBool::new(true);
-        let waits = flooding
-            .room_to_commit(ClientId(0), 1 << 30, 1 << 30, || is_crowded.load(Ordering::Relaxed).into());
-        let mut waits = std::pin::pin!(waits);
-        for grant in [&flooding, &neighbour] {
-            tokio::select! {
-                biased;
-                _ = &mut waits => panic!("it has not waited"),
-                _ = grant.room_to_commit(ClientId(1), 1, 1, || 1) => {}
-            }
-        }
-        // The crowd is back before the gibibyte has its room.
-        let before = flooding.room_to_commit(ClientId(1), 1, 1, || 0).await;
-        is_crowded.store(false, Ordering::Relaxed);
-        let moment = Duration::from_millis(100);
-        assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
-        is_crowded.store(true, Ordering::Relaxed);
-        drop(before);
-        assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
-        is_crowded.store(false, Ordering::Relaxed);
-        drop(waits.await);
-        let mut sends = std::pin::pin!(flooding.pace_message(ClientId(0), 1 << 30, || false));
-        for grant in [&flooding, &neighbour] {
-            tokio::select! {
-                biased;
-                () = &mut sends => panic!("it has not waited"),
-                () = grant.pace_message(ClientId(1), 60_000, || false) => {}
-            }
-        }
-        let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
-        assert!(tokio::time::timeout(moment, lagging).await.is_err());
-        assert!(tokio::time::timeout(moment, flooding.pace_sending(ClientId(0), 1 << 30)).await.is_err());
-    }
-
-    #[test]
-    fn output_counts_as_it_is_escaped() {
-        let grant = ModuleGrant::new("test".to_owned(), Policy::default_denied(), None);
-        assert!(grant.may_log(&[&"\u{1}".repeat(200_000)]) && !grant.may_log(&[]));
     }
 
     #[test]

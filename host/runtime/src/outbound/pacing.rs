@@ -229,6 +229,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn attempts_to_connect_wait_unless_they_are_over_loopback() {
+        for (server, waits) in [("192.0.2.1:80", true), ("127.0.0.1:80", false)] {
+            let grant = ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None);
+            let flood = std::pin::pin!(tokio::task::unconstrained(async {
+                for _ in 0..100_000 {
+                    pace_connect(&grant, ClientId(0), server.parse().unwrap()).await;
+                }
+            }));
+            assert_eq!(flood.poll(&mut Context::from_waker(std::task::Waker::noop())).is_pending(), waits);
+        }
+    }
+
+    #[tokio::test]
     async fn a_reset_does_not_free_a_place_at_once() {
         assert!(uploads(true).await.is_none_or(|took| took >= 6_000 * ABANDONED));
     }
