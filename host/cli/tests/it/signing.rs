@@ -95,6 +95,8 @@ fn an_older_signed_policy_cannot_be_put_back() {
     folder.verdict(3, &["greater serial"]);
     folder.numax("policy sign app.wasm").expect(0, &[]);
     folder.verdict(0, &[]);
+    fs::remove_file(folder.0.path().join(SIGNATURE)).unwrap();
+    folder.numax("run app.wasm").expect(0, &["it was signed before"]);
 }
 
 #[test]

@@ -113,6 +113,42 @@ impl OutputStream for Throttled<Box<dyn OutputStream>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Backend, Bus};
+    use numax_os::files::Space;
+
+    struct FullDisk(Bus);
+
+    #[async_trait::async_trait]
+    impl Backend for FullDisk {
+        async fn replica(&self) -> Result<numax_replica::Replica, String> {
+            Err("none".to_owned())
+        }
+
+        async fn node_id(&self) -> Result<numax_crdt::NodeId, String> {
+            Err("none".to_owned())
+        }
+
+        fn disk(&self) -> Option<Space> {
+            Some(Space { total: 1 << 30, free: 0, device: 0 })
+        }
+
+        fn bus(&self) -> &Bus {
+            &self.0
+        }
+    }
+
+    #[test]
+    fn a_command_that_has_written_much_to_a_nearly_full_disk_waits() {
+        let grant =
+            Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
+        let node: Arc<dyn Backend> = Arc::new(FullDisk(Bus::default()));
+        grant.log_room().on(&node);
+        // Each of another run, so that only the disk can hold it up.
+        let stderr = || Throttled::new(std::io::empty()).among_modules(&grant).p2_stream();
+        assert_eq!(stderr().check_write().unwrap(), PERMIT);
+        stderr().write(vec![0; 1 << 20].into()).unwrap();
+        assert_eq!(stderr().check_write().unwrap(), 0);
+    }
 
     #[tokio::test]
     async fn a_flood_has_to_wait_on_every_handle_and_traps_if_it_does_not() {

@@ -333,10 +333,11 @@ async fn whatever_a_module_sends_waits_for_its_quota() {
     let (speaks, echoes, port) = (speaker.local_addr().unwrap(), udp.local_addr().unwrap(), tls.port());
     tokio::spawn(async move { udp.send_to(b"pong", udp.recv_from(&mut [0; 9]).await?.1).await });
     tokio::spawn(async move {
-        let mut stream = speaker.accept().await?.0;
-        stream.write_all(b"ping").await?;
-        let heard = stream.read_u32().await?;
-        stream.write_u32(heard.swap_bytes()).await
+        while let Ok((mut stream, _)) = speaker.accept().await {
+            stream.write_all(b"ping").await.unwrap();
+            let heard = stream.read_u32().await.unwrap();
+            stream.write_u32(heard.swap_bytes()).await.unwrap();
+        }
     });
     let grants = format!(
         "network.outbound = ['https://api.test:{port}', 'https://{tls}']\nnetwork.tcp = ['{tcp}', '{speaks}']\nnetwork.udp = ['{echoes}']"
@@ -345,6 +346,7 @@ async fn whatever_a_module_sends_waits_for_its_quota() {
         (format!("http https://api.test:{port}"), 200, "200 POST / "),
         (format!("tcp {tcp}"), 9, "pong"),
         (format!("splice {}", speaks.port()), 9, "gnip"),
+        (format!("blocking-splice {}", speaks.port()), 9, "gnip"),
         (format!("udp {echoes}"), 9, "pong"),
     ] {
         let module = load(

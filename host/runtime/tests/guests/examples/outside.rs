@@ -14,8 +14,8 @@ use wasip2::http::types::{
 };
 use wasip2::io::streams::StreamError;
 use wasip2::sockets::ip_name_lookup::resolve_addresses;
-use wasip2::sockets::udp_create_socket::create_udp_socket;
 use wasip2::sockets::network::{IpAddressFamily, IpSocketAddress, Ipv4SocketAddress};
+use wasip2::sockets::udp_create_socket::create_udp_socket;
 use wasip2::sockets::{instance_network::instance_network, tcp_create_socket::create_tcp_socket};
 
 struct Outside;
@@ -45,7 +45,10 @@ fn step(words: &[&str]) -> io::Result<String> {
         // Begins a thousand, and waits for none.
         ["abandon", "requests"] => (0..1000).for_each(|_| {
             let request = OutgoingRequest::new(Fields::new());
-            request.set_authority(Some("denied.test")).and(request.set_path_with_query(Some("/"))).expect("a target");
+            request
+                .set_authority(Some("denied.test"))
+                .and(request.set_path_with_query(Some("/")))
+                .expect("a target");
             outgoing_handler::handle(request, None).expect("a future");
         }),
         ["abandon", name] => (0..1000).for_each(|_| drop(resolve_addresses(&instance_network(), name))),
@@ -69,10 +72,16 @@ fn step(words: &[&str]) -> io::Result<String> {
             step(&["lock"])?;
         }
         // Sends back what it hears first, and tells what it hears then.
-        ["splice", port] => {
+        [how @ ("splice" | "blocking-splice"), port] => {
             let tcp = connected(port);
             let (input, output) = tcp.finish_connect().expect("streams");
-            output.blocking_splice(&input, u64::MAX).expect("splice");
+            if how.starts_with("blocking") {
+                output.blocking_splice(&input, u64::MAX).expect("splice");
+            } else {
+                while output.splice(&input, u64::MAX).expect("splice") == 0 {
+                    input.subscribe().block();
+                }
+            }
             return io::read_to_string(&read_all(&input)[..]);
         }
         ["leave", to] => TcpStream::connect(to)?.write_all(&[0; 12_000])?,
