@@ -12,6 +12,7 @@
 mod api;
 mod audit;
 mod backend;
+mod backlog;
 mod bindings;
 mod bus;
 mod ceiling;

@@ -7,6 +7,7 @@ use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
 use super::slow::{Hangup, TimedStream};
 use super::{http1, http2};
+use crate::backlog::Backlog;
 use crate::sips::Sips;
 use std::error::Error;
 use std::io;
@@ -30,13 +31,13 @@ const LINGER: Duration = Duration::from_secs(2);
 
 type Socket<'a, R> = Join<R, PacedOutput<'a>>;
 
-type Transport<'a> = Either<Socket<'a, Paced<'a>>, Box<TlsStream<Socket<'a, Sips<Paced<'a>>>>>>;
+type Transport<'a> = Either<Socket<'a, Paced<'a>>, Box<Backlog<TlsStream<Socket<'a, Sips<Paced<'a>>>>>>>;
 
 impl Hangup for Transport<'_> {
     fn has_hung_up(&self) -> bool {
         let socket = match self {
             Either::Left(plain) => plain.writer(),
-            Either::Right(tls) => tls.get_ref().0.writer(),
+            Either::Right(tls) => tls.stream.get_ref().0.writer(),
         };
         let ready = std::pin::pin!(socket.output.ready(Interest::READABLE));
         matches!(ready.poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(Ok(ready)) if ready.is_read_closed())
@@ -134,5 +135,5 @@ async fn open<'a>(
     };
     let stream = certificate.acceptor().accept(join(Sips::of(input), output)).await?;
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-    Ok((Either::Right(Box::new(stream)), is_http2))
+    Ok((Either::Right(Box::new(Backlog::of(stream))), is_http2))
 }

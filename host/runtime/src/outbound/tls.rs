@@ -2,6 +2,7 @@
 
 use super::Network;
 use crate::backend::Backend;
+use crate::backlog::Backlog;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
@@ -23,7 +24,7 @@ impl Tls {
         network: &Network,
         host: &Host,
         stream: S,
-    ) -> Result<TlsStream<S>, Error> {
+    ) -> Result<Backlog<TlsStream<S>>, Error> {
         let name = match host {
             Host::Address(address) => ServerName::from(*address),
             name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,
@@ -35,7 +36,7 @@ impl Tls {
             .processors()
             .clone()
             .handshake(network.cpu.client(), connector.connect(name, stream));
-        secured.await.ok_or(Error::TlsProtocolError)?.map_err(|error| match error.downcast() {
+        secured.await.ok_or(Error::TlsProtocolError)?.map(Backlog::of).map_err(|error| match error.downcast() {
             Ok(rustls::Error::InvalidCertificate(why)) => {
                 // The guest's error has no place for it. It can list all names that the server claims.
                 let why: String = why.to_string().chars().take(200).collect();
