@@ -27,6 +27,9 @@ const IMPORT: u64 = 128;
 /// The same for each byte of a nested component: three make a type of resources.
 const NESTED: u64 = 16;
 
+/// The same for a type of functions, which is registered with the engine.
+const SIGNATURE: u64 = 1024;
+
 /// The same for each byte of a core import's or export's name, and for an entry of the image from which a table is filled.
 const NAMED: u64 = 3;
 const ENTRY: u64 = 4;
@@ -49,6 +52,15 @@ struct Defined {
     /// Of components at all levels, instantiated or not. Reading them takes several times as much.
     bytes: usize,
     type_bytes: usize,
+}
+
+impl Defined {
+    /// Also before a section is read, which takes seconds if it has hundreds of megabytes.
+    fn describe(&mut self, bytes: u64) -> Result<(), NotWasm> {
+        let why = "its core modules have too many types, functions, globals, names and entries of tables";
+        self.described += bytes;
+        if self.described > MAX_DESCRIBED { Err(NotWasm::TooLarge(why.into())) } else { Ok(()) }
+    }
 }
 
 /// What a component makes.
@@ -91,22 +103,27 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     for payload in Parser::new(0).parse_all(module) {
         match payload? {
             Payload::ImportSection(section) => {
-                all.described += section.range().len() as u64 * NAMED;
+                all.describe(section.range().len() as u64 * NAMED)?;
                 imports += section.into_imports().map_while(Result::ok).count() as u64
             }
             Payload::FunctionSection(section) => all.described += u64::from(section.count()) * SLOT,
-            Payload::TypeSection(section) => all.described += section.range().len() as u64 * NESTED,
+            Payload::TypeSection(section) => {
+                all.described +=
+                    section.range().len() as u64 * NESTED + u64::from(section.count()) * SIGNATURE
+            }
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
             Payload::ExportSection(section) => {
                 all.described += section.range().len() as u64 * NAMED;
                 slots += u64::from(section.count());
             }
             Payload::TableSection(section) => {
+                all.describe(section.range().len() as u64 * NAMED)?;
                 for table in section {
                     all.described += table?.ty.initial.min(MAX_DESCRIBED) * ENTRY;
                 }
             }
             Payload::ElementSection(section) => {
+                all.describe(section.range().len() as u64 * NAMED)?;
                 for element in section {
                     slots += 1 + u64::from(match element?.items {
                         ElementItems::Functions(items) => items.count(),
@@ -120,12 +137,8 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
         }
     }
     let overhead = bounded(slots.saturating_mul(SLOT).saturating_add(imports * IMPORT))?;
-    (all.heaviest, all.described) = (all.heaviest.max(overhead), all.described + overhead);
-    if all.described > MAX_DESCRIBED {
-        return Err(NotWasm::TooLarge(
-            "its core modules have too many types, functions, globals, names and entries of tables".into(),
-        ));
-    }
+    all.heaviest = all.heaviest.max(overhead);
+    all.describe(overhead)?;
     Ok(overhead)
 }
 
@@ -294,6 +307,7 @@ mod tests {
         for part in [
             format!("(func) (elem func {})", "0 ".repeat(150_000)),
             "(table 1000000 funcref)".repeat(2),
+            "(type (func))".repeat(10_000),
             format!("(import \"\" {:?} (func))", "n".repeat(100_000)).repeat(25),
         ] {
             let module = format!("(core module {part})");

@@ -51,6 +51,9 @@ impl From<BinaryReaderError> for NotWasm {
 /// Bytes that the names of a surface may take.
 const MAX_NAMES: usize = 1 << 20;
 
+/// Imports of a component. The host offers far fewer, and looks for what each of the others may have meant.
+const MAX_IMPORTS: usize = 1000;
+
 /// Adds a name, and counts it: one long name of an interface stands before each of its functions.
 fn push(names: &mut Vec<String>, name: String, bytes: &mut usize) -> Result<(), NotWasm> {
     *bytes += size_of::<String>() + name.len();
@@ -102,6 +105,11 @@ impl Surface {
                 | Payload::ComponentSection { unchecked_range: inside, .. } => {
                     let inside = inside.len();
                     rest = rest.get(inside..).ok_or_else(cut)?;
+                }
+                Payload::ComponentImportSection(section)
+                    if surface.imports.len() + section.count() as usize > MAX_IMPORTS =>
+                {
+                    return Err(NotWasm::TooLarge("it imports too many names".into()));
                 }
                 Payload::ComponentImportSection(section) => {
                     for import in section {

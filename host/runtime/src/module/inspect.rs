@@ -4,6 +4,7 @@ use crate::error::{ImportReport, ImportStatus};
 use crate::turn::table::{self, Interface, Needs};
 use numax_policy::text::suggest;
 use numax_policy::{Capability, Policy, Surface, denial};
+use std::collections::HashMap;
 
 /// The parts of `namespace:package/interface@version`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,13 +41,14 @@ fn compatibility(version: &str) -> &str {
 
 /// Every import of a component with what becomes of it on this node, under this policy.
 pub(super) fn imports(surface: &Surface, policy: &Policy) -> Vec<ImportReport> {
-    let wanted = |name: &str| {
-        let functions = surface.functions.iter().filter_map(|function| function.split_once('#'));
-        functions.filter(|(of, _)| *of == name).map(|(_, function)| function).collect::<Vec<_>>()
-    };
-    let status = |name: &str| match surface.core {
+    let mut wanted = HashMap::<_, Vec<_>>::new();
+    for (of, function) in surface.functions.iter().filter_map(|function| function.split_once('#')) {
+        wanted.entry(of).or_default().push(function);
+    }
+    // Each function once: nothing has been validated yet, so thousands of imports may have one name.
+    let mut status = |name: &str| match surface.core {
         true => crate::legacy::import_status(name, policy),
-        false => status(name, &wanted(name), policy),
+        false => status(name, &wanted.remove(name).unwrap_or_default(), policy),
     };
     let report = |name: &String| ImportReport { name: name.clone(), status: status(name) };
     surface.imports.iter().map(report).collect()
@@ -101,6 +103,14 @@ fn missing_grant(interface: &Interface, policy: &Policy) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missing_function_is_named_once() {
+        let name = "wasi:io/poll@0.2.0".to_owned();
+        let surface =
+            Surface { functions: vec![format!("{name}#no")], imports: vec![name; 9], ..Surface::default() };
+        assert_eq!(imports(&surface, &Policy::default_denied()).iter().filter(|it| !it.links()).count(), 1);
+    }
 
     #[test]
     fn versions_are_compared_by_what_decides() {
