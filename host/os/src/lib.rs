@@ -3,6 +3,7 @@
 //!
 //! - [`depth`]: how deep folders lie;
 //! - [`files`]: positions in files, room on disks, names that survive a power cut;
+//! - [`flows`]: the system's tables of connections and addresses;
 //! - [`memory`]: how much there is, and what the kernel knows of it;
 //! - [`owner`]: files that are their owner's alone;
 //! - [`ports`]: where this process listens;
@@ -14,6 +15,7 @@
 
 pub mod depth;
 pub mod files;
+pub mod flows;
 pub mod memory;
 pub mod owner;
 pub mod ports;

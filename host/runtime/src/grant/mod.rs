@@ -24,6 +24,7 @@ pub(crate) use pace::CROWDED_BYTES_PER_SECOND;
 pub(crate) use queues::Queues;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
+pub(crate) use rate::Rate;
 pub(crate) use storage::{STORES, list_ids};
 pub(crate) use waiters::Waiter;
 
@@ -32,6 +33,7 @@ use crate::cpu::Processors;
 use crate::deadlocks::Exclusive;
 use crate::deterministic::Deterministic;
 use crate::fair::PerKey;
+use crate::outbound::{Entries, Resolver};
 use crate::wasi::{DiskShare, FolderDisks};
 use bucket::Bucket;
 use holders::Holders;
@@ -41,7 +43,6 @@ use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
 use pace::{Paces, SENT_BYTES_PER_SECOND};
 use quota::Held;
-use rate::Rate;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -103,6 +104,8 @@ struct Lasting {
     held: Held,
     processors: Arc<Processors>,
     queues: Queues,
+    resolver: Resolver,
+    entries: Entries,
 }
 
 /// What a module has done since it was started.
@@ -146,6 +149,8 @@ impl ModuleGrant {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             log_room: LogRoom::default(),
             paces: Paces::new(now),
+            entries: Entries::default(),
+            resolver: Resolver::default(),
             queues: Queues::default(),
             holders: Holders::new(processors.number()),
             atomics: Holders::new(processors.number()),
@@ -248,6 +253,14 @@ impl ModuleGrant {
     /// The processors, as its calls share them.
     pub(crate) fn processors(&self) -> &Arc<Processors> {
         &self.module.processors
+    }
+
+    pub(crate) fn entries(&self) -> &Entries {
+        &self.module.entries
+    }
+
+    pub(crate) fn resolver(&self) -> &Resolver {
+        &self.module.resolver
     }
 
     pub(crate) fn queues(&self) -> &Queues {

@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 const PART: usize = 16 << 10;
 
 #[derive(Debug)]
-pub(super) struct Rate {
+pub(crate) struct Rate {
     bucket: Bucket,
     /// Held by whoever takes from it.
     turn: Mutex<()>,
@@ -20,7 +20,7 @@ pub(super) struct Rate {
 }
 
 impl Rate {
-    pub(super) fn new(per_second: u64, now: Instant) -> Rate {
+    pub(crate) fn new(per_second: u64, now: Instant) -> Rate {
         Rate {
             bucket: Bucket::new(per_second, now),
             turn: Mutex::default(),
@@ -40,7 +40,7 @@ impl Rate {
 
     /// Waits until so many bytes may pass, each counting `price` times, or until that is 0. Returns how many have not been
     /// waited for.
-    pub(super) async fn wait(&self, client: ClientId, bytes: usize, price: impl Fn() -> usize) -> usize {
+    pub(crate) async fn wait(&self, client: ClientId, bytes: usize, price: impl Fn() -> usize) -> usize {
         let _first = self.lines.acquire(client, 1).await;
         let _only = self.sizes.acquire(bytes.leading_zeros(), 1).await;
         let mut owed = bytes;

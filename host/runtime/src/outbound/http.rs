@@ -1,6 +1,6 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
-use super::pacing::{Paced, Pacer, pace_connect};
+use super::pacing::{Paced, Pacer};
 use super::{Lingering, Network, Port};
 use crate::grant::Cost;
 use crate::sips::Sips;
@@ -150,7 +150,7 @@ fn origin(network: &Network, uri: &Uri) -> Result<Outbound, Error> {
 async fn addresses(network: &Network, origin: &Outbound) -> Result<Vec<SocketAddr>, Error> {
     let mut found = match &origin.host {
         Host::Address(address) => vec![*address],
-        name => network.resolve(name.to_string()).await.unwrap_or_default(),
+        name => network.resolve(name.to_string()).await,
     };
     if found.is_empty() {
         return Err(Error::DnsError { rcode: None, info_code: None });
@@ -186,7 +186,7 @@ async fn connect(
         };
         room.connects(port);
         let attempt = async {
-            pace_connect(&network.grant, network.cpu.client(), *address).await;
+            network.before_connect(*address).await;
             TcpStream::connect(address).await
         };
         let attempt = timeout(time, attempt).await;

@@ -61,7 +61,9 @@ pub(crate) fn begin(data: &mut Data, name: &str) -> SocketResult<Resource<Lookup
         let found = tokio::time::timeout(network.timeout(), network.resolve(name.clone())).await;
         drop(room);
         let found = found.map_err(|_| ErrorCode::TemporaryResolverFailure)?;
-        let found = found.map_err(|_| ErrorCode::NameUnresolvable)?;
+        if found.is_empty() {
+            return Err(ErrorCode::NameUnresolvable);
+        }
         if let Some(filter) = filter {
             filter.learn(&name, &found);
         }

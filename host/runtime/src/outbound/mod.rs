@@ -9,13 +9,18 @@ mod lingering;
 pub(crate) mod lookup;
 mod pacing;
 mod ports;
+mod recent;
+mod resolver;
 pub(crate) mod sockets;
+mod tables;
 mod tls;
 
 pub(crate) use http::{Exchange, send};
 pub(crate) use lingering::Lingering;
-pub(crate) use pacing::{PACKET_HEADERS, Pacer, pace_connect};
+pub(crate) use pacing::{PACKET_HEADERS, Pacer};
 pub(crate) use ports::{Port, Ports};
+pub(crate) use resolver::Resolver;
+pub(crate) use tables::{Entries, NearAddresses};
 pub(crate) use tls::Tls;
 
 use crate::backend::Backend;
@@ -24,19 +29,16 @@ use crate::grant::ModuleGrant;
 use crate::shares::{Open, Shares};
 use numax_os::ports::{Protocol, is_own};
 use numax_policy::Capability;
-use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// Addresses that are taken of one name.
-const MAX_ADDRESSES: usize = 16;
 
 /// What the modules of a node share on their way out.
 pub(crate) struct Uplink {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) shares: Arc<Shares>,
     pub(crate) ports: Ports,
+    pub(crate) near: NearAddresses,
     pub(crate) tls: Tls,
     /// For a look-up, and for connecting.
     pub(crate) timeout: Duration,
@@ -85,24 +87,11 @@ impl Network {
         self.uplink.timeout
     }
 
-    /// The addresses of a name that was authorised.
-    async fn resolve(&self, name: String) -> io::Result<Vec<IpAddr>> {
-        let turn = self.grant.queues().lookups.acquire(self.cpu.client()).await;
-        let backend = self.uplink.backend.clone();
-        let (tell, found) = tokio::sync::oneshot::channel();
-        // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all.
-        std::thread::Builder::new().name("numax-lookup".to_owned()).spawn(move || {
-            // The thread stays taken when the guest gives up, and so does the turn.
-            let _turn = turn;
-            let _ = tell.send(backend.resolve(&name));
-        })?;
-        Ok(found
-            .await
-            .map_err(io::Error::other)??
-            .iter()
-            .take(MAX_ADDRESSES)
-            .map(IpAddr::to_canonical)
-            .collect())
+    /// Waits until a connection may be attempted.
+    pub(crate) async fn before_connect(&self, server: SocketAddr) {
+        pacing::pace_connect(&self.grant, self.cpu.client(), server).await;
+        self.room_for_flow().await;
+        self.room_for_address(server.ip()).await;
     }
 }
 

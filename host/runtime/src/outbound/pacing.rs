@@ -117,7 +117,7 @@ impl Pacer {
 }
 
 /// Waits until a connection may be attempted. Those that are refused or reset are in no other limit.
-pub(crate) async fn pace_connect(grant: &ModuleGrant, client: ClientId, server: SocketAddr) {
+pub(super) async fn pace_connect(grant: &ModuleGrant, client: ClientId, server: SocketAddr) {
     match grant.has_send_quota() {
         _ if server.ip().to_canonical().is_loopback() => {}
         true => grant.pace_sending(client, 3 * PACKET_HEADERS).await,

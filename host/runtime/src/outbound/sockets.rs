@@ -38,6 +38,15 @@ pub(crate) struct Sockets {
     pub(super) filter: Option<Arc<Filter>>,
     /// Sockets that connect, by their handle: until when they may, or none once that has passed.
     connecting: BTreeMap<u32, Option<Instant>>,
+    /// By the handle of a stream of datagrams. One that is closed stays until another has its handle.
+    datagrams: BTreeMap<u32, Destination>,
+}
+
+#[derive(Default)]
+struct Destination {
+    /// Of all its datagrams, if its socket is connected.
+    fixed: Option<SocketAddr>,
+    last: Option<SocketAddr>,
 }
 
 impl Sockets {
@@ -158,6 +167,16 @@ pub(crate) fn connects(data: &mut Data, handle: u32) -> Result<()> {
     is_ready(data, handle).map(drop)
 }
 
+/// Waits until the system's tables have room for a datagram of this stream.
+pub(crate) async fn before_datagram(data: &mut Data, stream: u32, to: Option<SocketAddr>) {
+    let destination = data.sockets.datagrams.entry(stream).or_default();
+    let Some(to) = destination.fixed.or(to) else { return };
+    if destination.last.replace(to) != Some(to) {
+        data.hooks.network.room_for_flow().await;
+    }
+    data.hooks.network.room_for_address(to.ip()).await;
+}
+
 fn is_ready(data: &mut Data, handle: u32) -> Result<bool> {
     let socket = data.table.get_mut(&Resource::<TcpSocket>::new_borrow(handle))?;
     Ok(socket.ready().as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready())
@@ -221,6 +240,20 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         };
         answer(d, made)
     });
+    wrap!(
+        l,
+        "wasi:sockets/udp",
+        "[method]udp-socket.stream",
+        |d, socket: Resource<UdpSocket>, to: Option<IpSocketAddress>| {
+            let streams = HostUdpSocket::stream(&mut d.sockets(), socket, to).await;
+            if let Ok((_, output)) = &streams {
+                d.sockets
+                    .datagrams
+                    .insert(output.rep(), Destination { fixed: to.map(Into::into), last: None });
+            }
+            answer(d, streams)
+        }
+    );
     // A port that was bound is lost to the whole machine, also for minutes after its socket is closed; one that `connect` has chosen, only
     // for that server. The filter cannot tell them apart.
     wrap!(

@@ -2,8 +2,8 @@
 //! covered by wasi:io.
 
 use super::point::{Wraps, point};
-use crate::outbound::sockets::{answer, connects};
-use crate::outbound::{PACKET_HEADERS, let_task_begin, lookup, pace_connect};
+use crate::outbound::sockets::{answer, before_datagram, connects};
+use crate::outbound::{PACKET_HEADERS, let_task_begin, lookup};
 use crate::shares::BUFFERS;
 use wasmtime::Result;
 use wasmtime::component::Resource;
@@ -26,7 +26,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "[method]tcp-socket.start-connect",
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
             d.session.wait_durable().await?;
-            pace_connect(&d.session.grant().clone(), d.cpu.client(), to.into()).await;
+            d.hooks.network.before_connect(to.into()).await;
             let handle = socket.rep();
             let Some(port) = d.sockets.port(to.into()) else { return Ok((Err(ErrorCode::AddressInUse),)) };
             // Without a size the system takes megabytes for a peer that does not read. If this fails, so does connecting.
@@ -66,6 +66,9 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         d.session.wait_durable().await?;
         let bytes = all.iter().map(|datagram| datagram.data.len() + PACKET_HEADERS).sum();
         d.session.grant().clone().pace_sending(d.cpu.client(), bytes).await;
+        for datagram in &all {
+            before_datagram(d, to.rep(), datagram.remote_address.map(Into::into)).await;
+        }
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)
     });

@@ -114,7 +114,27 @@ async fn the_address_that_was_checked_is_connected_and_a_redirect_is_not_followe
     let server =
         outside(&node, "outbound-changes", &format!("network.outbound = ['{url}', 'http://{at}']")).await;
     assert_eq!((does(&server, format!("http {url}")).await.as_str(), asked("changes.test")), ("307 ", 1));
-    assert_eq!(does(&server, format!("http {url}")).await, PROHIBITED);
+    soon("the new address", async { while does(&server, format!("http {url}")).await != PROHIBITED {} })
+        .await;
+}
+
+#[tokio::test]
+async fn a_name_is_not_looked_up_for_each_request_and_a_flood_of_names_waits() {
+    let (node, module) = (
+        Node::new(),
+        load(Guest::Outside, "outbound-names", &format!("{OPEN}network.outbound = ['http://*']")),
+    );
+    let server = serve(&node, module.clone()).await;
+    for _ in 0..20 {
+        assert_eq!(does(&server, "http http://often.test").await, PROHIBITED);
+    }
+    assert!(asked("often.test") < 20);
+    soon("a wait", async {
+        for number in (0..).take_while(|_| standing(&module, Quota::Sent).exceeded == 0) {
+            does(&server, format!("http http://n{number}.test")).await;
+        }
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,0 +1,43 @@
+//! The tables that the system keeps of its traffic. They are the whole machine's, and while one is full, new connections fail.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+
+/// Entries in the table of connection tracking, which stateful firewalls, NAT and Docker use.
+#[derive(Clone, Copy, Debug)]
+pub struct Tracked {
+    /// Those in use.
+    pub used: u32,
+    /// Those that are left.
+    pub free: u32,
+}
+
+/// Only Linux tells, and in a container only of the container's own firewall.
+#[must_use]
+pub fn tracked() -> Option<Tracked> {
+    let read = |name| {
+        std::fs::read_to_string(format!("/proc/sys/net/netfilter/nf_conntrack_{name}"))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
+    };
+    let used: u32 = read("count")?;
+    // A size of zero is no limit.
+    Some(Tracked { used, free: read("max").filter(|max| *max > 0)?.saturating_sub(used) })
+}
+
+/// Whether an address begins like the one from which this machine would reach it, with 16 bits of IPv4 or 48 of IPv6. Then it may be on the
+/// same link, where each address takes an entry in the table of neighbours (ARP).
+#[must_use]
+pub fn is_near(address: IpAddr) -> bool {
+    let any: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    // This sends nothing.
+    let own =
+        UdpSocket::bind((any, 0)).and_then(|it| it.connect((address, 9)).and_then(|()| it.local_addr()));
+    match (own.map(|own| own.ip()), address) {
+        (Ok(IpAddr::V4(own)), IpAddr::V4(other)) => own.octets()[..2] == other.octets()[..2],
+        (Ok(IpAddr::V6(own)), IpAddr::V6(other)) => own.octets()[..6] == other.octets()[..6],
+        _ => false,
+    }
+}

@@ -1,0 +1,125 @@
+//! A module's part of [the system's tables](numax_os::flows). An entry outlives its socket, by seconds or minutes, so no limit on sockets bounds them.
+
+use super::Network;
+use super::recent::Recent;
+use crate::fair::ClientId;
+use crate::grant::{ModuleGrant, Rate};
+use numax_os::flows::{Tracked, is_near, tracked};
+use numax_policy::network::is_public;
+use std::collections::VecDeque;
+use std::net::IpAddr;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// For how long Linux tracks a flow that has ended.
+const TRACKED: Duration = Duration::from_secs(120);
+
+/// Flows that a module may have had in that time, whoever fills the table.
+const LEAST_FLOWS: u32 = 512;
+
+/// Addresses of the local network that all modules together may turn to in a second. One that does not answer stays for some seconds in a table of 1024.
+const NEAR_PER_SECOND: u64 = 100;
+
+/// A module's latest addresses, which do not count there.
+const KNOWN: usize = 32;
+
+/// The node's rate of local addresses, at which its modules take turns.
+pub(crate) struct NearAddresses(Rate);
+
+impl Default for NearAddresses {
+    fn default() -> Self {
+        Self(Rate::new(NEAR_PER_SECOND, Instant::now()))
+    }
+}
+
+impl NearAddresses {
+    async fn wait(&self, grant: &ModuleGrant, address: IpAddr) {
+        let known = || grant.entries().known.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = || !known().contains(&address);
+        if !address.is_loopback() && is_new() && (!is_public(address) || is_near(address)) {
+            self.0.wait(ClientId(grant.identity()), 1, || is_new().into()).await;
+        }
+        let mut known = known();
+        known.retain(|other| *other != address);
+        known.truncate(KNOWN - 1);
+        known.push_front(address);
+    }
+}
+
+/// What one module has in the tables.
+#[derive(Debug)]
+pub(crate) struct Entries {
+    flows: Recent,
+    /// The latest first.
+    known: Mutex<VecDeque<IpAddr>>,
+}
+
+impl Default for Entries {
+    fn default() -> Self {
+        Entries { flows: Recent::new(TRACKED), known: Mutex::default() }
+    }
+}
+
+/// Whether a module with so many flows has less of the table than it leaves free.
+fn has_room(flows: f64, table: impl FnOnce() -> Option<Tracked>) -> bool {
+    flows < LEAST_FLOWS.into() || table().is_none_or(|it| flows.min(it.used.into()) < it.free.into())
+}
+
+impl Network {
+    /// Waits until a connection, a look-up or datagrams between two new ends may begin.
+    pub(super) async fn room_for_flow(&self) {
+        const WAITS: &str = "the module's connections wait: it has its share of those that the system's firewall tracks; raise net.netfilter.nf_conntrack_max";
+        self.grant
+            .entries()
+            .flows
+            .wait(self.cpu.client(), |flows| has_room(flows, tracked), || self.grant.warn_once(WAITS))
+            .await;
+    }
+
+    /// Waits until something may be sent to this address.
+    pub(super) async fn room_for_address(&self, address: IpAddr) {
+        self.uplink.near.wait(&self.grant, address.to_canonical()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::{Context, Waker};
+
+    #[test]
+    fn floods_of_flows_leave_room_in_the_table_and_to_a_neighbour() {
+        let ([one, two, neighbour], start) = ([(); 3].map(|()| Entries::default()), Instant::now());
+        let mut table = VecDeque::new();
+        for now in (0..6000).map(|step| start + step * Duration::from_millis(100)) {
+            table.drain(..table.partition_point(|began| *began + TRACKED < now));
+            let mut connects = |module: &Entries| {
+                let used = u32::try_from(table.len()).unwrap();
+                assert!(used < 7000);
+                let may = module
+                    .flows
+                    .take(now, |flows| has_room(flows, || Some(Tracked { used, free: 8192 - used })));
+                table.extend(may.then_some(now));
+                may
+            };
+            while connects(&one) | connects(&two) {}
+            assert!(connects(&neighbour));
+        }
+        // Without a firewall the table stays empty.
+        assert!(has_room(1e6, || Some(Tracked { used: 0, free: 8192 })));
+    }
+
+    #[tokio::test]
+    async fn a_scan_of_the_local_network_waits_and_calls_of_a_few_servers_do_not() {
+        for (servers, waits) in [(60_000, true), (20, false)] {
+            let grant = ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None);
+            let calls = std::pin::pin!(tokio::task::unconstrained(async {
+                let near = NearAddresses::default();
+                for number in 0..60_000 {
+                    near.wait(&grant, IpAddr::V4(((10 << 24) + number % servers).into())).await;
+                }
+            }));
+            assert_eq!(calls.poll(&mut Context::from_waker(Waker::noop())).is_pending(), waits);
+        }
+    }
+}
