@@ -106,20 +106,20 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
                 all.describe(section.range().len() as u64 * NAMED)?;
                 imports += section.into_imports().map_while(Result::ok).count() as u64
             }
-            Payload::FunctionSection(section) => all.described += u64::from(section.count()) * SLOT,
+            Payload::FunctionSection(section) => all.describe(u64::from(section.count()) * SLOT)?,
             Payload::TypeSection(section) => {
                 all.described +=
                     section.range().len() as u64 * NESTED + u64::from(section.count()) * SIGNATURE
             }
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
             Payload::ExportSection(section) => {
-                all.described += section.range().len() as u64 * NAMED;
+                all.describe(section.range().len() as u64 * NAMED)?;
                 slots += u64::from(section.count());
             }
             Payload::TableSection(section) => {
                 all.describe(section.range().len() as u64 * NAMED)?;
                 for table in section {
-                    all.described += table?.ty.initial.min(MAX_DESCRIBED) * ENTRY;
+                    all.describe(table?.ty.initial.min(MAX_DESCRIBED) * ENTRY)?;
                 }
             }
             Payload::ElementSection(section) => {

@@ -12,8 +12,8 @@
 mod api;
 mod audit;
 mod backend;
-mod backlog;
 mod bindings;
+mod bounded_tls;
 mod bus;
 mod ceiling;
 mod compat;

@@ -8,7 +8,15 @@ use tokio::sync::Notify;
 
 /// Reads a module's file, which is in memory as a whole before anything is known of it.
 pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
-    read_regular(path, (numax_os::memory::available() / 8).clamp(64 << 20, 256 << 20))
+    let most = (numax_os::memory::available() / 8).clamp(64 << 20, 256 << 20);
+    if path.metadata().is_ok_and(|file| file.len() > most) {
+        let why = format!(
+            "a module may have at most {} MiB here: an eighth of the machine's memory, within 64 to 256",
+            most >> 20
+        );
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    read_regular(path, most)
 }
 
 pub(crate) struct Source {
@@ -38,9 +46,7 @@ impl Source {
         if let Some(path) = self.file.as_ref().filter(|_| self.bytes.is_empty()) {
             let same = read(path).and_then(|bytes| match blake3::hash(&bytes) == self.hash {
                 true => Ok(bytes),
-                false => {
-                    Err(io::Error::other("it has changed while it waited for the compiler; load it again"))
-                }
+                false => Err(io::Error::other("it has changed while it was loaded")),
             });
             self.bytes = same.map_err(|source| Gone { path: path.clone(), source })?;
         }

@@ -87,7 +87,8 @@ impl ModuleGrant {
     /// Whether another line of its output may go to the log. What is over the rate is dropped and counted.
     /// The `texts` are those parts of it that the guest has chosen.
     pub fn may_log(&self, texts: &[&str]) -> bool {
-        let escaped = |c: char| if c.is_control() { ESCAPED } else { c.len_utf8() };
+        let escaped =
+            |c: char| if c.is_control() { ESCAPED } else { c.len_utf8().max(c.escape_debug().len()) };
         let lines = 1 + texts.iter().flat_map(|text| text.chars()).map(escaped).sum::<usize>() / LOG_LINE;
         let may = self.has_log_room() && self.module.log.take(lines as u64, self.now()).is_ok();
         match may {

@@ -20,7 +20,7 @@ pub use error::SessionError;
 pub(crate) use error::fits;
 pub(crate) use holders::Holder;
 pub(crate) use log::LOOK_AGAIN;
-pub(crate) use pace::CROWDED_BYTES_PER_SECOND;
+pub(crate) use pace::{CROWDED_BYTES_PER_SECOND, SENT_BYTES_PER_SECOND};
 pub(crate) use queues::Queues;
 pub(crate) use quota::raise;
 pub use quota::{Quota, QuotaUse};
@@ -33,7 +33,7 @@ use crate::cpu::Processors;
 use crate::deadlocks::Exclusive;
 use crate::deterministic::Deterministic;
 use crate::fair::PerKey;
-use crate::outbound::{Entries, Resolver};
+use crate::outbound::{Resolver, TableShare};
 use crate::wasi::{DiskShare, FolderDisks};
 use bucket::Bucket;
 use holders::Holders;
@@ -41,7 +41,7 @@ use log::{LOG_LINES_PER_SECOND, LogRoom};
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
-use pace::{Paces, SENT_BYTES_PER_SECOND};
+use pace::Paces;
 use quota::Held;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -105,7 +105,7 @@ struct Lasting {
     processors: Arc<Processors>,
     queues: Queues,
     resolver: Resolver,
-    entries: Entries,
+    tables: TableShare,
 }
 
 /// What a module has done since it was started.
@@ -149,7 +149,7 @@ impl ModuleGrant {
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             log_room: LogRoom::default(),
             paces: Paces::new(now),
-            entries: Entries::default(),
+            tables: TableShare::default(),
             resolver: Resolver::default(),
             queues: Queues::default(),
             holders: Holders::new(processors.number()),
@@ -255,8 +255,8 @@ impl ModuleGrant {
         &self.module.processors
     }
 
-    pub(crate) fn entries(&self) -> &Entries {
-        &self.module.entries
+    pub(crate) fn tables(&self) -> &TableShare {
+        &self.module.tables
     }
 
     pub(crate) fn resolver(&self) -> &Resolver {

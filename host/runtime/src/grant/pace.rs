@@ -23,7 +23,7 @@ const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
 const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 
 /// Bytes that a module without `bytes_sent_per_sec` sends in a second whatever else is on the line. Datagrams know no congestion, and get no more.
-pub(super) const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
+pub(crate) const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
 
 /// Connections that a module without that quota attempts in a second.
 const CONNECTS_PER_SECOND: u64 = 2000;

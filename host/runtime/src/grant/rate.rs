@@ -34,7 +34,7 @@ impl Rate {
         Rate { bucket: before.bucket.at_rate(self.bucket.per_second()), ..self }
     }
 
-    pub(super) fn bucket(&self) -> &Bucket {
+    pub(crate) fn bucket(&self) -> &Bucket {
         &self.bucket
     }
 

@@ -7,7 +7,7 @@ use super::paced::{Pace, Paced, PacedOutput, Rounds};
 use super::request::Worker;
 use super::slow::{Hangup, TimedStream};
 use super::{http1, http2};
-use crate::backlog::Backlog;
+use crate::bounded_tls::BoundedTls;
 use crate::sips::Sips;
 use std::error::Error;
 use std::io;
@@ -31,7 +31,7 @@ const LINGER: Duration = Duration::from_secs(2);
 
 type Socket<'a, R> = Join<R, PacedOutput<'a>>;
 
-type Transport<'a> = Either<Socket<'a, Paced<'a>>, Box<Backlog<TlsStream<Socket<'a, Sips<Paced<'a>>>>>>>;
+type Transport<'a> = Either<Socket<'a, Paced<'a>>, Box<BoundedTls<TlsStream<Socket<'a, Sips<Paced<'a>>>>>>>;
 
 impl Hangup for Transport<'_> {
     fn has_hung_up(&self) -> bool {
@@ -135,5 +135,5 @@ async fn open<'a>(
     };
     let stream = certificate.acceptor().accept(join(Sips::of(input), output)).await?;
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-    Ok((Either::Right(Box::new(Backlog::of(stream))), is_http2))
+    Ok((Either::Right(Box::new(BoundedTls::of(stream))), is_http2))
 }

@@ -20,7 +20,7 @@ pub(crate) use lingering::Lingering;
 pub(crate) use pacing::{PACKET_HEADERS, Pacer};
 pub(crate) use ports::{Port, Ports};
 pub(crate) use resolver::Resolver;
-pub(crate) use tables::{Entries, NearAddresses};
+pub(crate) use tables::{NearAddresses, TableShare};
 pub(crate) use tls::Tls;
 
 use crate::backend::Backend;

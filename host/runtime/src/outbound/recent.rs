@@ -29,7 +29,7 @@ impl Recent {
         taken
     }
 
-    /// The same as soon as it has. Clients take turns.
+    /// Waits until it has room, and counts one more. Clients take turns.
     pub(super) async fn wait(&self, client: ClientId, has_room: impl Fn(f64) -> bool, waits: impl Fn()) {
         let _turn = self.turn.acquire(client).await;
         while !self.take(Instant::now(), &has_room) {

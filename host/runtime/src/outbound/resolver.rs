@@ -2,7 +2,8 @@
 
 use super::Network;
 use super::recent::Recent;
-use crate::grant::Quota;
+use crate::fair::PerKey;
+use crate::grant::SENT_BYTES_PER_SECOND;
 use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,23 +12,27 @@ use std::time::{Duration, Instant};
 /// Addresses that are taken of one name.
 const MAX_ADDRESSES: usize = 16;
 
-/// For how long an answer is used, also that there is none. The system does not tell a record's own time, which is seldom shorter.
+/// For how long an answer is used. The system does not tell a record's own time, which is seldom shorter.
 const KEPT: Duration = Duration::from_secs(3);
+
+/// The same for a failure, which may be over when a guest tries again.
+const FAILURE_KEPT: Duration = Duration::from_millis(500);
 
 /// Answers that are kept.
 const MAX_ANSWERS: usize = 256;
 
-/// Without `bytes_sent_per_sec` the system is asked so often in about that time.
-const ASKED: (f64, Duration) = (200.0, Duration::from_secs(10));
+/// The system is asked so often in about that time. `bytes_sent_per_sec` changes it in proportion, down to a tenth.
+const ASKED: (u32, Duration) = (200, Duration::from_secs(10));
 
-/// With it a look-up counts as so many bytes: a query for each family of addresses.
-const QUERIES: usize = 256;
+const WAITS: &str = "the module's look-ups wait: it asks for more than 20 names a second for each 512 KiB of its bytes_sent_per_sec; set or raise that under [quotas] in its policy";
 
 #[derive(Debug)]
 pub(crate) struct Resolver {
     /// The newest first.
     answers: Mutex<VecDeque<Answer>>,
     asked: Recent,
+    /// Held while the system is asked for a name.
+    asking: PerKey<String>,
 }
 
 #[derive(Debug)]
@@ -39,7 +44,7 @@ struct Answer {
 
 impl Default for Resolver {
     fn default() -> Self {
-        Resolver { answers: Mutex::default(), asked: Recent::new(ASKED.1) }
+        Resolver { answers: Mutex::default(), asked: Recent::new(ASKED.1), asking: PerKey::new(1) }
     }
 }
 
@@ -53,7 +58,7 @@ impl Resolver {
         answers
             .iter()
             .find(|it| it.name == name)
-            .filter(|it| it.at.elapsed() < KEPT)
+            .filter(|it| it.at.elapsed() < if it.addresses.is_empty() { FAILURE_KEPT } else { KEPT })
             .map(|it| it.addresses.clone())
     }
 
@@ -69,27 +74,20 @@ impl Network {
     /// The addresses of a name that was authorised. None if that fails.
     pub(super) async fn resolve(&self, name: String) -> Vec<IpAddr> {
         let (grant, backend, client) = (self.grant.clone(), self.uplink.backend.clone(), self.cpu.client());
+        // Before the turn, or a name whose server is silent would take all of them.
+        let asking = grant.resolver().asking.acquire(name.clone(), 1).await;
         if let Some(known) = grant.resolver().known(&name) {
             return known;
         }
-        let turn = grant.queues().lookups.acquire(client).await;
-        // Many may have waited with one name.
-        if let Some(known) = grant.resolver().known(&name) {
-            return known;
-        }
-        match grant.has_send_quota() {
-            true => grant.pace_sending(client, QUERIES).await,
-            false => {
-                grant
-                    .resolver()
-                    .asked
-                    .wait(client, |asked| asked < ASKED.0, || grant.exceeded(Quota::Sent))
-                    .await
-            }
-        }
+        let turn = (asking, grant.queues().lookups.acquire(client).await);
+        let rate = grant.policy().quotas().bytes_sent_per_sec.unwrap_or(SENT_BYTES_PER_SECOND);
+        let most = u32::try_from(rate.saturating_mul(ASKED.0.into()) / SENT_BYTES_PER_SECOND)
+            .unwrap_or(u32::MAX)
+            .max(ASKED.0 / 10);
+        grant.resolver().asked.wait(client, |asked| asked < most.into(), || grant.warn_once(WAITS)).await;
         self.room_for_flow().await;
         let (tell, found) = tokio::sync::oneshot::channel();
-        // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all. Without a thread nobody tells.
+        // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all. If none starts, the look-up fails.
         let _ = std::thread::Builder::new().name("numax-lookup".to_owned()).spawn(move || {
             // The thread stays taken when the guest gives up, and so does the turn.
             let _turn = turn;

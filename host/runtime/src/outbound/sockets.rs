@@ -1,6 +1,7 @@
 //! TCP and UDP: wasmtime's sockets, with a filter on their addresses, a limit on their number and a time for connecting.
 //! Guests are clients: they neither listen nor choose their port.
 
+use super::tables::{Latest, TRACKED};
 use super::{Network, Pacer, Port};
 use crate::grant::Cost;
 use crate::instance::{Data, Direct};
@@ -42,11 +43,25 @@ pub(crate) struct Sockets {
     datagrams: BTreeMap<u32, Destination>,
 }
 
-#[derive(Default)]
 struct Destination {
     /// Of all its datagrams, if its socket is connected.
     fixed: Option<SocketAddr>,
-    last: Option<SocketAddr>,
+    latest: Latest<SocketAddr>,
+    /// When those were last forgotten: a flow that is kept alive has to count again.
+    since: Instant,
+}
+
+impl Destination {
+    fn new(fixed: Option<SocketAddr>) -> Destination {
+        Destination { fixed, latest: Latest::default(), since: Instant::now() }
+    }
+
+    fn begins_flow(&mut self, to: SocketAddr) -> bool {
+        if self.since.elapsed() >= TRACKED {
+            *self = Destination::new(self.fixed);
+        }
+        !self.latest.touch(to)
+    }
 }
 
 impl Sockets {
@@ -69,10 +84,13 @@ impl Sockets {
 
     /// A port for a connection, unless the module has too many. One that will be denied needs none.
     pub(crate) fn port(&self, server: SocketAddr) -> Option<Port> {
-        let grants = |it: &&Arc<Filter>| {
-            it.network.grant.policy().allows(Capability::Tcp, &it.subject(Capability::Tcp, server))
-        };
-        self.filter.as_ref().filter(grants).map_or(Some(Port::default()), |it| it.network.port(server))
+        let filter = self.filter.as_ref().filter(|_| self.grants(Capability::Tcp, server));
+        filter.map_or(Some(Port::default()), |it| it.network.port(server))
+    }
+
+    /// What the policy will say. It is not counted or logged.
+    pub(crate) fn grants(&self, capability: Capability, to: SocketAddr) -> bool {
+        self.filter.iter().any(|it| it.network.grant.policy().allows(capability, &it.subject(capability, to)))
     }
 
     /// When [`expire`] is due, if a socket connects.
@@ -167,11 +185,11 @@ pub(crate) fn connects(data: &mut Data, handle: u32) -> Result<()> {
     is_ready(data, handle).map(drop)
 }
 
-/// Waits until the system's tables have room for a datagram of this stream.
-pub(crate) async fn before_datagram(data: &mut Data, stream: u32, to: Option<SocketAddr>) {
-    let destination = data.sockets.datagrams.entry(stream).or_default();
-    let Some(to) = destination.fixed.or(to) else { return };
-    if destination.last.replace(to) != Some(to) {
+/// Waits until the system's tables have room for datagrams of this stream.
+pub(crate) async fn before_datagrams(data: &mut Data, stream: u32, to: Option<SocketAddr>) {
+    let to = data.sockets.datagrams.get(&stream).and_then(|it| it.fixed).or(to);
+    let Some(to) = to.filter(|to| data.sockets.grants(Capability::Udp, *to)) else { return };
+    if data.sockets.datagrams.get_mut(&stream).is_some_and(|it| it.begins_flow(to)) {
         data.hooks.network.room_for_flow().await;
     }
     data.hooks.network.room_for_address(to.ip()).await;
@@ -247,9 +265,7 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         |d, socket: Resource<UdpSocket>, to: Option<IpSocketAddress>| {
             let streams = HostUdpSocket::stream(&mut d.sockets(), socket, to).await;
             if let Ok((_, output)) = &streams {
-                d.sockets
-                    .datagrams
-                    .insert(output.rep(), Destination { fixed: to.map(Into::into), last: None });
+                d.sockets.datagrams.insert(output.rep(), Destination::new(to.map(Into::into)));
             }
             answer(d, streams)
         }

@@ -12,16 +12,35 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// For how long Linux tracks a flow that has ended.
-const TRACKED: Duration = Duration::from_secs(120);
+pub(super) const TRACKED: Duration = Duration::from_secs(120);
 
 /// Flows that a module may have had in that time, whoever fills the table.
-const LEAST_FLOWS: u32 = 512;
+const LEAST_FLOWS: u32 = 128;
 
 /// Addresses of the local network that all modules together may turn to in a second. One that does not answer stays for some seconds in a table of 1024.
 const NEAR_PER_SECOND: u64 = 100;
 
-/// A module's latest addresses, which do not count there.
-const KNOWN: usize = 32;
+/// The addresses that were used last, which have their entries already.
+#[derive(Debug)]
+pub(super) struct Latest<A>(VecDeque<A>);
+
+impl<A> Default for Latest<A> {
+    fn default() -> Self {
+        Latest(VecDeque::new())
+    }
+}
+
+impl<A: PartialEq> Latest<A> {
+    const MOST: usize = 64;
+
+    /// Makes this the latest, and says whether it was among them.
+    pub(super) fn touch(&mut self, address: A) -> bool {
+        let before = self.0.iter().position(|it| *it == address).and_then(|at| self.0.remove(at));
+        self.0.truncate(Self::MOST - 1);
+        self.0.push_front(address);
+        before.is_some()
+    }
+}
 
 /// The node's rate of local addresses, at which its modules take turns.
 pub(crate) struct NearAddresses(Rate);
@@ -34,29 +53,38 @@ impl Default for NearAddresses {
 
 impl NearAddresses {
     async fn wait(&self, grant: &ModuleGrant, address: IpAddr) {
-        let known = || grant.entries().known.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_new = || !known().contains(&address);
-        if !address.is_loopback() && is_new() && (!is_public(address) || is_near(address)) {
+        let near = || grant.tables().near.lock().unwrap_or_else(PoisonError::into_inner);
+        let far = || grant.tables().far.lock().unwrap_or_else(PoisonError::into_inner);
+        if address.is_loopback() || far().0.contains(&address) {
+            return;
+        }
+        let is_new = || !near().0.contains(&address);
+        if is_new() {
+            if is_public(address) && !is_near(address) {
+                far().touch(address);
+                return;
+            }
+            if !self.0.bucket().has(1, Instant::now()) {
+                grant.warn_once("the module's calls wait: beyond the latest 64 of each module, a node turns to 100 addresses of its local network a second");
+            }
             self.0.wait(ClientId(grant.identity()), 1, || is_new().into()).await;
         }
-        let mut known = known();
-        known.retain(|other| *other != address);
-        known.truncate(KNOWN - 1);
-        known.push_front(address);
+        near().touch(address);
     }
 }
 
 /// What one module has in the tables.
 #[derive(Debug)]
-pub(crate) struct Entries {
+pub(crate) struct TableShare {
     flows: Recent,
-    /// The latest first.
-    known: Mutex<VecDeque<IpAddr>>,
+    near: Mutex<Latest<IpAddr>>,
+    /// So that the system is not asked for every datagram.
+    far: Mutex<Latest<IpAddr>>,
 }
 
-impl Default for Entries {
+impl Default for TableShare {
     fn default() -> Self {
-        Entries { flows: Recent::new(TRACKED), known: Mutex::default() }
+        TableShare { flows: Recent::new(TRACKED), near: Mutex::default(), far: Mutex::default() }
     }
 }
 
@@ -70,7 +98,7 @@ impl Network {
     pub(super) async fn room_for_flow(&self) {
         const WAITS: &str = "the module's connections wait: it has its share of those that the system's firewall tracks; raise net.netfilter.nf_conntrack_max";
         self.grant
-            .entries()
+            .tables()
             .flows
             .wait(self.cpu.client(), |flows| has_room(flows, tracked), || self.grant.warn_once(WAITS))
             .await;
@@ -89,13 +117,13 @@ mod tests {
 
     #[test]
     fn floods_of_flows_leave_room_in_the_table_and_to_a_neighbour() {
-        let ([one, two, neighbour], start) = ([(); 3].map(|()| Entries::default()), Instant::now());
+        let ([one, two, neighbour], start) = ([(); 3].map(|()| TableShare::default()), Instant::now());
         let mut table = VecDeque::new();
         for now in (0..6000).map(|step| start + step * Duration::from_millis(100)) {
             table.drain(..table.partition_point(|began| *began + TRACKED < now));
-            let mut connects = |module: &Entries| {
+            let mut connects = |module: &TableShare| {
                 let used = u32::try_from(table.len()).unwrap();
-                assert!(used < 7000);
+                assert!(used < 8192 / 8 * 7);
                 let may = module
                     .flows
                     .take(now, |flows| has_room(flows, || Some(Tracked { used, free: 8192 - used })));

@@ -2,7 +2,7 @@
 
 use super::Network;
 use crate::backend::Backend;
-use crate::backlog::Backlog;
+use crate::bounded_tls::BoundedTls;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
@@ -24,7 +24,7 @@ impl Tls {
         network: &Network,
         host: &Host,
         stream: S,
-    ) -> Result<Backlog<TlsStream<S>>, Error> {
+    ) -> Result<BoundedTls<TlsStream<S>>, Error> {
         let name = match host {
             Host::Address(address) => ServerName::from(*address),
             name => ServerName::try_from(name.to_string()).map_err(|_| Error::HttpRequestUriInvalid)?,
@@ -36,7 +36,7 @@ impl Tls {
             .processors()
             .clone()
             .handshake(network.cpu.client(), connector.connect(name, stream));
-        secured.await.ok_or(Error::TlsProtocolError)?.map(Backlog::of).map_err(|error| match error.downcast() {
+        secured.await.ok_or(Error::TlsProtocolError)?.map(BoundedTls::of).map_err(|error| match error.downcast() {
             Ok(rustls::Error::InvalidCertificate(why)) => {
                 // The guest's error has no place for it. It can list all names that the server claims.
                 let why: String = why.to_string().chars().take(200).collect();

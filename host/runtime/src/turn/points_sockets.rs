@@ -2,9 +2,11 @@
 //! covered by wasi:io.
 
 use super::point::{Wraps, point};
-use crate::outbound::sockets::{answer, before_datagram, connects};
+use crate::outbound::sockets::{answer, before_datagrams, connects};
 use crate::outbound::{PACKET_HEADERS, let_task_begin, lookup};
 use crate::shares::BUFFERS;
+use numax_policy::Capability;
+use std::net::SocketAddr;
 use wasmtime::Result;
 use wasmtime::component::Resource;
 use wasmtime_wasi::p2::bindings::sockets::network::{ErrorCode, IpSocketAddress, Network};
@@ -26,7 +28,9 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         "[method]tcp-socket.start-connect",
         |d, socket: Tcp, net: Net, to: IpSocketAddress| {
             d.session.wait_durable().await?;
-            d.hooks.network.before_connect(to.into()).await;
+            if d.sockets.grants(Capability::Tcp, to.into()) {
+                d.hooks.network.before_connect(to.into()).await;
+            }
             let handle = socket.rep();
             let Some(port) = d.sockets.port(to.into()) else { return Ok((Err(ErrorCode::AddressInUse),)) };
             // Without a size the system takes megabytes for a peer that does not read. If this fails, so does connecting.
@@ -64,11 +68,13 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
         d.session.commit().await?;
         d.session.wait_durable().await?;
+        // A part may be sent. Those for one address then leave as soon as they have waited for it.
+        let address = |datagram: &OutgoingDatagram| datagram.remote_address.map(SocketAddr::from);
+        let first = all.first().and_then(address);
+        let all = Vec::from_iter(all.into_iter().take_while(|datagram| address(datagram) == first));
         let bytes = all.iter().map(|datagram| datagram.data.len() + PACKET_HEADERS).sum();
         d.session.grant().clone().pace_sending(d.cpu.client(), bytes).await;
-        for datagram in &all {
-            before_datagram(d, to.rep(), datagram.remote_address.map(Into::into)).await;
-        }
+        before_datagrams(d, to.rep(), first).await;
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
         answer(d, r)
     });

@@ -120,17 +120,21 @@ async fn the_address_that_was_checked_is_connected_and_a_redirect_is_not_followe
 
 #[tokio::test]
 async fn a_name_is_not_looked_up_for_each_request_and_a_flood_of_names_waits() {
-    let (node, module) = (
-        Node::new(),
-        load(Guest::Outside, "outbound-names", &format!("{OPEN}network.outbound = ['http://*']")),
-    );
-    let server = serve(&node, module.clone()).await;
+    let node = Node::new();
+    let server = outside(
+        &node,
+        "outbound-names",
+        "network.outbound = ['http://*']\n[quotas]\nbytes_sent_per_sec = 1000",
+    )
+    .await;
     for _ in 0..20 {
         assert_eq!(does(&server, "http http://often.test").await, PROHIBITED);
     }
     assert!(asked("often.test") < 20);
     soon("a wait", async {
-        for number in (0..).take_while(|_| standing(&module, Quota::Sent).exceeded == 0) {
+        for number in (0..)
+            .take_while(|_| !logs::of("outbound-names").iter().any(|line| line.contains("look-ups wait")))
+        {
             does(&server, format!("http http://n{number}.test")).await;
         }
     })

@@ -7,24 +7,24 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A stream of TLS whose unsent records are bounded.
-pub(crate) struct Backlog<S> {
+pub(crate) struct BoundedTls<S> {
     pub(crate) stream: S,
     is_full: bool,
 }
 
-impl<S> Backlog<S> {
+impl<S> BoundedTls<S> {
     pub(crate) fn of(stream: S) -> Self {
-        Backlog { stream, is_full: false }
+        BoundedTls { stream, is_full: false }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Backlog<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for BoundedTls<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<Result<()>> {
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Backlog<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for BoundedTls<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
         self.poll_write_vectored(cx, &[IoSlice::new(bytes)])
     }
@@ -79,8 +79,8 @@ mod tests {
 
     #[test]
     fn a_full_stream_is_not_written_to_again() {
-        let (mut backlog, cx) = (Backlog::of(Deaf(0)), &mut Context::from_waker(std::task::Waker::noop()));
-        assert!((0..9).all(|_| Pin::new(&mut backlog).poll_write(cx, b"x").is_pending()));
-        assert_eq!(backlog.stream.0, 1);
+        let (mut tls, cx) = (BoundedTls::of(Deaf(0)), &mut Context::from_waker(std::task::Waker::noop()));
+        assert!((0..9).all(|_| Pin::new(&mut tls).poll_write(cx, b"x").is_pending()));
+        assert_eq!(tls.stream.0, 1);
     }
 }
