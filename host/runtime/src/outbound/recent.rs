@@ -20,19 +20,20 @@ impl Recent {
         Recent { time, count: Mutex::new((0.0, Instant::now())), turn: FairQueue::new(1) }
     }
 
-    /// Counts one more, if the count so far `has_room`.
-    pub(super) fn take(&self, now: Instant, has_room: impl FnOnce(f64) -> bool) -> bool {
+    /// Counts one more, if the count is below the `limit` for it. A limit that falls leaves no debt: its rate holds at once.
+    pub(super) fn take(&self, now: Instant, limit: impl FnOnce(f64) -> u32) -> bool {
         let (count, at) = &mut *self.count.lock().unwrap_or_else(PoisonError::into_inner);
         *count *= (-now.duration_since(std::mem::replace(at, now)).div_duration_f64(self.time)).exp();
-        let taken = has_room(*count);
-        *count += f64::from(taken);
+        let limit = f64::from(limit(*count));
+        let taken = *count < limit;
+        *count = (*count + f64::from(taken)).min(limit + 1.0);
         taken
     }
 
     /// Waits until it has room, and counts one more. Clients take turns.
-    pub(super) async fn wait(&self, client: ClientId, has_room: impl Fn(f64) -> bool, waits: impl Fn()) {
+    pub(super) async fn wait(&self, client: ClientId, limit: impl Fn(f64) -> u32, waits: impl Fn()) {
         let _turn = self.turn.acquire(client).await;
-        while !self.take(Instant::now(), &has_room) {
+        while !self.take(Instant::now(), &limit) {
             waits();
             tokio::time::sleep(PAUSE).await;
         }

@@ -84,7 +84,7 @@ impl Network {
         let most = u32::try_from(rate.saturating_mul(ASKED.0.into()) / SENT_BYTES_PER_SECOND)
             .unwrap_or(u32::MAX)
             .max(ASKED.0 / 10);
-        grant.resolver().asked.wait(client, |asked| asked < most.into(), || grant.warn_once(WAITS)).await;
+        grant.resolver().asked.wait(client, |_| most, || grant.warn_once(WAITS)).await;
         self.room_for_flow().await;
         let (tell, found) = tokio::sync::oneshot::channel();
         // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all. If none starts, the look-up fails.

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 pub(super) const TRACKED: Duration = Duration::from_secs(120);
 
 /// Flows that a module may have had in that time, whoever fills the table.
-const LEAST_FLOWS: u32 = 128;
+const LEAST_FLOWS: u32 = 512;
 
 /// Addresses of the local network that all modules together may turn to in a second. One that does not answer stays for some seconds in a table of 1024.
 const NEAR_PER_SECOND: u64 = 100;
@@ -88,9 +88,10 @@ impl Default for TableShare {
     }
 }
 
-/// Whether a module with so many flows has less of the table than it leaves free.
-fn has_room(flows: f64, table: impl FnOnce() -> Option<Tracked>) -> bool {
-    flows < LEAST_FLOWS.into() || table().is_none_or(|it| flows.min(it.used.into()) < it.free.into())
+/// The flows that a module may have: once the table is half full, half of what is free. It is not read for one that has few.
+fn most_flows(flows: f64, table: impl FnOnce() -> Option<Tracked>) -> u32 {
+    let crowded = (flows >= LEAST_FLOWS.into()).then(table).flatten().filter(|it| it.used >= it.free);
+    crowded.map_or(u32::MAX, |it| LEAST_FLOWS.max(it.free / 2))
 }
 
 impl Network {
@@ -100,7 +101,7 @@ impl Network {
         self.grant
             .tables()
             .flows
-            .wait(self.cpu.client(), |flows| has_room(flows, tracked), || self.grant.warn_once(WAITS))
+            .wait(self.cpu.client(), |flows| most_flows(flows, tracked), || self.grant.warn_once(WAITS))
             .await;
     }
 
@@ -119,22 +120,31 @@ mod tests {
     fn floods_of_flows_leave_room_in_the_table_and_to_a_neighbour() {
         let ([one, two, neighbour], start) = ([(); 3].map(|()| TableShare::default()), Instant::now());
         let mut table = VecDeque::new();
-        for now in (0..6000).map(|step| start + step * Duration::from_millis(100)) {
+        for now in (0..6000).map(|step| start + step * Duration::from_millis(200)) {
             table.drain(..table.partition_point(|began| *began + TRACKED < now));
             let mut connects = |module: &TableShare| {
                 let used = u32::try_from(table.len()).unwrap();
-                assert!(used < 8192 / 8 * 7);
+                assert!(used < 8192 / 10 * 9);
                 let may = module
                     .flows
-                    .take(now, |flows| has_room(flows, || Some(Tracked { used, free: 8192 - used })));
+                    .take(now, |flows| most_flows(flows, || Some(Tracked { used, free: 8192 - used })));
                 table.extend(may.then_some(now));
                 may
             };
             while connects(&one) | connects(&two) {}
             assert!(connects(&neighbour));
         }
-        // Without a firewall the table stays empty.
-        assert!(has_room(1e6, || Some(Tracked { used: 0, free: 8192 })));
+    }
+
+    #[test]
+    fn flows_that_left_no_entries_are_no_debt_when_others_fill_the_table() {
+        let (module, start) = (TableShare::default(), Instant::now());
+        let connects = |now, used| {
+            module.flows.take(now, |flows| most_flows(flows, || Some(Tracked { used, free: 8192 - used })))
+        };
+        assert!((0..100_000).all(|_| connects(start, 0)));
+        assert!(!connects(start, 5000));
+        assert!(connects(start + Duration::from_millis(100), 5000));
     }
 
     #[tokio::test]
