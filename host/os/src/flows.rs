@@ -11,6 +11,14 @@ pub struct Tracked {
     pub free: u32,
 }
 
+impl Tracked {
+    /// Its size, if it is in use and smaller than Linux makes it on a machine of more than 4 GiB.
+    #[must_use]
+    pub fn small_size(self) -> Option<u32> {
+        Some(self.used + self.free).filter(|size| self.used > 0 && *size < 1 << 18)
+    }
+}
+
 /// Only Linux tells, and in a container only of the container's own firewall.
 #[must_use]
 pub fn tracked() -> Option<Tracked> {

@@ -117,6 +117,13 @@ impl HttpServer {
                 "clients can fill the system's memory for TCP, and then uploads crawl; run: sysctl net.ipv4.tcp_mem='{setting}'"
             );
         }
+        if !addr.ip().is_loopback()
+            && let Some(size) = numax_os::flows::tracked().and_then(|table| table.small_size())
+        {
+            tracing::warn!(
+                "the system's firewall tracks only {size} connections, which one client can use up, and then nobody can connect; see \"Behind a firewall\" in docs/guides/http.md"
+            );
+        }
         let certificate = match config.tls.clone() {
             Some(files) => Some(Certificate::load(files).await?),
             None => None,
