@@ -1,7 +1,7 @@
 //! TCP and UDP: wasmtime's sockets, with a filter on their addresses, a limit on their number and a time for connecting.
 //! Guests are clients: they neither listen nor choose their port.
 
-use super::tables::{Latest, TRACKED};
+use super::tables::Latest;
 use super::{Network, Pacer, Port};
 use crate::grant::Cost;
 use crate::instance::{Data, Direct};
@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
+use std::time::Duration;
 use tokio::time::Instant;
 use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
@@ -29,6 +30,9 @@ const REMEMBERED: usize = 256;
 
 /// The newest names of one address that count. Each is held against the whole policy, for every datagram.
 const NAMES_TRIED: usize = 16;
+
+/// For how long a flow of datagrams is not counted again. The system tracks it for longer, or a module could save flows up while the table is empty.
+const COUNTED: Duration = Duration::from_secs(10);
 
 const BINDS: &str = "listens, or binds a TCP socket or a port of its choice, which no policy can allow";
 
@@ -47,7 +51,7 @@ struct Destination {
     /// Of all its datagrams, if its socket is connected.
     fixed: Option<SocketAddr>,
     latest: Latest<SocketAddr>,
-    /// When those were last forgotten: a flow that is kept alive has to count again.
+    /// When those were last forgotten.
     since: Instant,
 }
 
@@ -57,7 +61,7 @@ impl Destination {
     }
 
     fn begins_flow(&mut self, to: SocketAddr) -> bool {
-        if self.since.elapsed() >= TRACKED {
+        if self.since.elapsed() >= COUNTED {
             *self = Destination::new(self.fixed);
         }
         !self.latest.touch(to)
@@ -91,6 +95,11 @@ impl Sockets {
     /// What the policy will say. It is not counted or logged.
     pub(crate) fn grants(&self, capability: Capability, to: SocketAddr) -> bool {
         self.filter.iter().any(|it| it.network.grant.policy().allows(capability, &it.subject(capability, to)))
+    }
+
+    /// A stream's datagrams have not left, so the system tracks no flow for them.
+    pub(crate) fn unsent(&mut self, stream: u32) {
+        self.datagrams.entry(stream).and_modify(|it| *it = Destination::new(it.fixed));
     }
 
     /// When [`expire`] is due, if a socket connects.
@@ -340,4 +349,19 @@ pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
         d.sockets.connecting.remove(&handle);
     })?;
     closes::<UdpSocket>(l, "wasi:sockets/udp", "udp-socket", |_, _| {})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flow_counts_again_before_the_system_has_forgotten_it() {
+        let (mut stream, servers) =
+            (Destination::new(None), [1, 2].map(|port| SocketAddr::from(([10, 0, 0, 1], port))));
+        for (pause, counts) in [(0, true), (0, false), (25, true)] {
+            stream.since -= Duration::from_secs(pause);
+            assert_eq!(servers.map(|to| stream.begins_flow(to)), [counts; 2]);
+        }
+    }
 }

@@ -12,7 +12,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// For how long Linux tracks a flow that has ended.
-pub(super) const TRACKED: Duration = Duration::from_secs(120);
+const TRACKED: Duration = Duration::from_secs(120);
 
 /// Flows that a module may have had in that time, whoever fills the table.
 const LEAST_FLOWS: u32 = 512;

@@ -74,8 +74,12 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let all = Vec::from_iter(all.into_iter().take_while(|datagram| address(datagram) == first));
         let bytes = all.iter().map(|datagram| datagram.data.len() + PACKET_HEADERS).sum();
         d.session.grant().clone().pace_sending(d.cpu.client(), bytes).await;
-        before_datagrams(d, to.rep(), first).await;
+        let stream = to.rep();
+        before_datagrams(d, stream, first).await;
         let r = HostOutgoingDatagramStream::send(&mut d.sockets(), to, all);
+        if !matches!(r, Ok(1..)) {
+            d.sockets.unsent(stream);
+        }
         answer(d, r)
     });
     point!(l, "wasi:sockets/ip-name-lookup", "resolve-addresses", |d, _net: Net, name: String| {
