@@ -20,7 +20,7 @@ pub(crate) use lingering::Lingering;
 pub(crate) use pacing::{PACKET_HEADERS, Pacer};
 pub(crate) use ports::{Port, Ports};
 pub(crate) use resolver::Resolver;
-pub(crate) use tables::{NearAddresses, TableShare};
+pub(crate) use tables::{TableShare, Tables};
 pub(crate) use tls::Tls;
 
 use crate::backend::Backend;
@@ -38,7 +38,7 @@ pub(crate) struct Uplink {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) shares: Arc<Shares>,
     pub(crate) ports: Ports,
-    pub(crate) near: NearAddresses,
+    pub(crate) tables: Tables,
     pub(crate) tls: Tls,
     /// For a look-up, and for connecting.
     pub(crate) timeout: Duration,

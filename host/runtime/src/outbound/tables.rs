@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// For how long Linux tracks a flow that has ended.
 const TRACKED: Duration = Duration::from_secs(120);
 
-/// Flows that a module may have had in that time, whoever fills the table.
+/// A module's least share of the flows in that time.
 const LEAST_FLOWS: u32 = 512;
 
 /// Addresses of the local network that all modules together may turn to in a second. One that does not answer stays for some seconds in a table of 1024.
@@ -42,17 +42,25 @@ impl<A: PartialEq> Latest<A> {
     }
 }
 
-/// The node's rate of local addresses, at which its modules take turns.
-pub(crate) struct NearAddresses(Rate);
+/// The node's rates, at which its modules take turns.
+pub(crate) struct Tables {
+    /// Of local addresses.
+    near: Rate,
+    /// Of flows while their table is nearly full, in microseconds: the shares of many modules would add up to all of it.
+    reserve: Rate,
+}
 
-impl Default for NearAddresses {
+impl Default for Tables {
     fn default() -> Self {
-        Self(Rate::new(NEAR_PER_SECOND, Instant::now()))
+        Tables {
+            near: Rate::new(NEAR_PER_SECOND, Instant::now()),
+            reserve: Rate::new(1_000_000, Instant::now()),
+        }
     }
 }
 
-impl NearAddresses {
-    async fn wait(&self, grant: &ModuleGrant, address: IpAddr) {
+impl Tables {
+    async fn wait_for_address(&self, grant: &ModuleGrant, address: IpAddr) {
         let near = || grant.tables().near.lock().unwrap_or_else(PoisonError::into_inner);
         let far = || grant.tables().far.lock().unwrap_or_else(PoisonError::into_inner);
         if address.is_loopback() || far().0.contains(&address) {
@@ -64,10 +72,10 @@ impl NearAddresses {
                 far().touch(address);
                 return;
             }
-            if !self.0.bucket().has(1, Instant::now()) {
+            if !self.near.bucket().has(1, Instant::now()) {
                 grant.warn_once("the module's calls wait: beyond the latest 64 of each module, a node turns to 100 addresses of its local network a second");
             }
-            self.0.wait(ClientId(grant.identity()), 1, || is_new().into()).await;
+            self.near.wait(ClientId(grant.identity()), 1, || is_new().into()).await;
         }
         near().touch(address);
     }
@@ -94,6 +102,16 @@ fn most_flows(flows: f64, table: impl FnOnce() -> Option<Tracked>) -> u32 {
     crowded.map_or(u32::MAX, |it| LEAST_FLOWS.max(it.free / 2))
 }
 
+/// Microseconds between two flows of the node. With an eighth of the table left, they take a tenth before the first of them is forgotten.
+fn spacing(table: Tracked) -> usize {
+    let size = table.used + table.free;
+    if table.free < size / 8 {
+        usize::try_from((10 * TRACKED / size).as_micros()).unwrap_or(usize::MAX)
+    } else {
+        0
+    }
+}
+
 impl Network {
     /// Waits until a connection, a look-up or datagrams between two new ends may begin.
     pub(super) async fn room_for_flow(&self) {
@@ -103,11 +121,16 @@ impl Network {
             .flows
             .wait(self.cpu.client(), |flows| most_flows(flows, tracked), || self.grant.warn_once(WAITS))
             .await;
+        let price = || tracked().map_or(0, spacing);
+        if price() > 0 {
+            self.grant.warn_once(WAITS);
+            self.uplink.tables.reserve.wait(ClientId(self.grant.identity()), 1, price).await;
+        }
     }
 
     /// Waits until something may be sent to this address.
     pub(super) async fn room_for_address(&self, address: IpAddr) {
-        self.uplink.near.wait(&self.grant, address.to_canonical()).await;
+        self.uplink.tables.wait_for_address(&self.grant, address.to_canonical()).await;
     }
 }
 
@@ -137,6 +160,15 @@ mod tests {
     }
 
     #[test]
+    fn all_modules_together_do_not_fill_the_reserve() {
+        for size in [4096, 8192, 1 << 18] {
+            let at = |free| spacing(Tracked { used: size - free, free }) as u128;
+            let left = (0..size).rfind(|free| at(*free) > 0).unwrap();
+            assert!(TRACKED.as_micros() / at(left) < left.into());
+        }
+    }
+
+    #[test]
     fn flows_that_left_no_entries_are_no_debt_when_others_fill_the_table() {
         let (module, start) = (TableShare::default(), Instant::now());
         let connects = |now, used| {
@@ -152,9 +184,9 @@ mod tests {
         for (servers, waits) in [(60_000, true), (20, false)] {
             let grant = ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None);
             let calls = std::pin::pin!(tokio::task::unconstrained(async {
-                let near = NearAddresses::default();
+                let near = Tables::default();
                 for number in 0..60_000 {
-                    near.wait(&grant, IpAddr::V4(((10 << 24) + number % servers).into())).await;
+                    near.wait_for_address(&grant, IpAddr::V4(((10 << 24) + number % servers).into())).await;
                 }
             }));
             assert_eq!(calls.poll(&mut Context::from_waker(Waker::noop())).is_pending(), waits);

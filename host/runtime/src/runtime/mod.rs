@@ -12,7 +12,7 @@ use crate::engine::Engine;
 use crate::error::RunError;
 use crate::instance::{Data, Resident};
 use crate::module::Module;
-use crate::outbound::{NearAddresses, Ports, Tls, Uplink};
+use crate::outbound::{Ports, Tables, Tls, Uplink};
 use crate::shares::{Place, Shares};
 use crate::wasi::{DiskReserve, Stdio};
 use bytes::Bytes;
@@ -42,7 +42,7 @@ impl Runtime {
             backend: backend.clone(),
             shares: shares.clone(),
             ports: Ports::default(),
-            near: NearAddresses::default(),
+            tables: Tables::default(),
             tls: Tls::default(),
             timeout: engine.connect_timeout(),
             deterministic: engine.deterministic().is_some(),
