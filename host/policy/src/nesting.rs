@@ -27,8 +27,9 @@ const IMPORT: u64 = 128;
 /// The same for each byte of a nested component: three make a type of resources.
 const NESTED: u64 = 16;
 
-/// The same for a type of functions, which is registered with the engine.
+/// The same for a type of functions, which is registered with the engine, and for each of its bytes.
 const SIGNATURE: u64 = 1024;
+const PARAMETER: u64 = 80;
 
 /// The same for each byte of a core import's or export's name, and for an entry of the image from which a table is filled.
 const NAMED: u64 = 3;
@@ -41,7 +42,7 @@ const MAX_OVERHEAD: u64 = 8 << 20;
 const HANDLES: u64 = 640 << 10;
 
 /// The most bytes that describe core modules for as long as they are loaded, whether they are instantiated or not.
-const MAX_DESCRIBED: u64 = 48 << 20;
+const MAX_DESCRIBED: u64 = 24 << 20;
 
 /// What the file has defined so far.
 #[derive(Default)]
@@ -109,7 +110,7 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
             Payload::FunctionSection(section) => all.describe(u64::from(section.count()) * SLOT)?,
             Payload::TypeSection(section) => {
                 all.described +=
-                    section.range().len() as u64 * NESTED + u64::from(section.count()) * SIGNATURE
+                    section.range().len() as u64 * PARAMETER + u64::from(section.count()) * SIGNATURE
             }
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
             Payload::ExportSection(section) => {
@@ -308,6 +309,7 @@ mod tests {
             format!("(func) (elem func {})", "0 ".repeat(150_000)),
             "(table 1000000 funcref)".repeat(2),
             "(type (func))".repeat(10_000),
+            format!("(type (func (param {})))", "i32 ".repeat(513)).repeat(150),
             format!("(import \"\" {:?} (func))", "n".repeat(100_000)).repeat(25),
         ] {
             let module = format!("(core module {part})");
