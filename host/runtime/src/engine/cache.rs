@@ -35,7 +35,7 @@ const GROWTH: usize = 16;
 const MAX_DESCRIPTION: u64 = 2 << 20;
 
 /// Counts the changes of what is done to a module before wasmtime compiles it.
-const REVISION: u8 = 2;
+const REVISION: u8 = 3;
 
 /// What a file with a checksum is called behind its entry's name.
 const SUM: &str = "sum";
@@ -89,7 +89,7 @@ macro_rules! code {
                 if bytes > most {
                     wasmtime::bail!("its code of {} MiB exceeds the configured maximum of {} MiB", bytes >> 20, most >> 20);
                 }
-                check_description(&code.code()?)?;
+                check_description(&code.code()?, 0)?;
                 Ok(code)
             }
 
@@ -111,9 +111,10 @@ macro_rules! code {
 
 code!(Component Module);
 
-fn check_description(code: &[u8]) -> Result<()> {
-    let bytes =
-        object::File::parse(code)?.section_by_name(".wasmtime.info").map_or(0, |section| section.size());
+/// Adds the bytes that describe this code to those of the code `before` it, and refuses too many.
+pub(super) fn check_description(code: &[u8], before: u64) -> Result<u64> {
+    let bytes = before
+        + object::File::parse(code)?.section_by_name(".wasmtime.info").map_or(0, |section| section.size());
     if bytes > MAX_DESCRIPTION {
         wasmtime::bail!(
             "the description of its exports, types and functions, {} KiB, exceeds the configured maximum of {} KiB",
@@ -121,7 +122,7 @@ fn check_description(code: &[u8]) -> Result<()> {
             MAX_DESCRIPTION >> 10
         );
     }
-    Ok(())
+    Ok(bytes)
 }
 
 /// A folder with compiled components and engines.

@@ -312,12 +312,14 @@ impl Engine {
         hash: &blake3::Hash,
         parts: &split::Parts,
     ) -> wasmtime::Result<Compiled> {
-        // The rest is small: what is wrong shows there first.
-        let component = cache.compile(engine, hash, &parts.component)?;
-        let mut engines = Vec::new();
+        let (mut engines, mut described) = (Vec::new(), 0);
         for (name, code) in &parts.engines {
-            engines.push((name.clone(), cache.get(engine, code)?.0));
+            let (module, _): (wasmtime::Module, _) = cache.get(engine, code)?;
+            described = cache::check_description(&module.code()?, described)?;
+            engines.push((name.clone(), module));
         }
+        // Last: once the cache has it, it is loaded without another look at its engines.
+        let component = cache.compile(engine, hash, &parts.component)?;
         Ok(Compiled { component, engines, cached: false })
     }
 }
