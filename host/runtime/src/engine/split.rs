@@ -517,6 +517,28 @@ mod tests {
     }
 
     #[test]
+    fn what_describes_its_engines_counts_together_also_when_they_are_cached() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = EngineConfig {
+            cache_dir: Some(dir.path().join("code")),
+            allocation: Allocation::OnDemand,
+            ..EngineConfig::default()
+        };
+        let host = Engine::new(config).unwrap();
+        let loads = |letters: &[char]| {
+            let mut out = Component::new();
+            for letter in letters {
+                let mut names = wasm_encoder::NameSection::new();
+                (0..25_000).for_each(|number| names.module(&format!("{letter}{number:050}")));
+                out.section(&ModuleSection(engine(None).section(&names)));
+            }
+            host.compile(&mut out.finish().into()).is_ok_and(|it| !it.engines.is_empty())
+        };
+        assert!(loads(&['a']) && loads(&['b']));
+        assert!((0..2).all(|_| !loads(&['a', 'b'])));
+    }
+
+    #[test]
     fn what_is_damaged_ends_nobody_and_what_is_small_stays_whole() {
         let whole = component(1, false);
         for at in (0..whole.len()).filter(|at| *at < 100 || *at > ENGINE) {
