@@ -227,6 +227,8 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
             }
             Payload::ComponentTypeSection(section) => {
                 defined.type_bytes += consumed;
+                // Each may be one of resources, which every instance has anew.
+                size.add(Size { overhead: u64::from(section.count()) * SLOT, ..Size::default() });
                 let types = whole.get(section.range()).ok_or_else(NotWasm::cut)?;
                 let mut reader = BinaryReader::new(types, section.range().start);
                 (0..reader.read_var_u32()?).try_for_each(|_| skip_type(&mut reader, 0))?;
@@ -249,7 +251,10 @@ fn written_out(whole: &[u8], depth: usize, defined: &mut Defined) -> Result<Size
                     _ => None,
                 }));
             }
-            Payload::ComponentCanonicalSection(_) => size.has_handles = true,
+            Payload::ComponentCanonicalSection(section) => {
+                size.has_handles = true;
+                size.add(Size { overhead: u64::from(section.count()) * SLOT, ..Size::default() });
+            }
             Payload::End(_) => return Ok(size),
             _ => {}
         }
@@ -286,6 +291,11 @@ mod tests {
             let parts = format!("(component {inside}) {}", "(instance (instantiate 0))".repeat(9));
             assert_eq!(checked(&parts).unwrap() / HANDLES, tables);
         }
+    }
+
+    #[test]
+    fn types_of_resources_count_in_the_outermost_component_too() {
+        assert_eq!(checked(&"(type (resource (rep i32)))".repeat(1000)), Ok(1000 * SLOT));
     }
 
     #[test]
