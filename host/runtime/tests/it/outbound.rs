@@ -132,10 +132,12 @@ async fn a_name_is_not_looked_up_for_each_request_and_a_flood_of_names_waits() {
     }
     assert!(asked("often.test") < 20);
     soon("a wait", async {
-        for number in (0..)
-            .take_while(|_| !logs::of("outbound-names").iter().any(|line| line.contains("look-ups wait")))
-        {
-            does(&server, format!("http http://n{number}.test")).await;
+        let mut numbers = 0..;
+        while !logs::of("outbound-names").iter().any(|line| line.contains("look-ups wait")) {
+            // More than its burst: searching the log of all tests is slow enough to keep single ones within the rate.
+            for number in numbers.by_ref().take(25) {
+                does(&server, format!("http http://n{number}.test")).await;
+            }
         }
     })
     .await;
