@@ -34,18 +34,23 @@ pub fn tracked() -> Option<Tracked> {
     Some(Tracked { used, free: read("max").filter(|max| *max > 0)?.saturating_sub(used) })
 }
 
+/// The address from which this machine would reach another, if it has a route.
+#[must_use]
+pub fn source_for(to: IpAddr) -> Option<IpAddr> {
+    let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    // Nothing is sent: connecting a datagram socket only asks the routing table.
+    let socket = UdpSocket::bind((any, 0)).ok()?;
+    socket.connect((to, 9)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
+
 /// Whether an address begins like the one from which this machine would reach it, with 16 bits of IPv4 or 48 of IPv6. Then it may be on the
 /// same link, where each address takes an entry in the table of neighbours (ARP).
 #[must_use]
 pub fn is_near(address: IpAddr) -> bool {
-    let any: IpAddr =
-        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    // This sends nothing.
-    let own =
-        UdpSocket::bind((any, 0)).and_then(|it| it.connect((address, 9)).and_then(|()| it.local_addr()));
-    match (own.map(|own| own.ip()), address) {
-        (Ok(IpAddr::V4(own)), IpAddr::V4(other)) => own.octets()[..2] == other.octets()[..2],
-        (Ok(IpAddr::V6(own)), IpAddr::V6(other)) => own.octets()[..6] == other.octets()[..6],
+    match (source_for(address), address) {
+        (Some(IpAddr::V4(own)), IpAddr::V4(other)) => own.octets()[..2] == other.octets()[..2],
+        (Some(IpAddr::V6(own)), IpAddr::V6(other)) => own.octets()[..6] == other.octets()[..6],
         _ => false,
     }
 }

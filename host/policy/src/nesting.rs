@@ -109,8 +109,9 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
             }
             Payload::FunctionSection(section) => all.describe(u64::from(section.count()) * SLOT)?,
             Payload::TypeSection(section) => {
-                all.described +=
-                    section.range().len() as u64 * PARAMETER + u64::from(section.count()) * SIGNATURE
+                all.describe(
+                    section.range().len() as u64 * PARAMETER + u64::from(section.count()) * SIGNATURE,
+                )?;
             }
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
             Payload::ExportSection(section) => {

@@ -11,7 +11,7 @@ pub(crate) mod tcp;
 
 use std::{
     fmt, io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    net::{IpAddr, SocketAddr},
     pin::Pin,
     sync::Arc,
     time::SystemTime,
@@ -170,16 +170,9 @@ pub(crate) fn outward(listen: SocketAddr, others: impl Iterator<Item = IpAddr>) 
     if !listen.ip().is_unspecified() {
         return vec![listen];
     }
-    let source = |to: IpAddr| {
-        let any: IpAddr =
-            if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-        // Nothing is sent: connecting a datagram socket only asks the routing table.
-        let socket = UdpSocket::bind((any, 0)).ok()?;
-        socket.connect((to, 9)).ok()?;
-        match socket.local_addr().ok()?.ip() {
-            IpAddr::V6(ip) if listen.is_ipv4() || ip.is_unicast_link_local() => None,
-            ip => Some(SocketAddr::new(ip, listen.port())),
-        }
+    let source = |to: IpAddr| match numax_os::flows::source_for(to)? {
+        IpAddr::V6(ip) if listen.is_ipv4() || ip.is_unicast_link_local() => None,
+        ip => Some(SocketAddr::new(ip, listen.port())),
     };
     // Addresses for documentation, which only a default route leads to.
     let anywhere = [IpAddr::from([192, 0, 2, 1]), IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, 1])];

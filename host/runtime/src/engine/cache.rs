@@ -31,7 +31,7 @@ const CODE: usize = 32 << 20;
 const GROWTH: usize = 16;
 
 /// Bytes of wasmtime's description of code, which takes up to fifty times as much memory while that is loaded. A few hundred bytes of
-/// instances that export each other make megabytes of it; the engines of languages have a sixth of this.
+/// instances that export each other make megabytes of it; the engines of languages have a sixth of this each, and Python's two fifths together.
 const MAX_DESCRIPTION: u64 = 2 << 20;
 
 /// Counts the changes of what is done to a module before wasmtime compiles it.

@@ -476,15 +476,19 @@ mod tests {
         out.finish()
     }
 
-    #[test]
-    fn components_of_one_engine_share_its_code_and_no_memory() {
+    fn caching() -> (tempfile::TempDir, Engine) {
         let dir = tempfile::tempdir().unwrap();
         let config = EngineConfig {
             cache_dir: Some(dir.path().join("code")),
             allocation: Allocation::OnDemand,
             ..EngineConfig::default()
         };
-        let engine = Engine::new(config).unwrap();
+        (dir, Engine::new(config).unwrap())
+    }
+
+    #[test]
+    fn components_of_one_engine_share_its_code_and_no_memory() {
+        let (dir, engine) = caching();
         for linked in [false, true] {
             let code = |byte| split(&component(byte, linked)).unwrap().engines.remove(0).1;
             assert!(code(1) == code(2) && code(1).len() > ENGINE);
@@ -518,13 +522,7 @@ mod tests {
 
     #[test]
     fn what_describes_its_engines_counts_together_also_when_they_are_cached() {
-        let dir = tempfile::tempdir().unwrap();
-        let config = EngineConfig {
-            cache_dir: Some(dir.path().join("code")),
-            allocation: Allocation::OnDemand,
-            ..EngineConfig::default()
-        };
-        let host = Engine::new(config).unwrap();
+        let (_dir, host) = caching();
         let loads = |letters: &[char]| {
             let mut out = Component::new();
             for letter in letters {

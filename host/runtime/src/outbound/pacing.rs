@@ -116,7 +116,7 @@ impl Pacer {
     }
 }
 
-/// Waits until a connection may be attempted. Those that are refused or reset are in no other limit.
+/// Waits until a connection may be attempted. Those that are refused or reset take no port and no place among uploads.
 pub(super) async fn pace_connect(grant: &ModuleGrant, client: ClientId, server: SocketAddr) {
     match grant.has_send_quota() {
         _ if server.ip().to_canonical().is_loopback() => {}

@@ -96,7 +96,7 @@ impl Default for TableShare {
     }
 }
 
-/// The flows that a module may have: once the table is half full, half of what is free. It is not read for one that has few.
+/// The flows that a module may have: once the table is half full, half of what is free.
 fn most_flows(flows: f64, table: impl FnOnce() -> Option<Tracked>) -> u32 {
     let crowded = (flows >= LEAST_FLOWS.into()).then(table).flatten().filter(|it| it.used >= it.free);
     crowded.map_or(u32::MAX, |it| LEAST_FLOWS.max(it.free / 2))
