@@ -43,8 +43,13 @@ const TOO_MUCH: i32 = 99;
 /// What it then says, as wasmtime does of its own limits.
 const EXCEEDS: &str = "compiling it exceeds the configured maximum";
 
-/// How the process has ended, and what it has said.
-type Ended = (Option<i32>, String);
+/// What has become of the process.
+enum Outcome {
+    /// Its status, and what it has said.
+    Ended(Option<i32>, String),
+    LeftItsLane,
+    NotRun(io::Error),
+}
 
 /// A program whose command `compile BYTES [CACHE]` calls [`compile_for_parent`].
 #[derive(Debug)]
@@ -74,7 +79,7 @@ impl Compiler {
         let refused = || self.refused.lock().unwrap_or_else(PoisonError::into_inner);
         refused().retain(|_, (until, _)| Instant::now() < *until);
         let mut was_slow = false;
-        let (began, ended) = loop {
+        let (began, why) = loop {
             let began = Instant::now();
             let Some(lane) = self.lanes().take(was_slow, began) else {
                 source.set_aside();
@@ -85,39 +90,45 @@ impl Compiler {
             let why = refused().get(&source.hash).map(|(_, why)| why.clone());
             let ended = why.map_or_else(|| self.run(source, lane), |why| Err(wasmtime::Error::msg(why)));
             self.lanes().leave(lane);
-            match ended?.transpose() {
-                Some(ended) => break (began, ended),
-                None => was_slow = true,
-            }
-        };
-        let why = match ended {
-            Ok((Some(0), _)) => return Ok(()),
-            Ok((Some(TOO_MUCH), _)) => {
-                format!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
-            }
-            Ok((None, _)) => {
-                format!("{EXCEEDS}: the system has ended the compiler, most likely for want of memory")
-            }
-            Ok((Some(code), why)) if why.is_empty() => format!("the compiler has failed with status {code}"),
-            Ok((Some(_), why)) => why.trim_end().replace(char::is_control, " "),
-            Err(error) => {
-                tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
-                return Ok(());
-            }
+            let why = match ended? {
+                Outcome::Ended(Some(0), _) => return Ok(()),
+                Outcome::Ended(status, said) => self.why(status, &said),
+                Outcome::LeftItsLane => {
+                    was_slow = true;
+                    continue;
+                }
+                Outcome::NotRun(error) => {
+                    tracing::warn!(%error, "no process of its own compiles the module, so that has no limits");
+                    return Ok(());
+                }
+            };
+            break (began, why);
         };
         refused().insert(source.hash, (Instant::now() + REFUSAL.max(REST * began.elapsed()), why.clone()));
         wasmtime::bail!("{why}")
+    }
+
+    /// Why the process has failed.
+    fn why(&self, status: Option<i32>, said: &str) -> String {
+        match status {
+            Some(TOO_MUCH) => {
+                format!("{EXCEEDS} of {} MiB and {} minutes", self.memory >> 20, TIME.as_secs() / 60)
+            }
+            None => format!("{EXCEEDS}: the system has ended the compiler, most likely for want of memory"),
+            Some(code) if said.is_empty() => format!("the compiler has failed with status {code}"),
+            Some(_) => said.trim_end().replace(char::is_control, " "),
+        }
     }
 
     fn lanes(&self) -> MutexGuard<'_, Lanes> {
         self.lanes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Fails if the module's file is gone; the inner error is that of a process that cannot be run.
-    fn run(&self, source: &mut Source, lane: Lane) -> wasmtime::Result<io::Result<Option<Ended>>> {
+    /// Fails if the module's file is gone.
+    fn run(&self, source: &mut Source, lane: Lane) -> wasmtime::Result<Outcome> {
         let started = self.start(source.bytes()?);
         source.set_aside();
-        Ok(started.and_then(|(child, input)| self.wait(child, input, lane)))
+        Ok(started.and_then(|(child, input)| self.wait(child, input, lane)).unwrap_or_else(Outcome::NotRun))
     }
 
     fn start(&self, wasm: &[u8]) -> io::Result<(Child, ChildStdin)> {
@@ -131,17 +142,16 @@ impl Compiler {
         Ok((child, input))
     }
 
-    /// None if the process had to leave its lane.
-    fn wait(&self, mut child: Child, input: ChildStdin, lane: Lane) -> io::Result<Option<Ended>> {
+    fn wait(&self, mut child: Child, input: ChildStdin, lane: Lane) -> io::Result<Outcome> {
         while child.try_wait()?.is_none() {
             if self.lanes().must_leave(lane, Instant::now()) {
                 drop(input);
-                return child.wait().map(|_| None);
+                return child.wait().map(|_| Outcome::LeftItsLane);
             }
             thread::sleep(PAUSE);
         }
         let ended = child.wait_with_output()?;
-        Ok(Some((ended.status.code(), String::from_utf8_lossy(&ended.stdout).into_owned())))
+        Ok(Outcome::Ended(ended.status.code(), String::from_utf8_lossy(&ended.stdout).into_owned()))
     }
 }
 
