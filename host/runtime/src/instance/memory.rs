@@ -12,6 +12,10 @@ use wasmtime::ResourceLimiterAsync;
 /// Memory of an instance whose policy sets none. Python's interpreter with a few packages fits in it.
 pub(crate) const DEFAULT_MEMORY: u64 = 256 << 20;
 
+/// Bytes that any instance counts as: its stack and its table of own resources are in no count, and a guest of one page could have
+/// twenty times its memory in those. Guests of the four languages have more anyway.
+const LEAST: u64 = 1 << 20;
+
 /// Entries of one table. The largest known guest has 7,836.
 const MAX_TABLE: usize = 20_000;
 
@@ -38,6 +42,8 @@ pub(crate) trait Caller: Send + Sync {
 /// Counts what the instance has, and ends it when it wants more than it may have.
 pub(crate) struct MemoryLimit {
     limit: u64,
+    /// What it has asked for, and what that counts as.
+    asked: u64,
     used: u64,
     memories: u32,
     tables: u32,
@@ -55,6 +61,7 @@ impl MemoryLimit {
         let limit = quota.map_or(DEFAULT_MEMORY, |mib| mib.saturating_mul(1 << 20));
         MemoryLimit {
             limit,
+            asked: 0,
             used: 0,
             memories: 0,
             tables: 0,
@@ -102,8 +109,8 @@ impl MemoryLimit {
 
     /// Counts more bytes as the instance's.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
-        let more = u64::try_from(bytes).unwrap_or(u64::MAX);
-        let total = self.used.saturating_add(more);
+        let asked = self.asked.saturating_add(bytes as u64);
+        let total = asked.max(LEAST);
         // A guest told "no" would stop in its allocator without a word about why.
         if total > self.limit {
             self.grant.exceeded(Quota::Memory);
@@ -118,10 +125,10 @@ impl MemoryLimit {
         if self.caller.is_none() {
             raise(&self.grant.held().initial, total);
         }
-        if !self.shares.take_instance_memory(&self.grant, more, self.purpose()) {
+        if !self.shares.take_instance_memory(&self.grant, total - self.used, self.purpose()) {
             return Err(self.shares.used_up());
         }
-        self.used = total;
+        (self.asked, self.used) = (asked, total);
         self.caller.iter_mut().for_each(|caller| caller.holds(total));
         Ok(())
     }
@@ -233,6 +240,16 @@ mod tests {
         assert!(e.to_string().contains("10 MiB"), "{e}");
         drop(first);
         assert!(second.memory_growing(0, 6 << 20, None).await.unwrap());
+    }
+
+    #[test]
+    fn instances_of_one_page_leave_room_for_their_stacks() {
+        let node = limit("", 10 << 20);
+        let another = |_| {
+            let mut instance = MemoryLimit::new(node.shares.clone(), node.grant.clone());
+            instance.grow(1 << 16).is_ok().then_some(instance)
+        };
+        assert_eq!(Vec::from_iter((0..1000).map_while(another)).len(), 7);
     }
 
     #[test]
