@@ -1,10 +1,12 @@
 //! The program's allocator.
 
+use mimalloc::MiMalloc;
+use numax_runtime::CountingAllocator;
 use std::ffi::{c_int, c_long};
 
 /// The commit path allocates and frees small buffers on different threads, which this allocator is made for.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: CountingAllocator<MiMalloc> = CountingAllocator(MiMalloc);
 
 /// Its option for the milliseconds for which it keeps free pages, for which the bindings have no name.
 const PURGE_DELAY: c_int = 15;

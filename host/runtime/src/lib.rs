@@ -49,7 +49,9 @@ pub use audit::AuditLog;
 pub use backend::{Backend, PeerState, PeerView};
 pub use bus::{Bus, Flow, Message};
 pub use deterministic::Deterministic;
-pub use engine::{Allocation, Engine, EngineConfig, Preinit, Preinitialised, compile_for_parent};
+pub use engine::{
+    Allocation, CountingAllocator, Engine, EngineConfig, Preinit, Preinitialised, compile_for_parent,
+};
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
 pub use grant::{ModuleCounters, ModuleGrant, Quota, QuotaUse};
 pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};

@@ -175,6 +175,26 @@ fn passive_segments_count_as_memory() {
 }
 
 #[test]
+fn what_describes_loaded_code_is_measured_against_the_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let twice = |n| format!(r#"(instance (export "a" (instance {n})) (export "b" (instance {n})))"#);
+    let text = format!(
+        r#"(component (instance) {} (export "x" (instance 14))
+            (core module $main (func (export "run") (result i32) (i32.const 0)))
+            (core instance $main (instantiate $main))
+            (func $run (result (result)) (canon lift (core func $main "run")))
+            (instance (export "wasi:cli/run@0.2.0") (export "run" (func $run))))"#,
+        String::from_iter((0..14).map(twice))
+    );
+    module(folder.path(), &wat::parse_str(text).unwrap());
+    let with = |memory| run(folder.path(), &["run", "app.wasm", "--max-memory", memory]);
+    with("128MiB").expect(1, &["describes its code", "guests.max_memory"]);
+    with("2GiB").expect(0, &[]);
+    // Now from the cache.
+    with("128MiB").expect(1, &["describes its code"]);
+}
+
+#[test]
 fn the_process_that_compiles_ends_at_its_limit_and_with_its_node() {
     let folder = tempfile::tempdir().unwrap();
     let calls = "(func (call 0))".repeat(100_000);

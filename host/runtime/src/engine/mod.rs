@@ -8,6 +8,7 @@
 mod cache;
 mod compiler;
 mod config;
+mod heap;
 mod lanes;
 mod pool;
 mod preinit;
@@ -19,6 +20,7 @@ mod unwinding;
 
 pub use compiler::compile_for_parent;
 pub use config::{Allocation, EngineConfig};
+pub use heap::CountingAllocator;
 pub use preinit::{Preinit, Preinitialised};
 
 use crate::audit::AuditLog;
@@ -285,9 +287,10 @@ impl Engine {
         source: &mut Source,
         find: impl Fn(&CodeCache) -> Option<T>,
     ) -> wasmtime::Result<Option<(T, bool)>> {
-        let find = |cached| Some((find(self.inner.cache.as_ref()?)?, cached));
-        match (find(true), &self.inner.compiler) {
-            (None, Some(compiler)) => compiler.compile(source).map(|()| find(false)),
+        let find =
+            |cached| heap::bounded(self.max_memory(), || Some((find(self.inner.cache.as_ref()?)?, cached)));
+        match (find(true)?, &self.inner.compiler) {
+            (None, Some(compiler)) => compiler.compile(source).and_then(|()| find(false)),
             (found, _) => Ok(found),
         }
     }
