@@ -188,10 +188,10 @@ fn what_describes_loaded_code_is_measured_against_the_node() {
     );
     module(folder.path(), &wat::parse_str(text).unwrap());
     let with = |memory| run(folder.path(), &["run", "app.wasm", "--max-memory", memory]);
-    with("128MiB").expect(1, &["describes its code", "guests.max_memory"]);
+    with("128MiB").expect(1, &["its loaded code keeps", "guests.max_memory"]);
     with("2GiB").expect(0, &[]);
     // Now from the cache.
-    with("128MiB").expect(1, &["describes its code"]);
+    with("128MiB").expect(1, &["its loaded code keeps"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 
-/// One file may keep one part in so many of what running instances may have, and at least so many bytes. Python's engine keeps 3 MiB.
+/// One file may keep a sixteenth of what running instances may have, and 12 MiB at least. Python's engine keeps 3 MiB.
 const PARTS: u64 = 16;
 const LEAST: u64 = 12 << 20;
 
@@ -58,7 +58,7 @@ pub(super) fn bounded<T>(guests: u64, load: impl Fn() -> T) -> wasmtime::Result<
         tracing::trace!(bytes = kept, "memory kept for compiled code");
         wasmtime::ensure!(
             kept <= most,
-            "the memory that describes its code, {} MiB, exceeds the configured maximum of {} MiB, which grows with guests.max_memory",
+            "the memory that its loaded code keeps, {} MiB, exceeds the configured maximum of {} MiB, which grows with guests.max_memory",
             kept.div_ceil(1 << 20),
             most >> 20
         );

@@ -365,6 +365,12 @@ impl ModuleGrant {
         }
     }
 
+    /// Counts a connection, look-up or datagram that has to wait, and says once why.
+    pub(crate) fn flow_waits(&self, why: &'static str) {
+        self.exceeded(Quota::Flows);
+        self.warn_once(why);
+    }
+
     fn is_new(&self, text: &str) -> bool {
         self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
     }
@@ -416,9 +422,11 @@ impl ModuleGrant {
         let (count, lines) = &self.module.counters.exceeded[quota as usize];
         count.fetch_add(1, Ordering::Relaxed);
         // These run out through what others send or take, which says nothing of its calls.
-        use Quota::{Changes, Connections, Instances, Messages, NodeMemory, Open, Sent, Window};
-        if !matches!(quota, Instances | NodeMemory | Open | Connections | Changes | Messages | Window | Sent)
-        {
+        use Quota::{Changes, Connections, Flows, Instances, Messages, NodeMemory, Open, Sent, Window};
+        if !matches!(
+            quota,
+            Instances | NodeMemory | Open | Connections | Changes | Messages | Window | Sent | Flows
+        ) {
             self.module.processors.make_heavy();
         }
         if let Some(warning) = quota.warning()

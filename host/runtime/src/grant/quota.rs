@@ -47,11 +47,13 @@ pub enum Quota {
     Window,
     /// Bytes a second through its sockets and requests. Exceeded by writes that wait.
     Sent,
+    /// New connections, look-ups and destinations of datagrams, which the system and the name server remember. Exceeded by those that wait.
+    Flows,
 }
 
 impl Quota {
     /// All of them.
-    pub const ALL: [Quota; 16] = {
+    pub const ALL: [Quota; 17] = {
         use Quota::*;
         [
             Cpu,
@@ -70,6 +72,7 @@ impl Quota {
             Disk,
             Window,
             Sent,
+            Flows,
         ]
     };
 
@@ -91,6 +94,7 @@ impl Quota {
             Quota::Connections => "connections",
             Quota::Disk => "disk",
             Quota::Window => "replication_window",
+            Quota::Flows => "outbound_flows",
             Quota::Sent => "bytes_sent_per_sec",
         }
     }

@@ -43,7 +43,7 @@ impl Module {
                 Quota::NodeMemory => (mib(&held.memory), Some(share(engine.max_memory()) >> 20)),
                 Quota::Open => (count(&held.open), Some(share(engine.max_open()))),
                 Quota::Connections => (count(&held.connections), None),
-                Quota::Disk | Quota::Window => (None, None),
+                Quota::Disk | Quota::Window | Quota::Flows => (None, None),
             };
             QuotaUse { quota, used, limit, exceeded: grant.times_exceeded(quota) }
         })

@@ -31,10 +31,13 @@ impl Recent {
     }
 
     /// Waits until it has room, and counts one more. Clients take turns.
-    pub(super) async fn wait(&self, client: ClientId, limit: impl Fn(f64) -> u32, waits: impl Fn()) {
+    pub(super) async fn wait(&self, client: ClientId, limit: impl Fn(f64) -> u32, waits: impl FnOnce()) {
         let _turn = self.turn.acquire(client).await;
+        if self.take(Instant::now(), &limit) {
+            return;
+        }
+        waits();
         while !self.take(Instant::now(), &limit) {
-            waits();
             tokio::time::sleep(PAUSE).await;
         }
     }

@@ -2,12 +2,15 @@
 
 use super::Network;
 use super::recent::Recent;
-use crate::fair::PerKey;
+use crate::fair::{ClientId, FairQueue};
 use crate::grant::SENT_BYTES_PER_SECOND;
+use crate::in_use::InUse;
 use std::collections::VecDeque;
 use std::net::IpAddr;
+use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use tokio::sync::RwLock;
 
 /// Addresses that are taken of one name.
 const MAX_ADDRESSES: usize = 16;
@@ -31,8 +34,8 @@ pub(crate) struct Resolver {
     /// The newest first.
     answers: Mutex<VecDeque<Answer>>,
     asked: Recent,
-    /// Held while the system is asked for a name.
-    asking: PerKey<String>,
+    /// Locked for writing while the system is asked for a name.
+    asking: InUse<String, RwLock<()>>,
 }
 
 #[derive(Debug)]
@@ -44,7 +47,7 @@ struct Answer {
 
 impl Default for Resolver {
     fn default() -> Self {
-        Resolver { answers: Mutex::default(), asked: Recent::new(ASKED.1), asking: PerKey::new(1) }
+        Resolver { answers: Mutex::default(), asked: Recent::new(ASKED.1), asking: InUse::default() }
     }
 }
 
@@ -62,6 +65,26 @@ impl Resolver {
             .map(|it| it.addresses.clone())
     }
 
+    /// The right to ask the system for a name, or the answer that somebody else has got meanwhile. Neither the name nor the turn is held
+    /// while the other is waited for: a silent name would take all turns, and a client with a long queue would keep a name from the others.
+    async fn turn(
+        &self,
+        name: &str,
+        turns: &FairQueue,
+        client: ClientId,
+    ) -> ControlFlow<Vec<IpAddr>, impl Send + use<>> {
+        let unknown = || self.known(name).map_or(ControlFlow::Continue(()), ControlFlow::Break);
+        loop {
+            self.asking.get(name.to_owned(), RwLock::default).read_owned().await;
+            unknown()?;
+            let turn = turns.acquire(client).await;
+            if let Ok(asking) = self.asking.get(name.to_owned(), RwLock::default).try_write_owned() {
+                unknown()?;
+                return ControlFlow::Continue((asking, turn));
+            }
+        }
+    }
+
     fn learn(&self, name: String, addresses: Vec<IpAddr>) {
         let (mut answers, at) = (self.answers(), Instant::now());
         let fresh = answers.partition_point(|it| at < it.at + KEPT);
@@ -74,17 +97,15 @@ impl Network {
     /// The addresses of a name that was authorised. None if that fails.
     pub(super) async fn resolve(&self, name: String) -> Vec<IpAddr> {
         let (grant, backend, client) = (self.grant.clone(), self.uplink.backend.clone(), self.cpu.client());
-        // Before the turn, or a name whose server is silent would take all of them.
-        let asking = grant.resolver().asking.acquire(name.clone(), 1).await;
-        if let Some(known) = grant.resolver().known(&name) {
-            return known;
-        }
-        let turn = (asking, grant.queues().lookups.acquire(client).await);
+        let turn = match grant.resolver().turn(&name, &grant.queues().lookups, client).await {
+            ControlFlow::Continue(turn) => turn,
+            ControlFlow::Break(known) => return known,
+        };
         let rate = grant.policy().quotas().bytes_sent_per_sec.unwrap_or(SENT_BYTES_PER_SECOND);
         let most = u32::try_from(rate.saturating_mul(ASKED.0.into()) / SENT_BYTES_PER_SECOND)
             .unwrap_or(u32::MAX)
             .max(ASKED.0 / 10);
-        grant.resolver().asked.wait(client, |_| most, || grant.warn_once(WAITS)).await;
+        grant.resolver().asked.wait(client, |_| most, || grant.flow_waits(WAITS)).await;
         self.room_for_flow().await;
         let (tell, found) = tokio::sync::oneshot::channel();
         // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all. If none starts, the look-up fails.
@@ -97,5 +118,35 @@ impl Network {
             let _ = tell.send(found);
         });
         found.await.unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::{Context, Poll, Waker};
+
+    #[test]
+    fn a_name_at_the_end_of_one_client_s_queue_is_asked_for_another_and_only_once() {
+        let (resolver, turns, cx) =
+            (Resolver::default(), FairQueue::new(1), &mut Context::from_waker(Waker::noop()));
+        let mut calls = Vec::from(
+            [("a", 1), ("b", 1), ("c", 1), ("d", 1), ("api", 1), ("api", 2)]
+                .map(|(name, client)| (name, Box::pin(resolver.turn(name, &turns, ClientId(client))))),
+        );
+        let mut asked = Vec::new();
+        while !calls.is_empty() {
+            let mut asking = Vec::new();
+            calls.retain_mut(|(name, call)| {
+                let Poll::Ready(end) = call.as_mut().poll(cx) else { return true };
+                asking.extend(end.continue_value().map(|turn| (*name, turn)));
+                false
+            });
+            for (name, _turn) in asking {
+                resolver.learn(name.to_owned(), vec![[1; 4].into()]);
+                asked.push(name);
+            }
+        }
+        assert_eq!(asked, ["a", "b", "api", "c", "d"]);
     }
 }

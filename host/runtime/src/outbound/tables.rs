@@ -73,7 +73,7 @@ impl Tables {
                 return;
             }
             if !self.near.bucket().has(1, Instant::now()) {
-                grant.warn_once("the module's calls wait: beyond the latest 64 of each module, a node turns to 100 addresses of its local network a second");
+                grant.flow_waits("the module's calls wait: beyond the latest 64 of each module, a node turns to 100 addresses of its local network a second");
             }
             self.near.wait(ClientId(grant.identity()), 1, || is_new().into()).await;
         }
@@ -119,11 +119,11 @@ impl Network {
         self.grant
             .tables()
             .flows
-            .wait(self.cpu.client(), |flows| most_flows(flows, tracked), || self.grant.warn_once(WAITS))
+            .wait(self.cpu.client(), |flows| most_flows(flows, tracked), || self.grant.flow_waits(WAITS))
             .await;
         let price = || tracked().map_or(0, spacing);
         if price() > 0 {
-            self.grant.warn_once(WAITS);
+            self.grant.flow_waits("the connections of all modules wait: the table in which the system's firewall tracks them is nearly full; raise net.netfilter.nf_conntrack_max");
             self.uplink.tables.reserve.wait(ClientId(self.grant.identity()), 1, price).await;
         }
     }

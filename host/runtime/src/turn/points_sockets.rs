@@ -68,7 +68,7 @@ pub(super) fn add_to_linker(l: &mut Wraps<'_>) -> Result<()> {
         let Ok(_held) = held else { return Ok((Err(ErrorCode::OutOfMemory),)) };
         d.session.commit().await?;
         d.session.wait_durable().await?;
-        // A part may be sent. Those for one address then leave as soon as they have waited for it.
+        // Only the leading datagrams for one address are sent, as WASI allows: waiting for several would save up a burst.
         let address = |datagram: &OutgoingDatagram| datagram.remote_address.map(SocketAddr::from);
         let first = all.first().and_then(address);
         let all = Vec::from_iter(all.into_iter().take_while(|datagram| address(datagram) == first));

@@ -121,26 +121,20 @@ async fn the_address_that_was_checked_is_connected_and_a_redirect_is_not_followe
 #[tokio::test]
 async fn a_name_is_not_looked_up_for_each_request_and_a_flood_of_names_waits() {
     let node = Node::new();
-    let server = outside(
-        &node,
-        "outbound-names",
-        "network.outbound = ['http://*']\n[quotas]\nbytes_sent_per_sec = 1000",
-    )
-    .await;
+    let policy = format!("{OPEN}network.outbound = ['http://*']\n[quotas]\nbytes_sent_per_sec = 1000");
+    let module = load(Guest::Outside, "outbound-names", &policy);
+    let server = serve(&node, module.clone()).await;
     for _ in 0..20 {
         assert_eq!(does(&server, "http http://often.test").await, PROHIBITED);
     }
     assert!(asked("often.test") < 20);
     soon("a wait", async {
-        let mut numbers = 0..;
-        while !logs::of("outbound-names").iter().any(|line| line.contains("look-ups wait")) {
-            // More than its burst: searching the log of all tests is slow enough to keep single ones within the rate.
-            for number in numbers.by_ref().take(25) {
-                does(&server, format!("http http://n{number}.test")).await;
-            }
+        for number in (0..).take_while(|_| standing(&module, Quota::Flows).exceeded == 0) {
+            does(&server, format!("http http://n{number}.test")).await;
         }
     })
     .await;
+    logged("outbound-names", "look-ups wait");
 }
 
 #[tokio::test]
