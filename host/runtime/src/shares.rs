@@ -143,7 +143,12 @@ impl Shares {
 
     /// Whether an instance of that size would fit on an empty node.
     pub(crate) fn could_hold(&self, grant: &ModuleGrant, bytes: u64) -> bool {
-        bytes.saturating_add(bytes / PARTS_FOR_HOST) <= self.memory.most(grant)
+        bytes.saturating_add(bytes / PARTS_FOR_HOST) <= self.most_memory(grant)
+    }
+
+    /// Bytes that a module gets of an empty node.
+    pub(crate) fn most_memory(&self, grant: &ModuleGrant) -> u64 {
+        self.memory.most(grant)
     }
 
     /// Bytes that other modules would have to free for a module's instances to have so many `more`; none if that would not help.

@@ -175,7 +175,18 @@ fn passive_segments_count_as_memory() {
 }
 
 #[test]
-fn what_describes_loaded_code_is_measured_against_the_node() {
+fn an_instance_that_can_never_fit_names_the_setting() {
+    let folder = tempfile::tempdir().unwrap();
+    module(
+        folder.path(),
+        &wat::parse_str(r#"(module (func (export "run")) (memory (export "memory") 1600))"#).unwrap(),
+    );
+    run(folder.path(), &["run", "app.wasm", "--max-memory", "64MiB"])
+        .expect(4, &["needs_mib=104", "--max-memory"]);
+}
+
+#[test]
+fn what_loaded_code_keeps_is_measured_against_the_node() {
     let folder = tempfile::tempdir().unwrap();
     let twice = |n| format!(r#"(instance (export "a" (instance {n})) (export "b" (instance {n})))"#);
     let text = format!(

@@ -371,7 +371,8 @@ impl ModuleGrant {
         self.warn_once(why);
     }
 
-    fn is_new(&self, text: &str) -> bool {
+    /// Whether this has not been logged for it yet.
+    pub(crate) fn is_new(&self, text: &str) -> bool {
         self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
     }
 

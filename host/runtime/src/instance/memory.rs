@@ -3,7 +3,7 @@
 
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota, raise};
-use crate::shares::{Lent, Place, Purpose, Shares, TABLES};
+use crate::shares::{Lent, PARTS_FOR_HOST, Place, Purpose, Shares, TABLES};
 use numax_policy::Capability;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,6 +18,9 @@ const LEAST: u64 = 1 << 20;
 
 /// Entries of one table. The largest known guest has 7,836.
 const MAX_TABLE: usize = 20_000;
+
+const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so trying again will not help; raise \
+    guests.max_memory (--max-memory), or share_percent if its policy has one";
 
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.
@@ -104,7 +107,17 @@ impl MemoryLimit {
         if self.purpose() == Purpose::Resident && self.grant.policy().allows(Capability::Serve, "") {
             spare = (2 * self.grant.held().initial.load(Ordering::Relaxed)).clamp(bytes / 8, bytes);
         }
-        self.shares.could_hold(&self.grant, bytes.saturating_add(spare))
+        let wanted = bytes.saturating_add(spare);
+        let fits = self.shares.could_hold(&self.grant, wanted);
+        // The error alone would tell the operator to try again.
+        if !fits && self.grant.is_new(NEVER_FITS) {
+            let (needs_mib, share_mib) = (
+                wanted.saturating_add(wanted / PARTS_FOR_HOST).div_ceil(1 << 20),
+                self.shares.most_memory(&self.grant) >> 20,
+            );
+            tracing::warn!(module = %self.grant.name(), needs_mib, share_mib, "{NEVER_FITS}");
+        }
+        fits
     }
 
     /// Counts more bytes as the instance's.
