@@ -43,6 +43,7 @@ mod stretch;
 mod supply;
 pub mod turn;
 mod wasi;
+mod wired;
 mod wrap;
 
 pub use audit::AuditLog;

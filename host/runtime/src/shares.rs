@@ -6,6 +6,7 @@ use crate::error::RunError;
 use crate::fair::ClientId;
 use crate::grant::{AllRows, ModuleGrant, Quota};
 use crate::supply::{SHARE, Supply, WHOLE, quota_of};
+use crate::wired::Wired;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Instant;
@@ -64,6 +65,8 @@ pub(crate) struct Shares {
     places: Supply,
     memory: Supply,
     open: Supply,
+    /// Bytes of the memory that are not [`Wired`].
+    pub(crate) unwired: Arc<AtomicU64>,
     pub(crate) rows: Arc<AllRows>,
     pub(crate) ceiling: Ceiling,
     pub(crate) waits: Waits,
@@ -79,6 +82,7 @@ impl Shares {
             // An instance never shrinks: beside a full neighbour, a module whose handlers have once been large would get no byte for a request.
             memory: Supply::new(memory).exempting(|grant| Purpose::Resident.beside_requests(grant)),
             open: Supply::new(open),
+            unwired: Arc::new(memory.into()),
             rows: Arc::default(),
             ceiling: Ceiling::default(),
             waits: Waits::default(),
@@ -130,9 +134,34 @@ impl Shares {
         })
     }
 
-    /// Bytes of memory that the host holds for a module.
+    /// Bytes of memory within a module's share.
     fn take_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
         self.take(&self.memory, &grant.held().memory, grant, bytes, Quota::NodeMemory)
+    }
+
+    /// The same for a guest that has begun. A neighbour that takes memory can put its module beyond its share, and the part that its instances
+    /// have left to the host must be there all the same: the guest may have committed.
+    fn take_host_memory(&self, grant: &Arc<ModuleGrant>, bytes: u64) -> bool {
+        let held = grant.held();
+        self.memory.take(grant, &held.memory, bytes)
+            || self.overdraw(grant, bytes)
+            || self.take_memory(grant, bytes)
+    }
+
+    fn may_overdraw(&self, grant: &ModuleGrant, bytes: u64) -> bool {
+        let [has, overdraft] =
+            [&grant.held().memory, &grant.held().overdraft].map(|it| it.load(Ordering::Relaxed));
+        overdraft.saturating_add(bytes) <= (has / PARTS_FOR_HOST).min(self.memory.free())
+            && has + bytes <= self.memory.most(grant)
+    }
+
+    fn overdraw(&self, grant: &ModuleGrant, bytes: u64) -> bool {
+        let taken =
+            self.may_overdraw(grant, bytes) && self.memory.take(grant, &grant.held().overdraft, bytes);
+        if taken {
+            grant.held().memory.fetch_add(bytes, Ordering::Relaxed);
+        }
+        taken
     }
 
     /// Whether a module that `has` so much memory has room for `more` in its instances. These leave some for heads and answers, without which
@@ -312,6 +341,8 @@ impl Shares {
     /// They are free again.
     pub(crate) fn give_back_memory(&self, grant: &ModuleGrant, bytes: u64) {
         self.memory.give_back(&grant.held().memory, bytes);
+        let repaid = |overdraft: u64| (overdraft > 0).then(|| overdraft.saturating_sub(bytes));
+        let _ = grant.held().overdraft.fetch_update(Ordering::Relaxed, Ordering::Relaxed, repaid);
     }
 
     /// Room for a socket or a file for which the host holds so many bytes beside its buffers, unless the node or the module
@@ -320,18 +351,14 @@ impl Shares {
         self: &Arc<Self>,
         grant: &Arc<ModuleGrant>,
         client: ClientId,
+        instance: &Wired,
         bytes: u64,
     ) -> Option<Open> {
         let spare = grant.held().open_of.holders(&client) as u64 / OPEN_FOR_SPARE;
         if self.make_spare(grant, spare) && self.open.take(grant, &grant.held().open, 1) {
-            let bytes = bytes.saturating_add(BUFFERS);
-            if self.take_memory(grant, bytes) {
-                return Some(Open {
-                    shares: self.clone(),
-                    grant: grant.clone(),
-                    bytes,
-                    _of_client: grant.held().open_of.get(client, || ()),
-                });
+            let mut memory = Lent::nothing(self.clone(), grant.clone(), instance);
+            if memory.resize(bytes.saturating_add(BUFFERS)) {
+                return Some(Open { memory, _of_client: grant.held().open_of.get(client, || ()) });
             }
             self.open.give_back(&grant.held().open, 1);
         }
@@ -351,7 +378,10 @@ impl Shares {
         if !self.open.has_room(grant, has(&grant.held().open), spare + 1) {
             return false;
         }
-        while spare > 0 && !self.memory.has_room(grant, has(&grant.held().memory), (spare + 1) * BUFFERS) {
+        while spare > 0
+            && !self.may_overdraw(grant, (spare + 1) * BUFFERS)
+            && !self.memory.has_room(grant, has(&grant.held().memory), (spare + 1) * BUFFERS)
+        {
             if !self.let_one_go(
                 grant,
                 self.memory.allows(grant, has(&grant.held().memory) + (spare + 1) * BUFFERS),
@@ -411,11 +441,12 @@ pub(crate) struct Lent {
     bytes: u64,
     /// Bytes that it holds without counting them.
     free: u64,
+    wired: Wired,
 }
 
 impl Lent {
-    pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> Lent {
-        Lent { shares, grant, bytes: 0, free: 0 }
+    pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>, instance: &Wired) -> Lent {
+        Lent { shares, grant, bytes: 0, free: 0, wired: instance.for_host() }
     }
 
     /// Nothing yet, for the same module.
@@ -425,7 +456,13 @@ impl Lent {
 
     /// The same, with so many bytes for free.
     pub(crate) fn another_with(&self, free: u64) -> Lent {
-        Lent { shares: self.shares.clone(), grant: self.grant.clone(), bytes: 0, free }
+        Lent {
+            shares: self.shares.clone(),
+            grant: self.grant.clone(),
+            bytes: 0,
+            free,
+            wired: self.wired.for_host(),
+        }
     }
 
     /// The error of a run for which it could not grow.
@@ -443,7 +480,13 @@ impl Lent {
         let bytes = bytes.saturating_sub(self.free);
         if bytes < self.bytes {
             self.shares.give_back_memory(&self.grant, self.bytes - bytes);
-        } else if bytes > self.bytes && !self.shares.take_memory(&self.grant, bytes - self.bytes) {
+            self.wired.shrink(bytes);
+        } else if bytes > self.wired.most() {
+            self.grant.exceeded(Quota::NodeMemory);
+            return false;
+        } else if bytes > self.bytes
+            && !self.wired.grow(bytes, || self.shares.take_host_memory(&self.grant, bytes - self.bytes))
+        {
             return false;
         }
         self.bytes = bytes;
@@ -459,16 +502,13 @@ impl Drop for Lent {
 
 /// The room of a socket or a file; free again when it is dropped.
 pub(crate) struct Open {
-    shares: Arc<Shares>,
-    grant: Arc<ModuleGrant>,
-    bytes: u64,
+    memory: Lent,
     _of_client: Arc<()>,
 }
 
 impl Drop for Open {
     fn drop(&mut self) {
-        self.shares.open.give_back(&self.grant.held().open, 1);
-        self.shares.give_back_memory(&self.grant, self.bytes);
+        self.memory.shares.open.give_back(&self.memory.grant.held().open, 1);
     }
 }
 
@@ -511,12 +551,27 @@ mod tests {
     }
 
     #[test]
+    fn guests_that_a_neighbour_has_put_beyond_their_share_can_still_answer() {
+        let (shares, [busy, neighbour]) = (Arc::new(Shares::new(10, 1000, 0)), [""; 2].map(module));
+        assert!(shares.take_instance_memory(&busy, 620, Purpose::Request));
+        while shares.take_memory(&neighbour, 1) {}
+        for _ in 0..2 {
+            let mut answers = Lent::nothing(shares.clone(), busy.clone(), &Wired::default());
+            assert_eq!((1..).take_while(|bytes| answers.resize(*bytes)).count(), 19);
+        }
+        assert!(!shares.take_instance_memory(&busy, 1, Purpose::Request));
+    }
+
+    #[test]
     fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
         for shares in [Shares::new(1, 1 << 40, 1000), Shares::new(1, 1000 * BUFFERS, 1 << 20)] {
             let shares = Arc::new(shares);
             let grant = module("");
-            let fill =
-                |client| Vec::from_iter(std::iter::from_fn(|| shares.open(&grant, ClientId(client), 0)));
+            let fill = |client| {
+                Vec::from_iter(std::iter::from_fn(|| {
+                    shares.open(&grant, ClientId(client), &Wired::default(), 0)
+                }))
+            };
             let (first, second) = (fill(1), fill(2));
             assert_eq!((first.len(), second.len()), (712, 79));
         }
@@ -537,7 +592,8 @@ mod tests {
         let neighbour: Arc<dyn IdlePool> = Arc::new(Neighbour(module("")));
         shares.register(Arc::downgrade(&neighbour));
         let places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
-        let files: Vec<_> = std::iter::from_fn(|| shares.open(&grant, ClientId(0), 0)).collect();
+        let files: Vec<_> =
+            std::iter::from_fn(|| shares.open(&grant, ClientId(0), &Wired::default(), 0)).collect();
         assert_eq!((places.len(), files.len()), (100, 5));
         assert!(!shares.allows_another(&grant) && shares.allows_another(neighbour.grant()));
         assert!(shares.take_instance_memory(&grant, 90 << 20, Purpose::Request));

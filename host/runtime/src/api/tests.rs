@@ -60,7 +60,7 @@ fn sessions<const N: usize>(replica: Replica, grants: &str, clients: [usize; N])
     clients.map(|client| {
         let cpu = cpu();
         cpu.serve(ClientId(client));
-        Session::new(grant.clone(), backend.clone(), shares.clone(), cpu)
+        Session::new(grant.clone(), backend.clone(), shares.clone(), cpu, Default::default())
     })
 }
 

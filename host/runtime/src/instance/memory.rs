@@ -4,6 +4,7 @@
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota, raise};
 use crate::shares::{Lent, PARTS_FOR_HOST, Place, Purpose, Shares, TABLES};
+use crate::wired::Wired;
 use numax_policy::Capability;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,6 +22,9 @@ const MAX_TABLE: usize = 20_000;
 
 const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so trying again will not help; raise \
     guests.max_memory (--max-memory), or share_percent if its policy has one";
+
+const WIRES: &str = "its handlers or its command may have half of the memory that those of other modules and versions leave, and need more; \
+    raise guests.max_memory (--max-memory), or lower memory_max_mb of the others";
 
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.
@@ -48,6 +52,7 @@ pub(crate) struct MemoryLimit {
     /// What it has asked for, and what that counts as.
     asked: u64,
     used: u64,
+    pub(crate) wired: Wired,
     memories: u32,
     tables: u32,
     /// Its places in the engine's pool, beside the one that every instance has.
@@ -59,13 +64,14 @@ pub(crate) struct MemoryLimit {
 
 impl MemoryLimit {
     /// The limit of the module's policy, or the default.
-    pub(crate) fn new(shares: Arc<Shares>, grant: Arc<ModuleGrant>) -> MemoryLimit {
+    pub(crate) fn new(shares: Arc<Shares>, grant: Arc<ModuleGrant>, wired: Wired) -> MemoryLimit {
         let quota = grant.policy().quotas().memory_max_mb;
         let limit = quota.map_or(DEFAULT_MEMORY, |mib| mib.saturating_mul(1 << 20));
         MemoryLimit {
             limit,
             asked: 0,
             used: 0,
+            wired,
             memories: 0,
             tables: 0,
             places: Vec::new(),
@@ -120,6 +126,14 @@ impl MemoryLimit {
         fits
     }
 
+    fn may_wire(&self, bytes: u64) -> bool {
+        let most = self.wired.most();
+        if bytes > most && self.grant.is_new(WIRES) {
+            tracing::warn!(module = %self.grant.name(), needs_mib = bytes.div_ceil(1 << 20), share_mib = most >> 20, "{WIRES}");
+        }
+        bytes <= most
+    }
+
     /// Counts more bytes as the instance's.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
         let asked = self.asked.saturating_add(bytes as u64);
@@ -130,7 +144,7 @@ impl MemoryLimit {
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
         // First, or the idle instances of all modules would end in vain.
-        if !self.could_have(total) {
+        if !self.could_have(total) || !self.may_wire(total) {
             self.grant.exceeded(Quota::NodeMemory);
             return Err(self.shares.used_up());
         }
@@ -138,7 +152,11 @@ impl MemoryLimit {
         if self.caller.is_none() {
             raise(&self.grant.held().initial, total);
         }
-        if !self.shares.take_instance_memory(&self.grant, total - self.used, self.purpose()) {
+        let purpose = self.purpose();
+        if !self
+            .wired
+            .grow(total, || self.shares.take_instance_memory(&self.grant, total - self.used, purpose))
+        {
             return Err(self.shares.used_up());
         }
         (self.asked, self.used) = (asked, total);
@@ -150,7 +168,10 @@ impl MemoryLimit {
     async fn grow_when_free(&mut self, bytes: usize) -> Result<(), RunError> {
         loop {
             let grown = self.grow(bytes);
-            if !matches!(grown, Err(RunError::Busy(_))) || !self.wait_for(bytes as u64).await {
+            if !matches!(grown, Err(RunError::Busy(_)))
+                || !self.may_wire(self.asked.saturating_add(bytes as u64))
+                || !self.wait_for(bytes as u64).await
+            {
                 return grown;
             }
         }
@@ -158,7 +179,8 @@ impl MemoryLimit {
 
     /// Returns when it is worth asking again for bytes that the module has not had; false if it is not.
     pub(crate) async fn wait_for(&mut self, bytes: u64) -> bool {
-        let could_have = self.could_have(self.used.saturating_add(bytes));
+        let could_have =
+            self.could_have(self.used.saturating_add(bytes)) && bytes <= self.wired.for_host().most();
         let (Some(caller), held) = (&mut self.caller, self.grant.held()) else { return false };
         let _waiting = held.growing.clone();
         // Those that wait keep what they have. If all did, none would end.
@@ -173,7 +195,7 @@ impl MemoryLimit {
 
     /// Takes memory for what the host holds on the instance's behalf.
     pub(crate) fn lend(&self, bytes: u64) -> Result<Lent, RunError> {
-        let mut lent = Lent::nothing(self.shares.clone(), self.grant.clone());
+        let mut lent = Lent::nothing(self.shares.clone(), self.grant.clone(), &self.wired);
         if lent.resize(bytes) { Ok(lent) } else { Err(self.shares.used_up()) }
     }
 }
@@ -226,7 +248,7 @@ mod tests {
     fn limit(quotas: &str, node: u64) -> MemoryLimit {
         let policy = Policy::parse(&format!("version = 1\n[quotas]\n{quotas}"), "test").unwrap();
         let grant = ModuleGrant::new("test".to_owned(), policy, None);
-        MemoryLimit::new(Arc::new(Shares::new(10, node, 0)), Arc::new(grant))
+        MemoryLimit::new(Arc::new(Shares::new(10, node, 0)), Arc::new(grant), Wired::default())
     }
 
     #[tokio::test]
@@ -248,7 +270,7 @@ mod tests {
     async fn instances_share_the_memory_of_the_node() {
         let mut first = limit("", 10 << 20);
         assert!(first.memory_growing(0, 6 << 20, None).await.unwrap());
-        let mut second = MemoryLimit::new(first.shares.clone(), first.grant.clone());
+        let mut second = MemoryLimit::new(first.shares.clone(), first.grant.clone(), Wired::default());
         let e = second.memory_growing(0, 6 << 20, None).await.unwrap_err();
         assert!(e.to_string().contains("10 MiB"), "{e}");
         drop(first);
@@ -259,7 +281,7 @@ mod tests {
     fn instances_of_one_page_leave_room_for_their_stacks() {
         let node = limit("", 10 << 20);
         let another = |_| {
-            let mut instance = MemoryLimit::new(node.shares.clone(), node.grant.clone());
+            let mut instance = MemoryLimit::new(node.shares.clone(), node.grant.clone(), Wired::default());
             instance.grow(1 << 16).is_ok().then_some(instance)
         };
         assert_eq!(Vec::from_iter((0..1000).map_while(another)).len(), 7);
@@ -277,7 +299,7 @@ mod tests {
     fn handlers_that_take_all_they_can_leave_room_for_a_request() {
         let mut resident = limit("[capabilities]\nnetwork.serve = true", 64 << 20);
         let (shares, grant) = (resident.shares.clone(), resident.grant.clone());
-        let request = || MemoryLimit::new(shares.clone(), grant.clone()).grow(10 << 20);
+        let request = || MemoryLimit::new(shares.clone(), grant.clone(), Wired::default()).grow(10 << 20);
         request().unwrap();
         resident.set_caller(Some(super::super::Resident::of(&grant)));
         while resident.grow(1 << 16).is_ok() {}

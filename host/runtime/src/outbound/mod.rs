@@ -27,6 +27,7 @@ use crate::backend::Backend;
 use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
 use crate::shares::{Open, Shares};
+use crate::wired::Wired;
 use numax_os::ports::{Protocol, is_own};
 use numax_policy::Capability;
 use std::net::SocketAddr;
@@ -52,6 +53,7 @@ pub(crate) struct Network {
     pub(crate) grant: Arc<ModuleGrant>,
     /// It knows whom the instance serves.
     pub(crate) cpu: Arc<CpuMeter>,
+    pub(crate) wired: Wired,
 }
 
 impl Network {
@@ -76,7 +78,7 @@ impl Network {
     }
 
     fn room(&self) -> Option<Open> {
-        self.uplink.shares.open(&self.grant, self.cpu.client(), 0)
+        self.uplink.shares.open(&self.grant, self.cpu.client(), &self.wired, 0)
     }
 
     fn port(&self, server: SocketAddr) -> Option<Port> {

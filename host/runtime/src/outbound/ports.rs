@@ -76,7 +76,8 @@ mod tests {
         let (listener, server) = (TcpListener::bind("127.0.0.1:0").unwrap(), ([10, 0, 0, 1], 80).into());
         let call = |grant: &Arc<ModuleGrant>, closes_first: bool| {
             let port = ports.take(grant, server)?;
-            let mut lingering = Lingering::new(shares.open(grant, Default::default(), 0).unwrap(), port);
+            let mut lingering =
+                Lingering::new(shares.open(grant, Default::default(), &Default::default(), 0).unwrap(), port);
             let own = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
             lingering.connected(own.local_addr().ok().zip(own.peer_addr().ok()));
             let (other, _) = listener.accept().unwrap();

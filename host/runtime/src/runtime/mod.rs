@@ -15,6 +15,7 @@ use crate::module::Module;
 use crate::outbound::{Ports, Tables, Tls, Uplink};
 use crate::shares::{Place, Shares};
 use crate::wasi::{DiskReserve, Stdio};
+use crate::wired::Wired;
 use bytes::Bytes;
 use std::sync::Arc;
 use store::new_store;
@@ -74,20 +75,30 @@ impl Runtime {
 
     /// A store for an instance of a module.
     pub(crate) fn slot(&self, module: &Module, stdio: Stdio) -> Result<Slot, RunError> {
-        self.slot_in(self.inner.shares.place(module.grant()), module, stdio)
+        // Those are commands beside other modules.
+        let wires = matches!(stdio, Stdio::Shared | Stdio::To(_));
+        self.slot_in(self.inner.shares.place(module.grant()), module, stdio, wires)
     }
 
     /// The same for the one that has its timers and handlers.
     pub(crate) fn resident_slot(&self, module: &Module) -> Result<Slot, RunError> {
-        let mut slot = self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log)?;
+        let mut slot =
+            self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log, true)?;
         slot.store.data_mut().session.make_resident();
         slot.store.data_mut().session.memory.set_caller(Some(Resident::of(module.grant())));
         Ok(slot)
     }
 
-    fn slot_in(&self, place: Option<Place>, module: &Module, stdio: Stdio) -> Result<Slot, RunError> {
+    fn slot_in(
+        &self,
+        place: Option<Place>,
+        module: &Module,
+        stdio: Stdio,
+        wires: bool,
+    ) -> Result<Slot, RunError> {
         let place = place.ok_or_else(|| too_many_instances(&self.inner.engine))?;
-        Ok(Slot { store: new_store(self, module, stdio)?, _place: place })
+        let wired = if wires { Wired::of(self.inner.shares.unwired.clone()) } else { Wired::default() };
+        Ok(Slot { store: new_store(self, module, stdio, wired)?, _place: place })
     }
 
     /// Runs a command to its end and returns its exit code. Its output is this process's own.

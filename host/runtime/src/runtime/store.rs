@@ -10,6 +10,7 @@ use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
 use crate::session::{Quota, Session};
 use crate::wasi::{self, Hooks, LineLog, Stdio};
+use crate::wired::Wired;
 use std::sync::Arc;
 use std::time::Duration;
 use wasmtime::component::{ResourceTable, ResourceTableError};
@@ -26,7 +27,12 @@ const FUEL_SLICE: u64 = 10_000_000;
 ///
 /// # Errors
 /// If there is no memory for it. [`RunError::Unavailable`] if the engine does not count fuel and should: a fault of ours.
-pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Result<Store<Data>, RunError> {
+pub(super) fn new_store(
+    runtime: &Runtime,
+    module: &Module,
+    stdio: Stdio,
+    wired: Wired,
+) -> Result<Store<Data>, RunError> {
     let engine = runtime.engine();
     let deterministic = engine.deterministic().cloned();
     let grant = module.grant();
@@ -35,10 +41,15 @@ pub(super) fn new_store(runtime: &Runtime, module: &Module, stdio: Stdio) -> Res
     let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.call_cpu()));
     let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.ticks()));
     let mut session =
-        Session::new(grant.clone(), runtime.backend().clone(), runtime.shares().clone(), cpu.clone());
+        Session::new(grant.clone(), runtime.backend().clone(), runtime.shares().clone(), cpu.clone(), wired);
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
-    let network = Network { uplink: runtime.inner.uplink.clone(), grant: grant.clone(), cpu: cpu.clone() };
+    let network = Network {
+        uplink: runtime.inner.uplink.clone(),
+        grant: grant.clone(),
+        cpu: cpu.clone(),
+        wired: session.memory.wired.for_host(),
+    };
     let errors = LineLog::new(grant.clone(), "stderr");
     let mut context = wasi::context(grant, stdio, &errors, deterministic.as_ref());
     context.envs(module.env()).args(module.args());

@@ -23,6 +23,7 @@ use crate::grant::Holder;
 use crate::instance::MemoryLimit;
 use crate::shares::{Lent, Shares};
 use crate::turn::Gate;
+use crate::wired::Wired;
 use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_os::process::thread_time;
@@ -118,12 +119,13 @@ impl Session {
         backend: Arc<dyn Backend>,
         shares: Arc<Shares>,
         cpu: Arc<CpuMeter>,
+        wired: Wired,
     ) -> Session {
         grant.log_room().on(&backend);
         let (gate, writer) = (Gate::new(), next_writer());
-        let turn_memory = Lent::nothing(shares.clone(), grant.clone());
+        let turn_memory = Lent::nothing(shares.clone(), grant.clone(), &wired);
         Session {
-            memory: MemoryLimit::new(shares, grant.clone()),
+            memory: MemoryLimit::new(shares, grant.clone(), wired),
             answer: CallMemory(turn_memory.another()),
             turn_memory,
             grant,

@@ -78,7 +78,7 @@ pub(crate) fn room(data: &Data, bytes: u64) -> FsResult<Open> {
         .session
         .memory
         .shares
-        .open(data.session.grant(), data.cpu.client(), bytes)
+        .open(data.session.grant(), data.cpu.client(), &data.session.memory.wired, bytes)
         .ok_or(ErrorCode::Quota)?)
 }
 

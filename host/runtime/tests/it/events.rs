@@ -66,6 +66,26 @@ async fn a_handler_gets_the_memory_that_requests_hold() {
 }
 
 #[tokio::test]
+async fn handlers_leave_half_of_the_memory_to_requests_of_neighbours() {
+    // Running instances have 72 MiB of that.
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 96 << 20));
+    let web = load_with(&engine, Guest::Web, "events-beside", OPEN, ModuleOptions::default());
+    let server = serve_on(engine.clone(), &node, vec![web], |_| {}).await;
+    let policy = format!("{OPEN}cluster = true\nmessaging.publish = ['>']\nmessaging.subscribe = ['>']");
+    let events = load_with(&engine, Guest::Events, "events-wired", &policy, ModuleOptions::default());
+    let _running = start_in(server.runtime.clone(), events.clone()).await.unwrap();
+    order(&node, "grow", "other");
+    soon("its growth or a refusal", async {
+        while node.counter("orders") + standing(&events, Quota::NodeMemory).exceeded == 0 {
+            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+    assert_eq!(crate::client::post(server.addr(), "/keep?33", "").await.status(), 200);
+    crate::outbound::logged("events-wired", "may have half of the memory");
+}
+
+#[tokio::test]
 async fn what_cannot_be_published_is_refused_with_the_reason() {
     let mut node = Node::new();
     let module = start(&node, module("events-bad", true, None)).await.unwrap();

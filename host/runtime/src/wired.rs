@@ -1,0 +1,114 @@
+//! Wired memory never gives way: that of an instance with a module's handlers, or of a command beside other modules. Requests end, or can be
+//! ended, when a neighbour lacks memory; these keep theirs for good. So each may wire only as much as it leaves unwired.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The host may hold an eighth of what is unwired for an instance of any size, or a neighbour's growth would fail all its calls.
+const PARTS_FOR_HOST: u64 = 8;
+
+/// What one instance wires.
+#[derive(Debug)]
+struct Account {
+    /// Of the node.
+    unwired: Arc<AtomicU64>,
+    guest: AtomicU64,
+    host: AtomicU64,
+}
+
+/// Bytes that are wired until this is dropped. The default is for a request, and takes any number.
+#[derive(Debug, Default)]
+pub(crate) struct Wired {
+    account: Option<Arc<Account>>,
+    is_host: bool,
+    bytes: u64,
+}
+
+impl Wired {
+    /// For the memories and tables of a new instance.
+    pub(crate) fn of(unwired: Arc<AtomicU64>) -> Wired {
+        let account = Account { unwired, guest: 0.into(), host: 0.into() };
+        Wired { account: Some(Arc::new(account)), is_host: false, bytes: 0 }
+    }
+
+    /// For something that the host holds for the same instance.
+    pub(crate) fn for_host(&self) -> Wired {
+        Wired { account: self.account.clone(), is_host: true, bytes: 0 }
+    }
+
+    /// The most bytes that it could have now.
+    pub(crate) fn most(&self) -> u64 {
+        self.account.as_ref().map_or(u64::MAX, |it| self.bytes + self.room(it, it.unwired.load(Relaxed)))
+    }
+
+    fn room(&self, account: &Account, unwired: u64) -> u64 {
+        let (guest, host) = (account.guest.load(Relaxed), account.host.load(Relaxed));
+        let anyway = if self.is_host { (unwired / PARTS_FOR_HOST).saturating_sub(host) } else { 0 };
+        anyway.max(unwired.saturating_sub(guest + host) / 2)
+    }
+
+    /// Has so many bytes from now on, if it may wire them and can then `take` them. False, and as before, if not.
+    pub(crate) fn grow(&mut self, bytes: u64, take: impl FnOnce() -> bool) -> bool {
+        let Some(account) = &self.account else { return take() };
+        let (before, more) = (self.bytes, bytes.saturating_sub(self.bytes));
+        let left = |unwired| (more <= self.room(account, unwired)).then(|| unwired - more);
+        if account.unwired.fetch_update(Relaxed, Relaxed, left).is_err() {
+            return false;
+        }
+        self.part(account).fetch_add(more, Relaxed);
+        self.bytes += more;
+        let taken = take();
+        if !taken {
+            self.shrink(before);
+        }
+        taken
+    }
+
+    pub(crate) fn shrink(&mut self, bytes: u64) {
+        let Some(account) = &self.account else { return };
+        let less = self.bytes.saturating_sub(bytes);
+        self.part(account).fetch_sub(less, Relaxed);
+        account.unwired.fetch_add(less, Relaxed);
+        self.bytes -= less;
+    }
+
+    fn part<'a>(&self, account: &'a Account) -> &'a AtomicU64 {
+        if self.is_host { &account.host } else { &account.guest }
+    }
+}
+
+/// A copy is for the same instance, and has no bytes yet.
+impl Clone for Wired {
+    fn clone(&self) -> Wired {
+        Wired { account: self.account.clone(), is_host: self.is_host, bytes: 0 }
+    }
+}
+
+impl Drop for Wired {
+    fn drop(&mut self) {
+        self.shrink(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn filled(mut wired: Wired) -> Wired {
+        while wired.grow(wired.bytes + 1, || true) {}
+        wired
+    }
+
+    #[test]
+    fn each_leaves_as_much_as_it_has_however_it_holds_that() {
+        let node = Arc::new(AtomicU64::new(1000));
+        let new = || Wired::of(node.clone());
+        let (first, second) = (filled(new()), filled(new().for_host()));
+        assert_eq!((first.bytes, second.bytes, filled(first.for_host()).bytes), (500, 250, 28));
+        let mut refused = new();
+        assert!(!refused.grow(10, || false));
+        drop((first, second));
+        assert_eq!(node.load(Relaxed), 1000);
+    }
+}
