@@ -333,6 +333,11 @@ impl Shares {
         self.places.part(&grant.held().places).max(self.memory.part(&memory.into()))
     }
 
+    /// Such a part of the memory that is not [`Wired`], as one of all.
+    pub(crate) fn of_unwired(&self, part: u64) -> u64 {
+        part * self.memory.part(&self.unwired) / WHOLE
+    }
+
     /// Bytes of memory in such a part.
     pub(crate) fn memory_of(&self, part: u64) -> u64 {
         self.memory.total() / WHOLE * part

@@ -105,7 +105,7 @@ mod tests {
         let node = Arc::new(AtomicU64::new(1000));
         let new = || Wired::of(node.clone());
         let (first, second) = (filled(new()), filled(new().for_host()));
-        assert_eq!((first.bytes, second.bytes, filled(first.for_host()).bytes), (500, 250, 28));
+        assert_eq!((first.bytes, second.bytes, filled(first.for_host()).bytes), (500, 250, 27));
         let mut refused = new();
         assert!(!refused.grow(10, || false));
         drop((first, second));

@@ -151,7 +151,7 @@ pub(crate) struct Held {
     pub(crate) resident_memory: AtomicU64,
     /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
-    /// The same before it had a caller: what a new one needs.
+    /// The same before its first request: what a new one needs.
     pub(crate) initial: AtomicU64,
     /// The most handles that one of its instances has paid for.
     pub(crate) handles: AtomicU64,

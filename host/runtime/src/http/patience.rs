@@ -175,6 +175,31 @@ impl Patience {
     }
 }
 
+/// A request whose instance is being made. A start function can sleep like any other, so it has to give way like a guest.
+pub(super) struct Starting(HasGuest);
+
+impl Starting {
+    pub(super) fn of(asker: &Asker, grant: &ModuleGrant) -> Box<dyn Caller> {
+        Box::new(Starting(asker.has_guest(grant)))
+    }
+}
+
+#[async_trait::async_trait]
+impl Caller for Starting {
+    fn is_starting(&self) -> bool {
+        true
+    }
+
+    fn holds(&mut self, bytes: u64) {
+        self.0.holds(bytes);
+    }
+
+    /// It can begin again, and waits in the queue for that.
+    async fn wait(&mut self, _: &Shares, _: &Arc<ModuleGrant>, _: u64, _: bool) -> bool {
+        false
+    }
+}
+
 /// A request whose guest runs.
 pub(super) struct Served {
     patience: Patience,

@@ -2,7 +2,7 @@
 
 use super::connections::{Asker, RETRY};
 use super::kept::Kept;
-use super::patience::{Handover, InQueue, Served};
+use super::patience::{Handover, InQueue, Served, Starting};
 use crate::cpu::metered;
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
@@ -275,6 +275,11 @@ impl Site {
         let mut slot = self.runtime.slot(&self.module, Stdio::Log)?;
         let meter = slot.store.data().cpu.clone();
         meter.serve(asker.map(Asker::client).unwrap_or_default());
+        slot.store
+            .data_mut()
+            .session
+            .memory
+            .set_caller(asker.map(|asker| Starting::of(asker, self.module.grant())));
         let making = async {
             let proxy = http.instantiate_async(&mut slot.store).await?;
             // Its start functions may have ended without a look at the time.
@@ -283,6 +288,7 @@ impl Site {
         };
         let proxy = metered(&meter, Box::pin(making)).await;
         let proxy = proxy.map_err(|e| classify(e, &self.module))?;
+        slot.store.data_mut().session.memory.set_caller(None);
         Ok(Idle { slot, proxy, uses: 0, since: Instant::now(), kept: Kept::default() })
     }
 }

@@ -34,6 +34,11 @@ pub(crate) trait Caller: Send + Sync {
         Purpose::Request
     }
 
+    /// Whether the instance is still being made.
+    fn is_starting(&self) -> bool {
+        false
+    }
+
     /// The call is over, and was not dropped.
     fn returns(&mut self) {}
 
@@ -149,7 +154,7 @@ impl MemoryLimit {
             return Err(self.shares.used_up());
         }
         raise(&self.grant.held().largest, total);
-        if self.caller.is_none() {
+        if self.caller.iter().all(|caller| caller.is_starting()) {
             raise(&self.grant.held().initial, total);
         }
         let purpose = self.purpose();

@@ -86,6 +86,34 @@ async fn handlers_leave_half_of_the_memory_to_requests_of_neighbours() {
 }
 
 #[tokio::test]
+async fn a_module_with_large_handlers_ends_no_short_request_of_a_neighbour() {
+    // Running instances have 96 MiB of that.
+    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let [polled, large] = ["poll", "keep"].map(|path| {
+        let policy = format!("{OPEN}[http]\nroutes = ['/{path}']");
+        load_with(&engine, Guest::Web, &format!("events-{path}"), &policy, ModuleOptions::default())
+    });
+    let server = serve_on(engine.clone(), &node, vec![polled.clone(), large.clone()], |_| {}).await;
+    let policy = format!("{OPEN}cluster = true\nmessaging.publish = ['>']\nmessaging.subscribe = ['>']");
+    let options = ModuleOptions { before: Some(large), ..ModuleOptions::default() };
+    let events = load_with(&engine, Guest::Events, "events-keep", &policy, options);
+    let _running = start_in(server.runtime.clone(), events).await.unwrap();
+    order(&node, "grow", "other");
+    soon("the handler's commit", counted(&mut node, "orders", 1)).await;
+    let mut polls = Vec::new();
+    for host in 10..60 {
+        let mut client = Client::connect_from(host, server.addr()).await;
+        client.request("GET", "/poll?1500").await;
+        polls.push(client);
+    }
+    crate::giving_way::until_full(&polled).await;
+    assert_eq!(crate::client::post(server.addr(), "/keep?11", "").await.status(), 200);
+    for mut poll in polls {
+        poll.answer().await.expect("a poll was cut");
+    }
+}
+
+#[tokio::test]
 async fn what_cannot_be_published_is_refused_with_the_reason() {
     let mut node = Node::new();
     let module = start(&node, module("events-bad", true, None)).await.unwrap();

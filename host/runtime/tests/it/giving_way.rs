@@ -551,12 +551,7 @@ async fn short_polls_that_are_renewed_make_room_for_a_hungry_neighbour_and_none_
             }
         });
     }
-    soon("a full module", async {
-        while modules[0].quotas().iter().all(|quota| quota.exceeded == 0) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
+    until_full(&modules[0]).await;
     for _ in 0..3 {
         assert_eq!(crate::client::post(addr, "/keep?33", "").await.status(), 200);
     }
@@ -589,4 +584,61 @@ async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
         client.send("0\r\n\r\n").await;
         assert_eq!(client.head().await.unwrap().status, 200);
     }
+}
+
+/// It takes 4 MiB, and sleeps before it is asked anything.
+const SLEEPS_AT_START: &str = r#"(component
+    (import "wasi:io/poll@0.2.0" (instance $poll
+        (export "pollable" (type $it (sub resource)))
+        (export "[method]pollable.block" (func (param "self" (borrow $it))))))
+    (alias export $poll "pollable" (type $pollable))
+    (import "wasi:clocks/monotonic-clock@0.2.0" (instance $clock
+        (export "pollable" (type $it (eq $pollable)))
+        (export "subscribe-duration" (func (param "when" u64) (result (own $it))))))
+    (import "wasi:http/types@0.2.0" (instance $http
+        (export "incoming-request" (type (sub resource)))
+        (export "response-outparam" (type (sub resource)))))
+    (alias export $http "incoming-request" (type $request))
+    (alias export $http "response-outparam" (type $answer))
+    (core func $block (canon lower (func $poll "[method]pollable.block")))
+    (core func $after (canon lower (func $clock "subscribe-duration")))
+    (core module $main
+        (import "" "block" (func $block (param i32)))
+        (import "" "after" (func $after (param i64) (result i32)))
+        (memory 64)
+        (func $sleep (call $block (call $after (i64.const 100_000_000_000))))
+        (start $sleep)
+        (func (export "handle") (param i32 i32)))
+    (core instance $main (instantiate $main
+        (with "" (instance (export "block" (func $block)) (export "after" (func $after))))))
+    (func $handle (param "request" (own $request)) (param "response-out" (own $answer))
+        (canon lift (core func $main "handle")))
+    (instance (export "wasi:http/incoming-handler@0.2.0") (export "handle" (func $handle))))"#;
+
+#[tokio::test]
+async fn guests_that_sleep_in_a_start_function_give_way() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let policy = numax_policy::Policy::parse(&format!("{OPEN}[http]\nroutes = ['/sleep']"), "test").unwrap();
+    let options = ModuleOptions { name: "limits-start".to_owned(), ..ModuleOptions::default() };
+    let sleeper = numax_runtime::Artifact::new(wat::parse_str(SLEEPS_AT_START).unwrap(), policy, options);
+    let sleeper = sleeper.unwrap().load(&engine).unwrap();
+    let web = load_with(&engine, Guest::Web, "limits-beside-start", OPEN, ModuleOptions::default());
+    let (server, mut clients) =
+        (serve_on(engine, &node, vec![sleeper.clone(), web], |_| {}).await, Vec::new());
+    for host in 10..30 {
+        let mut client = Client::connect_from(host, server.addr()).await;
+        client.request("GET", "/sleep").await;
+        clients.push(client);
+    }
+    until_full(&sleeper).await;
+    assert_eq!(crate::client::post(server.addr(), "/keep?25", "").await.status(), 200);
+}
+
+pub async fn until_full(module: &numax_runtime::Module) {
+    soon("a full module", async {
+        while module.quotas().iter().all(|quota| quota.exceeded == 0) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
 }

@@ -52,7 +52,8 @@ impl Asker {
                 && state.client.memory() > hoard
         };
         // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
-        let is_pressing = own <= SMALL_PART;
+        let with_handlers = shares.part_with(grant, wants + Purpose::Resident.beside_requests(grant));
+        let is_pressing = with_handlers <= shares.of_unwired(SMALL_PART);
         let lasts = |state: &State| {
             let age = if state.waits_for_client() { BRIEF } else { TRANSFER };
             state.stands(now) || state.guest_began.load(Relaxed) + age <= now
