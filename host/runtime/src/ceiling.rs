@@ -44,6 +44,21 @@ impl Ceiling {
     }
 }
 
+/// A moment in which a large module begins no request, after it has freed memory above the ceiling. Its next guest would begin small, and have
+/// all of that again before who waits has looked.
+#[derive(Debug, Default)]
+pub(crate) struct Rest(Mutex<Option<Instant>>);
+
+impl Rest {
+    pub(crate) fn begin(&self, now: Instant) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(now + TERM / 2);
+    }
+
+    pub(crate) fn lasts(&self, now: Instant) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|end| now < end)
+    }
+}
+
 /// The highest one that frees so many bytes of modules that `have` these, the largest first.
 pub(crate) fn freeing(bytes: u64, have: &[u64]) -> u64 {
     let mut sum = 0;

@@ -198,11 +198,20 @@ impl Shares {
             && self.ceiling.bytes(Instant::now).is_some()
     }
 
-    /// Bytes by which a module is below the [`Ceiling`]. It can always have one request.
+    /// Bytes by which a module is below the [`Ceiling`]. It can always have one request, unless that is large or it has its [`Rest`](crate::ceiling::Rest).
     pub(crate) fn below_ceiling(&self, grant: &ModuleGrant) -> u64 {
-        let ceiling =
-            self.ceiling.bytes(Instant::now).filter(|_| grant.held().places.load(Ordering::Relaxed) > 1);
-        ceiling.map_or(u64::MAX, |bytes| bytes.saturating_sub(grant.held().of_requests()))
+        let held = grant.held();
+        match self.ceiling.bytes(Instant::now) {
+            Some(ceiling) if self.is_large_above(ceiling, grant) || held.rest.lasts(Instant::now()) => 0,
+            Some(ceiling) if held.places.load(Ordering::Relaxed) > 1 => {
+                ceiling.saturating_sub(held.of_requests())
+            }
+            _ => u64::MAX,
+        }
+    }
+
+    fn is_large_above(&self, ceiling: u64, grant: &ModuleGrant) -> bool {
+        grant.held().of_requests() > ceiling.max(self.memory.total() / 4)
     }
 
     /// Whether that is enough for another request. Its idle instances end for that.
@@ -345,6 +354,9 @@ impl Shares {
 
     /// They are free again.
     pub(crate) fn give_back_memory(&self, grant: &ModuleGrant, bytes: u64) {
+        if self.ceiling.bytes(Instant::now).is_some_and(|ceiling| self.is_large_above(ceiling, grant)) {
+            grant.held().rest.begin(Instant::now());
+        }
         self.memory.give_back(&grant.held().memory, bytes);
         let repaid = |overdraft: u64| (overdraft > 0).then(|| overdraft.saturating_sub(bytes));
         let _ = grant.held().overdraft.fetch_update(Ordering::Relaxed, Ordering::Relaxed, repaid);
@@ -374,13 +386,21 @@ impl Shares {
     /// Whether a module that has sockets or files may open few more. A guest that has begun cannot wait for one.
     pub(crate) fn is_short_of_files(&self, grant: &ModuleGrant) -> bool {
         let has = grant.held().open.load(Ordering::Relaxed);
-        has > 0 && !self.open.has_room(grant, has, OPEN_FOR_PAGE.min(has / 8))
+        has > 0 && !self.may_open(grant, OPEN_FOR_PAGE.min(has / 8))
+    }
+
+    /// Whether it may have so many `more` sockets and files. One that is closed with unsent bytes gives way to nobody, so they and its handlers
+    /// have half of the memory at most; a page's are always allowed.
+    fn may_open(&self, grant: &ModuleGrant, more: u64) -> bool {
+        let has = grant.held().open.load(Ordering::Relaxed);
+        let memory = (self.memory.total() / 2).saturating_sub(Purpose::Resident.beside_requests(grant));
+        has + more <= OPEN_FOR_PAGE.max(memory / BUFFERS) && self.open.has_room(grant, has, more)
     }
 
     /// Ends idle instances until a module has room for so many sockets or files after the next. False if that is not enough.
     fn make_spare(&self, grant: &ModuleGrant, spare: u64) -> bool {
         let has = |held: &AtomicU64| held.load(Ordering::Relaxed);
-        if !self.open.has_room(grant, has(&grant.held().open), spare + 1) {
+        if !self.may_open(grant, spare + 1) {
             return false;
         }
         while spare > 0
@@ -568,8 +588,23 @@ mod tests {
     }
 
     #[test]
+    fn one_hungry_request_after_another_leaves_a_gap_for_who_waits() {
+        for (bytes, rests) in [(200, false), (700, true)] {
+            let (shares, grant, before) = (Shares::new(10, 1000, 0), module(""), Instant::now());
+            assert!(shares.take_instance_memory(&grant, bytes, Purpose::Request));
+            shares.ceiling.lower(100, before + std::time::Duration::from_secs(3600));
+            assert_eq!(shares.below_ceiling(&grant) == 0, rests, "its instance would serve again");
+            shares.give_back_memory(&grant, bytes);
+            assert_eq!(grant.held().rest.lasts(before), rests);
+        }
+    }
+
+    #[test]
     fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
-        for shares in [Shares::new(1, 1 << 40, 1000), Shares::new(1, 1000 * BUFFERS, 1 << 20)] {
+        // Files, the half of the memory that they may have, and what a neighbour leaves of it.
+        for (files, memory, taken) in [(1000, 1 << 20, 0), (1 << 20, 1600, 0), (1 << 20, 2000, 1000)] {
+            let shares = Shares::new(1, memory * BUFFERS, files);
+            assert!(shares.take_memory(&module(""), taken * BUFFERS));
             let shares = Arc::new(shares);
             let grant = module("");
             let fill = |client| {
@@ -578,7 +613,7 @@ mod tests {
                 }))
             };
             let (first, second) = (fill(1), fill(2));
-            assert_eq!((first.len(), second.len()), (712, 79));
+            assert!(first.len() == 712 && (79..=112).contains(&second.len()), "{files}, {memory}");
         }
     }
 

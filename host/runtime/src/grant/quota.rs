@@ -146,6 +146,7 @@ pub(crate) struct Held {
     pub(crate) memory: AtomicU64,
     /// What it has taken of that beyond its share, less all that it has freed since.
     pub(crate) overdraft: AtomicU64,
+    pub(crate) rest: crate::ceiling::Rest,
     /// The instances with its handlers or a command, and their part of that.
     pub(crate) residents: AtomicU64,
     pub(crate) resident_memory: AtomicU64,
