@@ -586,6 +586,34 @@ async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
     }
 }
 
+#[tokio::test]
+async fn behind_a_proxy_a_small_module_loses_no_request_for_what_a_full_one_has() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let modules = ["full", "small", "test"].map(|host| {
+        let policy = numax_policy::Policy::parse(OPEN, host).unwrap().on_hosts(&[host.to_owned()]);
+        let options = ModuleOptions { name: format!("limits-proxy-{host}"), ..ModuleOptions::default() };
+        numax_runtime::Module::load(&engine, Guest::Web.path(), policy, options).unwrap()
+    });
+    let (server, mut polls) = (serve_on(engine, &node, modules.clone().into(), |_| {}).await, Vec::new());
+    for (module, host, count, time) in [(0, "full", 52, 60_000), (1, "small", 1, 1500)] {
+        for _ in 0..count {
+            let mut proxy = Client::connect_from(9, server.addr()).await;
+            proxy.send(format!("GET /poll?{time} HTTP/1.1\r\nhost: {host}\r\n\r\n")).await;
+            polls.push(proxy);
+        }
+        soon("their guests", async {
+            while crate::quotas::standing(&modules[module], numax_runtime::Quota::Instances).used
+                < Some(count)
+            {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        })
+        .await;
+    }
+    assert_eq!(crate::client::post(server.addr(), "/keep?33", "").await.status(), 200);
+    polls.pop().unwrap().answer().await.expect("the small module's poll was cut");
+}
+
 /// It takes 4 MiB, and sleeps before it is asked anything.
 const SLEEPS_AT_START: &str = r#"(component
     (import "wasi:io/poll@0.2.0" (instance $poll

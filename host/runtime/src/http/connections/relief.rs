@@ -43,23 +43,30 @@ impl Asker {
             return false;
         }
         let elsewhere = |state: &State| is_elsewhere(state, grant);
+        let with_handlers =
+            |of: &ModuleGrant, more| shares.part_with(of, more + Purpose::Resident.beside_requests(of));
+        let all_own = with_handlers(grant, wants);
+        // A module that is large by its handlers takes nothing from a smaller one.
+        let owes = |state: &State| {
+            elsewhere(state)
+                && (all_own <= FAIR_PART || state.module(|of| with_handlers(of, 0)) > Some(all_own))
+        };
         // A client that alone would keep a fifth of the node after it has given what lacks, and not by one hungry request.
         let hoard = lacking + shares.memory_of(WHOLE / 5);
         let hoards = |state: &State| {
             state.client.id != self.client.id
                 && state.client.requests() > FEW
-                && elsewhere(state)
+                && owes(state)
                 && state.client.memory() > hoard
         };
         // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
-        let with_handlers = shares.part_with(grant, wants + Purpose::Resident.beside_requests(grant));
-        let is_pressing = with_handlers <= shares.of_unwired(SMALL_PART);
+        let is_pressing = all_own <= shares.of_unwired(SMALL_PART);
         let lasts = |state: &State| {
             let age = if state.waits_for_client() { BRIEF } else { TRANSFER };
             state.stands(now) || state.guest_began.load(Relaxed) + age <= now
         };
         let holds = |state: &State| match own <= FAIR_PART {
-            true => elsewhere(state) && (is_pressing || lasts(state)),
+            true => owes(state) && (is_pressing || lasts(state)),
             // Their clients connect again by themselves.
             false => elsewhere(state) && state.had_events.load(Relaxed),
         };
@@ -67,7 +74,7 @@ impl Asker {
         let ends_one = || {
             self.relieve(grant, part, holds, true)
                 || self.evict_for_small(shares, grant, own, holds)
-                || self.across(&|_| 0).evict(hoards).is_some()
+                || self.evict_in_largest(shares, hoards)
         };
         let is_enough = || {
             let open = self.all.open();
@@ -146,6 +153,13 @@ impl Asker {
                 && part(state) > least.max(largest / 2).max(2 * LARGE_PART)
         };
         self.across(&part).evict(may).is_some()
+    }
+
+    /// Ends a guest `among` these, in one of their largest modules: behind a proxy all modules have the same client.
+    fn evict_in_largest(&self, shares: &Shares, among: impl Fn(&State) -> bool) -> bool {
+        let part = |state: &State| state.module(|of| shares.part(of)).unwrap_or(0);
+        let largest = self.all.open().values().filter(|it| among(it)).map(|it| part(it)).max().unwrap_or(0);
+        self.across(&part).evict(|state| among(state) && part(state) > largest / 2).is_some()
     }
 
     /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
