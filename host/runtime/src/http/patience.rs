@@ -66,7 +66,9 @@ impl<'a> InQueue<'a> {
     /// Returns when it is worth looking again; false if it is not. Only one that `is_due` ends a guest, whose room would go to another.
     pub(super) async fn wait(&mut self, is_due: bool) -> bool {
         let InQueue { shares, grant, waiter, patience, .. } = self;
-        if patience.is_over(grant, PATIENCE) {
+        // If it left, the ceiling would lapse and the others would fill up again.
+        let is_expected = shares.is_draining_for(grant, grant.held().initial.load(Relaxed), Purpose::Request);
+        if patience.is_over(grant, if is_expected { DRAIN } else { PATIENCE }) {
             return false;
         }
         // Its client has to leave room to others, who must not wait behind it.

@@ -646,20 +646,50 @@ const SLEEPS_AT_START: &str = r#"(component
 #[tokio::test]
 async fn guests_that_sleep_in_a_start_function_give_way() {
     let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
-    let policy = numax_policy::Policy::parse(&format!("{OPEN}[http]\nroutes = ['/sleep']"), "test").unwrap();
-    let options = ModuleOptions { name: "limits-start".to_owned(), ..ModuleOptions::default() };
-    let sleeper = numax_runtime::Artifact::new(wat::parse_str(SLEEPS_AT_START).unwrap(), policy, options);
-    let sleeper = sleeper.unwrap().load(&engine).unwrap();
+    let sleeper = of_text(&engine, "sleep", SLEEPS_AT_START);
     let web = load_with(&engine, Guest::Web, "limits-beside-start", OPEN, ModuleOptions::default());
-    let (server, mut clients) =
-        (serve_on(engine, &node, vec![sleeper.clone(), web], |_| {}).await, Vec::new());
+    let server = serve_on(engine, &node, vec![sleeper.clone(), web], |_| {}).await;
+    let _clients = fill_with_sleepers(server.addr(), &sleeper).await;
+    assert_eq!(crate::client::post(server.addr(), "/keep?25", "").await.status(), 200);
+}
+
+#[tokio::test]
+async fn an_instance_that_begins_large_waits_until_a_neighbour_has_drained() {
+    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
+    let sleeper = of_text(&engine, "sleep", SLEEPS_AT_START);
+    let large = of_text(
+        &engine,
+        "large",
+        &SLEEPS_AT_START.replace("(start $sleep)", "").replace("memory 64", "memory 400"),
+    );
+    let server = serve_on(engine, &node, vec![sleeper.clone(), large], |_| {}).await;
+    let _clients = fill_with_sleepers(server.addr(), &sleeper).await;
+    assert_eq!(
+        crate::client::post(server.addr(), "/large", "").await.status(),
+        500,
+        "it runs, and gives no answer"
+    );
+}
+
+/// A module that serves the path of its name.
+fn of_text(engine: &numax_runtime::Engine, name: &str, text: &str) -> numax_runtime::Module {
+    let policy = numax_policy::Policy::parse(&format!("{OPEN}[http]\nroutes = ['/{name}']"), name).unwrap();
+    let options = ModuleOptions { name: format!("limits-text-{name}"), ..ModuleOptions::default() };
+    numax_runtime::Artifact::new(wat::parse_str(text).unwrap(), policy, options)
+        .unwrap()
+        .load(engine)
+        .unwrap()
+}
+
+async fn fill_with_sleepers(addr: std::net::SocketAddr, sleeper: &numax_runtime::Module) -> Vec<Client> {
+    let mut clients = Vec::new();
     for host in 10..30 {
-        let mut client = Client::connect_from(host, server.addr()).await;
+        let mut client = Client::connect_from(host, addr).await;
         client.request("GET", "/sleep").await;
         clients.push(client);
     }
-    until_full(&sleeper).await;
-    assert_eq!(crate::client::post(server.addr(), "/keep?25", "").await.status(), 200);
+    until_full(sleeper).await;
+    clients
 }
 
 pub async fn until_full(module: &numax_runtime::Module) {
