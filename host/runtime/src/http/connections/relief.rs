@@ -51,13 +51,13 @@ impl Asker {
             elsewhere(state)
                 && (all_own <= FAIR_PART || state.module(|of| with_handlers(of, 0)) > Some(all_own))
         };
-        // A client that alone would keep a fifth of the node after it has given what lacks, and not by one hungry request.
+        // A client that alone would keep a fifth of the node in other modules after it has given what lacks, and not by one hungry request.
         let hoard = lacking + shares.memory_of(WHOLE / 5);
         let hoards = |state: &State| {
             state.client.id != self.client.id
                 && state.client.requests() > FEW
                 && owes(state)
-                && state.client.memory() > hoard
+                && state.client.memory() > hoard + state.client.tally(grant).memory
         };
         // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
         let is_pressing = all_own <= shares.of_unwired(SMALL_PART);
