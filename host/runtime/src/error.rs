@@ -335,6 +335,17 @@ pub enum RunError {
         "the node has room for {0}, of which a module gets a share (at most its share_percent), and it is taken; try again"
     )]
     Busy(String),
+    /// Handlers or a command want more of the memory that never gives way.
+    #[error(
+        "its handlers or its command need {needs} MiB and may have {most}: half of the instances' memory, less beside those of other \
+         modules or versions; raise guests.max_memory (--max-memory)"
+    )]
+    Wired {
+        /// MiB that the instance would have.
+        needs: u64,
+        /// MiB that it may have now.
+        most: u64,
+    },
     /// The module does not export what was to be called.
     #[error("{module} does not export {export}")]
     NoExport {

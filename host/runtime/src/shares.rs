@@ -66,7 +66,7 @@ pub(crate) struct Shares {
     memory: Supply,
     open: Supply,
     /// Bytes of the memory that are not [`Wired`].
-    pub(crate) unwired: Arc<AtomicU64>,
+    unwired: Arc<AtomicU64>,
     pub(crate) rows: Arc<AllRows>,
     pub(crate) ceiling: Ceiling,
     pub(crate) waits: Waits,
@@ -340,6 +340,11 @@ impl Shares {
     pub(crate) fn part_with(&self, grant: &ModuleGrant, more: u64) -> u64 {
         let memory = grant.held().of_requests().saturating_add(more);
         self.places.part(&grant.held().places).max(self.memory.part(&memory.into()))
+    }
+
+    /// For a new instance that will not give way.
+    pub(crate) fn wire(&self) -> Wired {
+        Wired::of(self.memory.total(), self.unwired.clone())
     }
 
     /// Such a part of the memory that is not [`Wired`], as one of all.

@@ -1,17 +1,18 @@
 //! Wired memory never gives way: that of an instance with a module's handlers, or of a command beside other modules. Requests end, or can be
-//! ended, when a neighbour lacks memory; these keep theirs for good. So each may wire only as much as it leaves unwired.
+//! ended, when a neighbour lacks memory; these keep theirs for good. So each may wire half while a quarter stays unwired, and else as much as it leaves.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The host may hold an eighth of what is unwired for an instance of any size, or a neighbour's growth would fail all its calls.
-const PARTS_FOR_HOST: u64 = 8;
+const PARTS_ANYWAY: u64 = 8;
 
 /// What one instance wires.
 #[derive(Debug)]
 struct Account {
-    /// Of the node.
+    /// These two are of the node.
+    total: u64,
     unwired: Arc<AtomicU64>,
     guest: AtomicU64,
     host: AtomicU64,
@@ -27,8 +28,8 @@ pub(crate) struct Wired {
 
 impl Wired {
     /// For the memories and tables of a new instance.
-    pub(crate) fn of(unwired: Arc<AtomicU64>) -> Wired {
-        let account = Account { unwired, guest: 0.into(), host: 0.into() };
+    pub(crate) fn of(total: u64, unwired: Arc<AtomicU64>) -> Wired {
+        let account = Account { total, unwired, guest: 0.into(), host: 0.into() };
         Wired { account: Some(Arc::new(account)), is_host: false, bytes: 0 }
     }
 
@@ -44,8 +45,10 @@ impl Wired {
 
     fn room(&self, account: &Account, unwired: u64) -> u64 {
         let (guest, host) = (account.guest.load(Relaxed), account.host.load(Relaxed));
-        let anyway = if self.is_host { (unwired / PARTS_FOR_HOST).saturating_sub(host) } else { 0 };
-        anyway.max(unwired.saturating_sub(guest + host) / 2)
+        let anyway = if self.is_host { (unwired / PARTS_ANYWAY).saturating_sub(host) } else { 0 };
+        let half =
+            (account.total / 2).saturating_sub(guest + host).min(unwired.saturating_sub(account.total / 4));
+        anyway.max(half).max(unwired.saturating_sub(guest + host) / 2)
     }
 
     /// Has so many bytes from now on, if it may wire them and can then `take` them. False, and as before, if not.
@@ -103,12 +106,14 @@ mod tests {
     #[test]
     fn each_leaves_as_much_as_it_has_however_it_holds_that() {
         let node = Arc::new(AtomicU64::new(1000));
-        let new = || Wired::of(node.clone());
+        let new = || Wired::of(1000, node.clone());
         let (first, second) = (filled(new()), filled(new().for_host()));
         assert_eq!((first.bytes, second.bytes, filled(first.for_host()).bytes), (500, 250, 27));
         let mut refused = new();
         assert!(!refused.grow(10, || false));
         drop((first, second));
         assert_eq!(node.load(Relaxed), 1000);
+        let (mut old, mut next) = (new(), new());
+        assert!(old.grow(370, || true) && next.grow(370, || true), "a reload");
     }
 }

@@ -183,6 +183,16 @@ fn an_instance_that_can_never_fit_names_the_setting() {
     );
     run(folder.path(), &["run", "app.wasm", "--max-memory", "64MiB"])
         .expect(4, &["needs_mib=104", "--max-memory"]);
+    // Alone it may have four fifths.
+    run(folder.path(), &["run", "app.wasm", "--max-memory", "190MiB"]).expect(0, &[]);
+    fs::write(
+        folder.path().join("other.wasm"),
+        wat::parse_str(r#"(module (func (export "run")) (memory (export "memory") 1))"#).unwrap(),
+    )
+    .unwrap();
+    fs::write(folder.path().join("other.policy.toml"), "version = 1\n").unwrap();
+    run(folder.path(), &["run", "app.wasm", "other.wasm", "--max-memory", "190MiB"])
+        .expect(4, &["need 101 MiB", "--max-memory"]);
 }
 
 #[test]

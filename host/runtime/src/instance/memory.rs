@@ -23,9 +23,6 @@ const MAX_TABLE: usize = 20_000;
 const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so trying again will not help; raise \
     guests.max_memory (--max-memory), or share_percent if its policy has one";
 
-const WIRES: &str = "its handlers or its command may have half of the memory that those of other modules and versions leave, and need more; \
-    raise guests.max_memory (--max-memory), or lower memory_max_mb of the others";
-
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.
 #[async_trait::async_trait]
@@ -131,14 +128,6 @@ impl MemoryLimit {
         fits
     }
 
-    fn may_wire(&self, bytes: u64) -> bool {
-        let most = self.wired.most();
-        if bytes > most && self.grant.is_new(WIRES) {
-            tracing::warn!(module = %self.grant.name(), needs_mib = bytes.div_ceil(1 << 20), share_mib = most >> 20, "{WIRES}");
-        }
-        bytes <= most
-    }
-
     /// Counts more bytes as the instance's.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<(), RunError> {
         let asked = self.asked.saturating_add(bytes as u64);
@@ -148,8 +137,12 @@ impl MemoryLimit {
             self.grant.exceeded(Quota::Memory);
             return Err(RunError::Memory { limit: self.limit >> 20 });
         }
+        if total > self.wired.most() {
+            self.grant.exceeded(Quota::NodeMemory);
+            return Err(RunError::Wired { needs: total.div_ceil(1 << 20), most: self.wired.most() >> 20 });
+        }
         // First, or the idle instances of all modules would end in vain.
-        if !self.could_have(total) || !self.may_wire(total) {
+        if !self.could_have(total) {
             self.grant.exceeded(Quota::NodeMemory);
             return Err(self.shares.used_up());
         }
@@ -173,10 +166,7 @@ impl MemoryLimit {
     async fn grow_when_free(&mut self, bytes: usize) -> Result<(), RunError> {
         loop {
             let grown = self.grow(bytes);
-            if !matches!(grown, Err(RunError::Busy(_)))
-                || !self.may_wire(self.asked.saturating_add(bytes as u64))
-                || !self.wait_for(bytes as u64).await
-            {
+            if !matches!(grown, Err(RunError::Busy(_))) || !self.wait_for(bytes as u64).await {
                 return grown;
             }
         }

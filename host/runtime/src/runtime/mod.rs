@@ -97,7 +97,7 @@ impl Runtime {
         wires: bool,
     ) -> Result<Slot, RunError> {
         let place = place.ok_or_else(|| too_many_instances(&self.inner.engine))?;
-        let wired = if wires { Wired::of(self.inner.shares.unwired.clone()) } else { Wired::default() };
+        let wired = if wires { self.inner.shares.wire() } else { Wired::default() };
         Ok(Slot { store: new_store(self, module, stdio, wired)?, _place: place })
     }
 

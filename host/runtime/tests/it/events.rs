@@ -82,7 +82,6 @@ async fn handlers_leave_half_of_the_memory_to_requests_of_neighbours() {
     })
     .await;
     assert_eq!(crate::client::post(server.addr(), "/keep?33", "").await.status(), 200);
-    crate::outbound::logged("events-wired", "may have half of the memory");
 }
 
 #[tokio::test]

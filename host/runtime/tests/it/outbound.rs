@@ -27,7 +27,7 @@ pub async fn does(server: &Server, steps: impl AsRef<[u8]>) -> String {
     soon("an answer", post(server.addr(), "/", steps)).await.text()
 }
 
-pub fn logged(module: &str, text: &str) {
+fn logged(module: &str, text: &str) {
     let lines = logs::of(module);
     assert!(lines.iter().any(|line| line.contains(text)), "{text}: {lines:?}");
 }
