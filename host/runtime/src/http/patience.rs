@@ -213,12 +213,17 @@ pub(super) struct Served {
 }
 
 impl Served {
-    pub(super) fn of(asker: &Asker, grant: &ModuleGrant, meter: Arc<CpuMeter>) -> Box<dyn Caller> {
+    pub(super) fn of(
+        asker: &Asker,
+        grant: &ModuleGrant,
+        meter: Arc<CpuMeter>,
+        is_fresh: bool,
+    ) -> Box<dyn Caller> {
         Box::new(Served {
             patience: Patience::of(asker),
             has_returned: false,
             waited_in: None,
-            guest: asker.has_guest(grant),
+            guest: if is_fresh { asker.keeps_guest(grant) } else { asker.has_guest(grant) },
             meter,
         })
     }

@@ -279,12 +279,13 @@ impl Worker {
         let running = match ended {
             None => {
                 let (grant, busy, over) = (grant.clone(), self.busy.clone(), Arc::new(Notify::new()));
-                let (after, asker, target) = (over.clone(), connection.asker(), target.clone());
+                let (after, displaced, target) =
+                    (over.clone(), connection.asker().displaced(grant.clone()), target.clone());
                 let (withdrawn, drain) = (site.withdrawn.clone(), self.config.drain);
                 let task = self.guests.spawn(async move {
                     let late = async {
                         after.notified().await;
-                        match timeout(limit, asker.displaced(&grant)).await {
+                        match timeout(limit, displaced).await {
                             Ok(()) => RunError::Unavailable(
                                 "its guest went on after the answer, and new requests needed its room"
                                     .to_owned(),

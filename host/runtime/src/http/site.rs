@@ -125,7 +125,7 @@ impl Site {
             .data_mut()
             .session
             .memory
-            .set_caller(asker.as_ref().map(|asker| Served::of(asker, grant, meter.clone())));
+            .set_caller(asker.as_ref().map(|asker| Served::of(asker, grant, meter.clone(), idle.uses == 0)));
         let body = request.extensions_mut().remove();
         let call = metered(&meter, Box::pin(call(&mut idle, request, tls, head))).await;
         idle.slot.store.data_mut().session.memory.set_caller(None);

@@ -75,10 +75,15 @@ impl Asker {
 
     /// Its request has an instance for as long as the answer is held.
     pub(in crate::http) fn has_guest(&self, grant: &ModuleGrant) -> HasGuest {
+        self.state.guest_began.store(self.all.now(), Ordering::Relaxed);
+        self.keeps_guest(grant)
+    }
+
+    /// The same for the instance that it has just made, whose start function counts in its age.
+    pub(in crate::http) fn keeps_guest(&self, grant: &ModuleGrant) -> HasGuest {
         self.state.guests.fetch_add(1, Ordering::Relaxed);
         self.client.count(grant.identity(), |has| has.guests += 1);
-        let began = self.all.now();
-        self.state.guest_began.store(began, Ordering::Relaxed);
+        let began = self.state.guest_began.load(Ordering::Relaxed);
         self.state.had_guest.store(true, Ordering::Relaxed);
         HasGuest { state: self.state.clone(), module: grant.identity(), began, memory: 0 }
     }
@@ -370,15 +375,23 @@ impl Asker {
 
     /// Returns when a guest that goes on after its answer has to make room for its module's requests. It counts as an endless
     /// answer does: else clients that are long gone could hold all of the module's instances.
-    pub(in crate::http) async fn displaced(&self, grant: &Arc<ModuleGrant>) {
-        let (entry, now) = (self.all.enter(Kind::Guest, self.client.clone(), None), self.all.now());
-        // It weighs nothing, so there always is one.
-        if let Some(place) = Place::take(&self.all.quiet, grant, &entry.state) {
-            entry.state.hold(place, now);
+    ///
+    /// It keeps the age and memory that it has at this call: the connection may have its next request before the first poll.
+    pub(in crate::http) fn displaced(self, grant: Arc<ModuleGrant>) -> impl Future<Output = ()> {
+        let [began, memory] =
+            [&self.state.guest_began, &self.state.memory].map(|it| it.load(Ordering::Relaxed));
+        async move {
+            let (entry, now) = (self.all.enter(Kind::Guest, self.client.clone(), None), self.all.now());
+            // It weighs nothing, so there always is one.
+            if let Some(place) = Place::take(&self.all.quiet, &grant, &entry.state) {
+                entry.state.hold(place, now);
+            }
+            entry.state.endless.store(now, Ordering::Relaxed);
+            entry.state.guest_began.store(began, Ordering::Relaxed);
+            entry.state.memory.store(memory, Ordering::Relaxed);
+            entry.state.guests.store(1, Ordering::Relaxed);
+            entry.closed().await;
         }
-        entry.state.endless.store(now, Ordering::Relaxed);
-        entry.state.guests.store(1, Ordering::Relaxed);
-        entry.closed().await;
     }
 }
 

@@ -195,7 +195,7 @@ async fn no_guest_ends_for_a_connection_to_which_it_leaves_no_room() {
     let busy = all.admit(HERE).await;
     busy.state.idle.store(BUSY, Ordering::Relaxed);
     let asker = busy.asker();
-    let mut guests: Vec<_> = (0..20).map(|_| Box::pin(asker.displaced(&grant))).collect();
+    let mut guests: Vec<_> = (0..20).map(|_| Box::pin(asker.clone().displaced(grant.clone()))).collect();
     let mut cx = Context::from_waker(std::task::Waker::noop());
     assert!(guests.iter_mut().all(|guest| guest.as_mut().poll(&mut cx).is_pending()));
     tokio::time::sleep(Duration::from_millis(NEW + 10)).await;
@@ -297,4 +297,16 @@ async fn a_smaller_module_loses_slow_requests_only_if_they_or_their_client_are_m
         let part = |of: &ModuleGrant| all.quiet.part(&of.held().connections);
         assert_eq!(busy[0].connection().asker().relieve(&large, part, State::is_claimed, true), loses);
     }
+}
+
+#[tokio::test]
+async fn a_guest_is_no_younger_after_its_start_function_and_its_answer() {
+    let (all, grant) = (Connections::new(10), grant());
+    let connection = all.admit(HERE).await;
+    connection.state.guest_began.store(12_345, Ordering::Relaxed);
+    let _guest = connection.asker().keeps_guest(&grant);
+    let mut goes_on = Box::pin(connection.asker().displaced(grant.clone()));
+    let _next = connection.asker().has_guest(&grant);
+    tokio::time::timeout(Duration::ZERO, &mut goes_on).await.unwrap_err();
+    assert!(all.open().values().any(|state| state.guest_began.load(Ordering::Relaxed) == 12_345));
 }
