@@ -1,5 +1,9 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
+mod lent;
+
+pub(crate) use lent::Lent;
+
 use crate::ceiling::Ceiling;
 use crate::deadlocks::Waits;
 use crate::error::RunError;
@@ -202,7 +206,7 @@ impl Shares {
     pub(crate) fn below_ceiling(&self, grant: &ModuleGrant) -> u64 {
         let held = grant.held();
         match self.ceiling.bytes(Instant::now) {
-            Some(ceiling) if self.is_large_above(ceiling, grant) || held.rest.lasts(Instant::now()) => 0,
+            Some(_) if self.is_large_above_ceiling(grant) || held.rest.lasts(Instant::now()) => 0,
             Some(ceiling) if held.places.load(Ordering::Relaxed) > 1 => {
                 ceiling.saturating_sub(held.of_requests())
             }
@@ -210,8 +214,10 @@ impl Shares {
         }
     }
 
-    fn is_large_above(&self, ceiling: u64, grant: &ModuleGrant) -> bool {
-        grant.held().of_requests() > ceiling.max(self.memory.total() / 4)
+    /// The ceiling is asked last: while it stands that takes a lock of the whole node.
+    fn is_large_above_ceiling(&self, grant: &ModuleGrant) -> bool {
+        let has = grant.held().of_requests();
+        has > self.memory.total() / 4 && self.ceiling.bytes(Instant::now).is_some_and(|ceiling| has > ceiling)
     }
 
     /// Whether that is enough for another request. Its idle instances end for that.
@@ -359,7 +365,7 @@ impl Shares {
 
     /// They are free again.
     pub(crate) fn give_back_memory(&self, grant: &ModuleGrant, bytes: u64) {
-        if self.ceiling.bytes(Instant::now).is_some_and(|ceiling| self.is_large_above(ceiling, grant)) {
+        if self.is_large_above_ceiling(grant) {
             grant.held().rest.begin(Instant::now());
         }
         self.memory.give_back(&grant.held().memory, bytes);
@@ -464,72 +470,6 @@ impl Drop for Place {
     }
 }
 
-/// Memory that the host holds on a module's behalf; free again when this is dropped.
-pub(crate) struct Lent {
-    shares: Arc<Shares>,
-    grant: Arc<ModuleGrant>,
-    bytes: u64,
-    /// Bytes that it holds without counting them.
-    free: u64,
-    wired: Wired,
-}
-
-impl Lent {
-    pub(crate) fn nothing(shares: Arc<Shares>, grant: Arc<ModuleGrant>, instance: &Wired) -> Lent {
-        Lent { shares, grant, bytes: 0, free: 0, wired: instance.for_host() }
-    }
-
-    /// Nothing yet, for the same module.
-    pub(crate) fn another(&self) -> Lent {
-        self.another_with(self.free)
-    }
-
-    /// The same, with so many bytes for free.
-    pub(crate) fn another_with(&self, free: u64) -> Lent {
-        Lent {
-            shares: self.shares.clone(),
-            grant: self.grant.clone(),
-            bytes: 0,
-            free,
-            wired: self.wired.for_host(),
-        }
-    }
-
-    /// The error of a run for which it could not grow.
-    pub(crate) fn used_up(&self) -> RunError {
-        self.shares.used_up()
-    }
-
-    /// What it would have to take to hold so many bytes.
-    pub(crate) fn short_of(&self, bytes: u64) -> u64 {
-        bytes.saturating_sub(self.free + self.bytes)
-    }
-
-    /// Holds so many bytes from now on. False, and as before, if that is more than the module gets.
-    pub(crate) fn resize(&mut self, bytes: u64) -> bool {
-        let bytes = bytes.saturating_sub(self.free);
-        if bytes < self.bytes {
-            self.shares.give_back_memory(&self.grant, self.bytes - bytes);
-            self.wired.shrink(bytes);
-        } else if bytes > self.wired.most() {
-            self.grant.exceeded(Quota::NodeMemory);
-            return false;
-        } else if bytes > self.bytes
-            && !self.wired.grow(bytes, || self.shares.take_host_memory(&self.grant, bytes - self.bytes))
-        {
-            return false;
-        }
-        self.bytes = bytes;
-        true
-    }
-}
-
-impl Drop for Lent {
-    fn drop(&mut self) {
-        self.resize(0);
-    }
-}
-
 /// The room of a socket or a file; free again when it is dropped.
 pub(crate) struct Open {
     memory: Lent,
@@ -606,8 +546,10 @@ mod tests {
 
     #[test]
     fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
-        // Files, the half of the memory that they may have, and what a neighbour leaves of it.
-        for (files, memory, taken) in [(1000, 1 << 20, 0), (1 << 20, 1600, 0), (1 << 20, 2000, 1000)] {
+        // Files, the half of the memory that they may have, and what a neighbour leaves of it, which can be overdrawn.
+        for (files, memory, taken, left) in
+            [(1000, 1 << 20, 0, 79), (1 << 20, 1600, 0, 79), (1 << 20, 2000, 1000, 101)]
+        {
             let shares = Shares::new(1, memory * BUFFERS, files);
             assert!(shares.take_memory(&module(""), taken * BUFFERS));
             let shares = Arc::new(shares);
@@ -618,7 +560,7 @@ mod tests {
                 }))
             };
             let (first, second) = (fill(1), fill(2));
-            assert!(first.len() == 712 && (79..=112).contains(&second.len()), "{files}, {memory}");
+            assert_eq!((first.len(), second.len()), (712, left), "{files}, {memory}");
         }
     }
 
