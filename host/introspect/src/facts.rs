@@ -132,6 +132,8 @@ pub struct QuotaFacts {
     pub used: Option<u64>,
     /// What it may use, where that is limited and known.
     pub limit: Option<u64>,
+    /// What no neighbour can take of that, where modules share it.
+    pub guaranteed: Option<u64>,
     /// How often it has wanted more.
     pub exceeded: u64,
 }

@@ -59,6 +59,9 @@ const METRICS: &[Metric] = &[
         each(facts, |module| module.cpu_ns)
     }),
     ("module_quota_limit", "gauge", "What a module may use.", |facts| quotas(facts, |quota| quota.limit)),
+    ("module_quota_guaranteed", "gauge", "What no neighbour can take of that.", |facts| {
+        quotas(facts, |quota| quota.guaranteed)
+    }),
     ("module_quota_used", "gauge", "What it uses; of a call or an instance, the most so far.", |facts| {
         quotas(facts, |quota| quota.used)
     }),

@@ -257,8 +257,13 @@ fn facts(name: String, status: &Status) -> ModuleFacts {
     let kind = status.module.as_ref().map(Module::kind).unwrap_or_default();
     let kinds = [(kind.command, "command"), (kind.http, "http"), (kind.reactive(), "reactive")];
     let routes = grant.filter(|_| kind.http).map(|grant| &grant.policy().http().routes);
-    let quota =
-        |QuotaUse { quota, used, limit, exceeded }| QuotaFacts { name: quota.name(), used, limit, exceeded };
+    let quota = |QuotaUse { quota, used, limit, guaranteed, exceeded }| QuotaFacts {
+        name: quota.name(),
+        used,
+        limit,
+        guaranteed,
+        exceeded,
+    };
     ModuleFacts {
         name,
         kind: kinds.into_iter().filter_map(|(is, name)| is.then_some(name)).collect(),

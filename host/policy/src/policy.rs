@@ -100,7 +100,7 @@ pub struct Quotas {
     pub bytes_sent_per_sec: Option<u64>,
     /// MiB under the keys that the module may write, whoever has written them. Without it, up to a tenth of the datastore's disk.
     pub storage_max_mb: Option<u64>,
-    /// Its part of the node's instances, guests' memory, sockets and files, connections, and its folders' disks. Without it, four fifths of what others leave.
+    /// Its part of the node's instances, guests' memory, sockets and files, connections, and its folders' disks. Without it, its guarantee and four fifths of what others leave.
     pub share_percent: Option<u64>,
 }
 

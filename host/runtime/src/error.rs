@@ -337,8 +337,8 @@ pub enum RunError {
     Busy(String),
     /// Handlers or a command want more of the memory that never gives way.
     #[error(
-        "its handlers or its command need {needs} MiB and may have {most}: half of the instances' memory, less beside those of other \
-         modules or versions; raise guests.max_memory (--max-memory)"
+        "its handlers or its command need {needs} MiB and may have {most}: its guarantee and half of the memory that is in none, less beside \
+         those of other modules or versions; raise guests.max_memory (--max-memory), or its guarantee_percent in numax.toml"
     )]
     Wired {
         /// MiB that the instance would have.

@@ -27,6 +27,7 @@ mod engine;
 mod error;
 mod fair;
 mod grant;
+mod guarantee;
 mod http;
 mod in_use;
 mod instance;
@@ -55,6 +56,7 @@ pub use engine::{
 };
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
 pub use grant::{ModuleCounters, ModuleGrant, Quota, QuotaUse};
+pub use guarantee::Guarantee;
 pub use http::{HttpConfig, HttpScript, HttpServer, TlsFiles};
 pub use module::{Artifact, Module, ModuleKind, ModuleOptions};
 pub use reactive::{Prepared, Reactive};

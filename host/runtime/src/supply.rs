@@ -1,13 +1,15 @@
 //! The rule by which modules share anything that is limited.
 
 use crate::grant::ModuleGrant;
-use std::sync::atomic::{AtomicU64, Ordering};
+use crate::guarantee::Guarantee;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// How many times as much as it leaves free a module may have. So one alone gets four fifths, and the next four fifths of
 /// the rest.
 pub(crate) const SHARE: u64 = 4;
 
-/// All of the node, where parts of it are compared.
+/// All that is common, where parts of it are compared.
 pub(crate) const WHOLE: u64 = 1024;
 
 /// What a module gets of so much when it is alone.
@@ -28,14 +30,22 @@ pub(crate) fn quota_of(grant: &ModuleGrant, total: u64) -> u64 {
 #[derive(Debug)]
 pub(crate) struct Supply {
     total: u64,
+    /// What is in no [`Guarantee`], and what is free of that.
+    common: u64,
     free: AtomicU64,
     /// What a module has that does not count against what it leaves free.
     exempt: fn(&ModuleGrant) -> u64,
 }
 
 impl Supply {
+    /// One of which nothing is guaranteed.
     pub(crate) fn new(total: u64) -> Supply {
-        Supply { total, free: AtomicU64::new(total), exempt: |_| 0 }
+        Supply::with(total, &[])
+    }
+
+    pub(crate) fn with(total: u64, guarantees: &[Guarantee]) -> Supply {
+        let common = guarantees.iter().fold(total, |left, it| left.saturating_sub(it.of(total)));
+        Supply { total, common, free: AtomicU64::new(common), exempt: |_| 0 }
     }
 
     pub(crate) fn exempting(self, exempt: fn(&ModuleGrant) -> u64) -> Supply {
@@ -46,29 +56,71 @@ impl Supply {
         self.total
     }
 
+    pub(crate) fn common(&self) -> u64 {
+        self.common
+    }
+
+    pub(crate) fn guaranteed(&self, grant: &ModuleGrant) -> u64 {
+        if self.common < self.total { grant.guarantee().of(self.total) } else { 0 }
+    }
+
+    /// What is common of so much that a module `has`.
+    pub(crate) fn excess(&self, grant: &ModuleGrant, has: u64) -> u64 {
+        has.saturating_sub(self.guaranteed(grant))
+    }
+
     /// Takes some for a module that has `held` of it.
     pub(crate) fn take(&self, grant: &ModuleGrant, held: &AtomicU64, more: u64) -> bool {
-        let has = held.load(Ordering::Relaxed).saturating_add(more);
-        if more > 0 && !self.allows(grant, has) {
-            return false;
+        self.take_if(grant, held, more, |before, free| self.may_take(grant, before, more, free))
+    }
+
+    /// The same, also beyond its share.
+    pub(crate) fn take_any(&self, grant: &ModuleGrant, held: &AtomicU64, more: u64) -> bool {
+        self.take_if(grant, held, more, |_, _| true)
+    }
+
+    fn take_if(
+        &self,
+        grant: &ModuleGrant,
+        held: &AtomicU64,
+        more: u64,
+        may: impl Fn(u64, u64) -> bool,
+    ) -> bool {
+        loop {
+            let before = held.load(Relaxed);
+            let has = before.saturating_add(more);
+            let needed = self.excess(grant, has).min(more);
+            let left = |free: u64| free.checked_sub(needed).filter(|_| may(before, free));
+            if self.free.fetch_update(Relaxed, Relaxed, left).is_err() {
+                return false;
+            }
+            // If the module has taken or freed some meanwhile, another part of this may be common.
+            if held.compare_exchange(before, has, Relaxed, Relaxed).is_ok() {
+                return true;
+            }
+            self.free.fetch_add(needed, Relaxed);
         }
-        let taken = self.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |free| {
-            left(self.counted(grant, has), free, more)
-        });
-        if taken.is_ok() {
-            held.fetch_add(more, Ordering::Relaxed);
-        }
-        taken.is_ok()
+    }
+
+    fn may_take(&self, grant: &ModuleGrant, held: u64, more: u64, free: u64) -> bool {
+        let has = held.saturating_add(more);
+        let is_enough = |left: u64| self.counted(grant, has) <= left.saturating_add(1).saturating_mul(SHARE);
+        more == 0
+            || self.allows(grant, has)
+                && free.checked_sub(self.excess(grant, has).min(more)).is_some_and(is_enough)
     }
 
     /// What counts against what it leaves free. Nothing is exempt beyond the largest share.
     fn counted(&self, grant: &ModuleGrant, has: u64) -> u64 {
-        if has > largest_share(self.total) { has } else { has.saturating_sub((self.exempt)(grant)) }
+        match self.excess(grant, has) {
+            excess if excess > largest_share(self.common) => excess,
+            excess => excess.min(has.saturating_sub((self.exempt)(grant))),
+        }
     }
 
-    /// What a module can have alone.
+    /// What a module can have while its neighbours are idle.
     pub(crate) fn most(&self, grant: &ModuleGrant) -> u64 {
-        largest_share(self.total).min(quota_of(grant, self.total))
+        (self.guaranteed(grant) + largest_share(self.common)).min(quota_of(grant, self.total))
     }
 
     /// Whether so much is within a module's quota.
@@ -77,17 +129,17 @@ impl Supply {
     }
 
     pub(crate) fn free(&self) -> u64 {
-        self.free.load(Ordering::Relaxed)
+        self.free.load(Relaxed)
     }
 
     /// Whether less than an eighth is free.
     pub(crate) fn is_short(&self) -> bool {
-        self.free.load(Ordering::Relaxed) < self.total / 8
+        self.free.load(Relaxed) < self.common / 8
     }
 
-    /// What a module holds, as a part of [`WHOLE`].
+    /// So much of what is common, as a part of [`WHOLE`].
     pub(crate) fn part(&self, held: &AtomicU64) -> u64 {
-        held.load(Ordering::Relaxed).saturating_mul(WHOLE) / self.total.max(1)
+        held.load(Relaxed).saturating_mul(WHOLE) / self.common.max(1)
     }
 
     /// The same for what is free.
@@ -96,13 +148,12 @@ impl Supply {
     }
 
     pub(crate) fn is_mostly_taken(&self) -> bool {
-        self.free.load(Ordering::Relaxed) < self.total / 2
+        self.free.load(Relaxed) < self.common / 2
     }
 
     /// Whether [`Supply::take`] would.
     pub(crate) fn has_room(&self, grant: &ModuleGrant, held: u64, more: u64) -> bool {
-        let has = held.saturating_add(more);
-        (more == 0 || self.allows(grant, has)) && left(self.counted(grant, has), self.free(), more).is_some()
+        self.may_take(grant, held, more, self.free())
     }
 
     /// The most that [`Supply::take`] would.
@@ -110,18 +161,14 @@ impl Supply {
         let free = self.free();
         let share = free.saturating_add(1).saturating_mul(SHARE).saturating_sub(self.counted(grant, held))
             / (SHARE + 1);
-        share.min(free).min(self.most(grant).saturating_sub(held))
+        (self.guaranteed(grant).saturating_sub(held) + share.min(free))
+            .min(self.most(grant).saturating_sub(held))
     }
 
-    pub(crate) fn give_back(&self, held: &AtomicU64, amount: u64) {
-        held.fetch_sub(amount, Ordering::Relaxed);
-        self.free.fetch_add(amount, Ordering::Relaxed);
+    pub(crate) fn give_back(&self, grant: &ModuleGrant, held: &AtomicU64, amount: u64) {
+        let before = held.fetch_sub(amount, Relaxed);
+        self.free.fetch_add(self.excess(grant, before).min(amount), Relaxed);
     }
-}
-
-/// What is left of `free` if a module may take `more` of it, with which it `has` so much.
-fn left(has: u64, free: u64, more: u64) -> Option<u64> {
-    free.checked_sub(more).filter(|left| more == 0 || has <= left.saturating_add(1).saturating_mul(SHARE))
 }
 
 #[cfg(test)]
@@ -133,6 +180,10 @@ pub(crate) mod tests {
         let policy =
             numax_policy::Policy::parse(&format!("version = 1\n[quotas]\n{quotas}"), "test").unwrap();
         Arc::new(ModuleGrant::new("test".to_owned(), policy, None))
+    }
+
+    pub(crate) fn sure_of(guarantee: Guarantee) -> Arc<ModuleGrant> {
+        Arc::new(Arc::into_inner(module("")).unwrap().sure_of(guarantee))
     }
 
     fn fill(supply: &Supply) -> (AtomicU64, u64) {
@@ -151,8 +202,8 @@ pub(crate) mod tests {
         let (_, second) = fill(&supply);
         let (_, third) = fill(&supply);
         assert_eq!((second, third), (160, 32));
-        supply.give_back(&first, 800);
-        assert_eq!(supply.free.load(Ordering::Relaxed), 808);
+        supply.give_back(&module(""), &first, 800);
+        assert_eq!(supply.free.load(Relaxed), 808);
     }
 
     #[test]
@@ -170,5 +221,35 @@ pub(crate) mod tests {
             assert_eq!(fill(&supply).1, total);
             assert!(!supply.take(&module(""), &AtomicU64::new(0), 1));
         }
+    }
+
+    #[test]
+    fn the_last_of_many_full_modules_has_its_guarantee() {
+        let guarantees = Guarantee::of_all(&[Some(5); 8]);
+        let (supply, grant) = (Supply::with(1000, &guarantees), sure_of(guarantees[0]));
+        let got = [0; 8].map(AtomicU64::new).map(|held| {
+            let room = supply.room(&grant, 0);
+            assert!(!supply.take(&grant, &held, room + 1) && supply.take(&grant, &held, room));
+            room
+        });
+        assert_eq!(got, [530, 146, 70, 54, 50, 50, 50, 50]);
+    }
+
+    #[test]
+    fn nothing_is_lost_when_threads_cross_a_guarantee() {
+        let guarantees = Guarantee::of_all(&[Some(1)]);
+        let (supply, grant, held) =
+            (Supply::with(1000, &guarantees), sure_of(guarantees[0]), AtomicU64::new(0));
+        std::thread::scope(|threads| {
+            for _ in 0..4 {
+                threads.spawn(|| {
+                    for amount in (1..12).cycle().take(100_000) {
+                        assert!(supply.take(&grant, &held, amount));
+                        supply.give_back(&grant, &held, amount);
+                    }
+                });
+            }
+        });
+        assert_eq!((supply.free(), held.into_inner()), (990, 0));
     }
 }

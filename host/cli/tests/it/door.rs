@@ -230,6 +230,7 @@ fn health_and_metrics_are_for_everybody() {
         "# TYPE numax_module_cpu_ms counter",
         "numax_module_quota_limit{module=\"web\",quota=\"memory_max_mb\"} 256",
         "numax_module_quota_used{module=\"web\",quota=\"memory_max_mb\"} 2",
+        "numax_module_quota_guaranteed{module=\"web\",quota=\"instances\"} 166",
         "numax_http_requests_total{module=\"web\",class=\"4xx\"} 1",
         "numax_module_restarts_total{module=\"reactor\"} 0",
     ] {

@@ -44,7 +44,9 @@ pub(crate) fn read(root: &Section<'_>, path: &Path) -> FileLayer {
     for name in sections() {
         if name == "module" {
             let modules = root.get(name).and_then(|value| value.list()).unwrap_or_default();
-            layer.modules = modules.iter().filter_map(|value| module(value, folder)).collect();
+            let mut guaranteed = 0;
+            layer.modules =
+                modules.iter().filter_map(|value| module(value, folder, &mut guaranteed)).collect();
             continue;
         }
         let known: Vec<&str> = KEYS.iter().filter(|key| key.section == name).map(|key| key.name).collect();
@@ -70,8 +72,8 @@ fn words(key: &Key, value: &Value<'_>, folder: &Path) -> Option<Vec<String>> {
     Some(vec![if relative { folder.join(text).to_string_lossy().into_owned() } else { text }])
 }
 
-fn module(value: &Value<'_>, folder: &Path) -> Option<ModuleConfig> {
-    let section = value.section(&["path", "policy", "name", "build", "hosts", "env"])?;
+fn module(value: &Value<'_>, folder: &Path, guaranteed: &mut u64) -> Option<ModuleConfig> {
+    let section = value.section(&["path", "policy", "name", "build", "hosts", "guarantee_percent", "env"])?;
     let path = section.require("path", "the component, such as \"target/app.wasm\"")?.string()?;
     let text = |key: &str| section.get(key).and_then(|value| value.string());
     Some(ModuleConfig {
@@ -86,8 +88,23 @@ fn module(value: &Value<'_>, folder: &Path) -> Option<ModuleConfig> {
             .flatten()
             .filter_map(host)
             .collect(),
+        guarantee_percent: section.get("guarantee_percent").and_then(|value| guarantee(&value, guaranteed)),
         env: section.get("env").map(|value| env(&value)).unwrap_or_default(),
     })
+}
+
+/// A percentage, which is added to that of `all` modules so far.
+fn guarantee(value: &Value<'_>, all: &mut u64) -> Option<u64> {
+    let most = numax_runtime::Guarantee::MOST_PERCENT;
+    let percent = value.integer(0..=most)?;
+    *all += percent;
+    if *all > most && percent > 0 {
+        let help = format!(
+            "together they may have {most}; lower some, and raise guests.max_memory if they need that much"
+        );
+        value.report(format!("with this, modules are guaranteed {all} percent of the node"), Some(&help));
+    }
+    Some(percent)
 }
 
 fn host(value: &Value<'_>) -> Option<String> {

@@ -11,10 +11,12 @@ mod settings;
 mod values;
 mod written;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use numax_policy::toml_report::TomlError;
 use numax_policy::{Policy, PolicyError, path_for};
+use numax_runtime::Guarantee;
 
 pub use layers::{Inputs, load, own_variables, unknown_variables};
 pub(crate) use live::follow;
@@ -83,6 +85,8 @@ pub struct ModuleConfig {
     pub build: Option<PathBuf>,
     /// The names under which it answers HTTP; without any, all that no module has.
     pub hosts: Vec<String>,
+    /// Its [`Guarantee`], if that is not the default.
+    pub guarantee_percent: Option<u64>,
     /// Variables of this module alone.
     pub env: Vec<(String, String)>,
 }
@@ -91,7 +95,22 @@ impl ModuleConfig {
     /// A module that is only a file.
     #[must_use]
     pub fn file(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into(), policy: None, name: None, build: None, hosts: Vec::new(), env: Vec::new() }
+        Self {
+            path: path.into(),
+            policy: None,
+            name: None,
+            build: None,
+            hosts: Vec::new(),
+            guarantee_percent: None,
+            env: Vec::new(),
+        }
+    }
+
+    /// The guarantees of modules that run together, by their names.
+    #[must_use]
+    pub fn guarantees(all: &[Self]) -> BTreeMap<String, Guarantee> {
+        let chosen = Vec::from_iter(all.iter().map(|module| module.guarantee_percent));
+        all.iter().map(Self::name).zip(Guarantee::of_all(&chosen)).collect()
     }
 
     /// Where its policy is.

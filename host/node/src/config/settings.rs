@@ -105,6 +105,8 @@ macro_rules! settings {
             pub compiler: Option<PathBuf>,
             /// The node is there for one command, and so needs no pool of instances.
             pub one_command: bool,
+            /// Those of the modules that are to run, which need not be the file's: see [`ModuleConfig::guarantees`].
+            pub guarantees: std::collections::BTreeMap<String, numax_runtime::Guarantee>,
             /// The file that was read, or would have been if it were there.
             pub file: PathBuf,
             /// Modules of the file.
@@ -139,6 +141,7 @@ macro_rules! settings {
                     http_front: None,
                     compiler: None,
                     one_command: false,
+                    guarantees: Default::default(),
                     file: PathBuf::new(),
                     modules: Vec::new(),
                 })

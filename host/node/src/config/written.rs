@@ -110,6 +110,9 @@ fn module(out: &mut String, module: &ModuleConfig, secrets: bool) {
     if !module.hosts.is_empty() {
         let _ = writeln!(out, "hosts = {}", Value::from(module.hosts.as_slice()));
     }
+    if let Some(percent) = module.guarantee_percent {
+        let _ = writeln!(out, "guarantee_percent = {percent}");
+    }
     for (name, value) in &module.env {
         let _ = match secrets {
             true => writeln!(out, "env.{} = {}", quote(name), quote(value)),

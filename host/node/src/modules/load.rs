@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
-use tokio::sync::{Mutex, Notify, OnceCell};
+use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
 use super::guarded::{establish, guarded};
@@ -39,18 +39,27 @@ impl Loader {
         Self { node, config, cache, runtime: OnceCell::new(), loading: Mutex::default() }
     }
 
-    /// As [`load`]. One module at a time is compiled.
+    /// A version of a module that the node keeps, with the guarantee of its name.
     pub(super) async fn load(
         &self,
         config: &ModuleConfig,
         before: Option<Module>,
     ) -> Result<Module, ModuleError> {
+        let guarantee = self.config.guarantees.get(&config.name()).copied().unwrap_or_default();
+        self.load_with(config, ModuleOptions { before, guarantee, ..ModuleOptions::default() }).await
+    }
+
+    /// As [`load`]. One module at a time is compiled.
+    pub(super) async fn load_with(
+        &self,
+        config: &ModuleConfig,
+        options: ModuleOptions,
+    ) -> Result<Module, ModuleError> {
         let turn = self.loading.lock().await;
         let engine = self.runtime().await?.engine();
         let mut node = Box::new(self.config.clone());
         node.trusted_keys = self.node.settings().borrow().trusted_keys.clone();
-        let queued = Arc::<Notify>::default();
-        let options = ModuleOptions { before, queued: queued.clone(), ..ModuleOptions::default() };
+        let queued = options.queued.clone();
         let mut loading = std::pin::pin!(load(engine, &node, config, options));
         if self.config.compiler.is_some() {
             tokio::select! {
@@ -98,6 +107,7 @@ async fn engine(config: &NodeConfig, cache_dir: Option<PathBuf>) -> Result<Engin
         max_memory: config.max_memory.value.map_or(default.max_memory, |size| size.0),
         call_cpu: config.call_cpu.value.0,
         max_open: config.max_open.value.unwrap_or(default.max_open),
+        guarantees: config.guarantees.values().copied().collect(),
         disk_reserve: config.disk_reserve.value.map(|size| size.0),
         connect_timeout: config.connect_timeout.value.0,
         ..default

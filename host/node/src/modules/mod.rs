@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use numax_runtime::Module;
+use numax_runtime::{Module, ModuleOptions};
 use tokio::sync::mpsc::Sender;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -115,9 +115,9 @@ impl Modules {
         kept
     }
 
-    /// Loads a module, which is not started by that.
+    /// Loads a module, which is not started by that and has no guarantee, whatever its name.
     pub(crate) async fn load(&self, config: &ModuleConfig) -> Result<Module, ModuleError> {
-        self.0.loader.load(config, None).await
+        self.0.loader.load_with(config, ModuleOptions::default()).await
     }
 
     /// Ends a module: its running calls end, then it is told.

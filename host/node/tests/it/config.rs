@@ -271,6 +271,11 @@ fn wrong_files_say_where() {
         ("[network]\ncluster = \"a b\"\n", "`network.cluster`", "1 to 63 letters"),
         ("[[module]]\nname = \"x\"\n", "missing key `module[0].path`", "the component"),
         ("[[module]]\npath = \"a\"\nenv = { A = 1 }\n", "`module[0].env.A` must be a string", ":3:13"),
+        (
+            "module = [{ path = \"a\", guarantee_percent = 50 }, { path = \"b\", guarantee_percent = 41 }]",
+            "guaranteed 91 percent",
+            "may have 90",
+        ),
         ("[network]\npeers = [\"nowhere\"]\n", "`network.peers`", "the port is missing"),
         ("[network]\nallowed_peers = [\"abc\"]\n", "`network.allowed_peers`", "numax ca show"),
         ("[run\n", "not valid TOML", ":1:"),

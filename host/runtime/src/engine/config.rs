@@ -2,6 +2,7 @@
 
 use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
+use crate::guarantee::Guarantee;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +41,8 @@ pub struct EngineConfig {
     /// Sockets and files that all instances may have open together. A quarter of the files that the process may open is the
     /// limit in any case: half of them are for clients, and the rest is for storage.
     pub max_open: usize,
+    /// What is set aside of instances, memory, sockets and files: [one for each module](crate::ModuleOptions::guarantee).
+    pub guarantees: Vec<Guarantee>,
     /// Bytes of a disk that guests' files leave free. None: an eighth of it, and at most 4 GiB; of the datastore's, half of
     /// what was free at the start if that is more.
     pub disk_reserve: Option<u64>,
@@ -63,6 +66,7 @@ impl Default for EngineConfig {
             max_memory: numax_os::memory::available() / 3,
             call_cpu: Duration::from_secs(5),
             max_open: 4096,
+            guarantees: Vec::new(),
             disk_reserve: None,
             connect_timeout: Duration::from_secs(10),
             profile_dir: None,

@@ -26,6 +26,7 @@ pub use preinit::{Preinit, Preinitialised};
 use crate::audit::AuditLog;
 use crate::deterministic::Deterministic;
 use crate::error::StartError;
+use crate::guarantee::Guarantee;
 use crate::in_use::InUse;
 use crate::instance::Data;
 use crate::wasi::{Borders, FolderDisks};
@@ -52,6 +53,7 @@ struct Inner {
     max_memory: u64,
     call_cpu: Duration,
     max_open: u64,
+    guarantees: Vec<Guarantee>,
     disk_reserve: Option<u64>,
     borders: Borders,
     folder_disks: Arc<FolderDisks>,
@@ -124,6 +126,7 @@ impl Engine {
                 max_memory,
                 call_cpu: config.call_cpu,
                 max_open: u64::try_from(config.max_open).unwrap_or(u64::MAX).min(raise_open_files() / 4),
+                guarantees: config.guarantees,
                 disk_reserve: config.disk_reserve,
                 borders,
                 folder_disks: Arc::default(),
@@ -189,6 +192,10 @@ impl Engine {
     /// Sockets and files that instances may have open together.
     pub(crate) fn max_open(&self) -> u64 {
         self.inner.max_open
+    }
+
+    pub(crate) fn guarantees(&self) -> &[Guarantee] {
+        &self.inner.guarantees
     }
 
     pub(crate) fn disk_reserve(&self) -> Option<u64> {

@@ -33,6 +33,7 @@ use crate::cpu::Processors;
 use crate::deadlocks::Exclusive;
 use crate::deterministic::Deterministic;
 use crate::fair::PerKey;
+use crate::guarantee::Guarantee;
 use crate::outbound::{Resolver, TableShare};
 use crate::wasi::{DiskShare, FolderDisks};
 use bucket::Bucket;
@@ -73,6 +74,7 @@ pub(crate) enum Cost {
 pub struct ModuleGrant {
     name: String,
     policy: Policy,
+    guarantee: Guarantee,
     ops: Option<Bucket>,
     bytes: Option<Bucket>,
     sent: Rate,
@@ -167,6 +169,7 @@ impl ModuleGrant {
             folder_disks: Arc::default(),
             name,
             policy,
+            guarantee: Guarantee::NONE,
             ops,
             bytes,
             logged: Mutex::default(),
@@ -188,6 +191,12 @@ impl ModuleGrant {
         ModuleGrant { folder_disks, ..self }
     }
 
+    /// The same, with one of the engine's guarantees.
+    #[must_use]
+    pub(crate) fn sure_of(self, guarantee: Guarantee) -> ModuleGrant {
+        ModuleGrant { guarantee, ..self }
+    }
+
     /// The same for the next version of a module: what this one has counted and used of its quotas goes on.
     #[must_use]
     pub(crate) fn after(self, before: &ModuleGrant) -> ModuleGrant {
@@ -202,6 +211,7 @@ impl ModuleGrant {
             storage: self
                 .storage
                 .map(|new| before.storage.clone().filter(|old| old.counts_as(&new)).unwrap_or(new)),
+            guarantee: before.guarantee,
             module: before.module.clone(),
             ..self
         }
@@ -229,6 +239,10 @@ impl ModuleGrant {
     /// Its policy.
     pub fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    pub(crate) fn guarantee(&self) -> Guarantee {
+        self.guarantee
     }
 
     /// What its instances have taken of the node.

@@ -133,8 +133,10 @@ pub struct QuotaUse {
     pub quota: Quota,
     /// What it uses, where that is measured; of a rate, in the last whole second.
     pub used: Option<u64>,
-    /// What it may use, where that is known; of a share, when it is alone on the node.
+    /// What it may use, where that is known; of a share, while its neighbours are idle.
     pub limit: Option<u64>,
+    /// What no neighbour can take of a share.
+    pub guaranteed: Option<u64>,
     /// How often it has wanted more.
     pub exceeded: u64,
 }

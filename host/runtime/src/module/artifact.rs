@@ -223,7 +223,7 @@ impl Artifact {
         let (exports, cached) =
             if self.is_legacy() { self.link_legacy(engine, source) } else { self.link(engine, source) }?;
         let Artifact { surface, policy, files, options, .. } = self;
-        let ModuleOptions { name, env, mut args, before, .. } = options;
+        let ModuleOptions { name, env, mut args, before, guarantee, .. } = options;
         if surface.core && args.is_empty() {
             args.push(name.clone());
         }
@@ -231,6 +231,7 @@ impl Artifact {
         kind.http |= files.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
         let grant = ModuleGrant::new(name, policy, engine.deterministic().cloned())
+            .sure_of(guarantee)
             .audited(engine.audit().cloned())
             .beside(engine.folder_disks().clone());
         let grant = match before {

@@ -8,6 +8,7 @@ mod quotas;
 use crate::engine::Engine;
 use crate::error::LoadError;
 use crate::grant::ModuleGrant;
+use crate::guarantee::Guarantee;
 use crate::wasi::{Guarded, Paths};
 use numax_policy::Policy;
 use std::path::{Path, PathBuf};
@@ -30,6 +31,8 @@ pub struct ModuleOptions {
     pub structured_log: bool,
     /// The version in whose place it comes. What that has counted and used of its quotas goes on.
     pub before: Option<Module>,
+    /// One of [the engine's](crate::EngineConfig::guarantees), which no other module has.
+    pub guarantee: Guarantee,
     /// What neither its folders may reach, nor for writing those of other modules.
     pub guarded: Guarded,
     /// Told when it waits for the process that compiles, with its file no longer in memory.

@@ -5,7 +5,7 @@ use crate::bus::INBOX_BYTES;
 use crate::grant::{Quota, QuotaUse};
 use crate::instance::{DEFAULT_MEMORY, FREE_HANDLES, MAX_HANDLES};
 use crate::reactive::MAX_WAITING;
-use crate::supply::{largest_share, quota_of};
+use crate::shares::Shares;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ impl Module {
         let count = |held: &AtomicU64| Some(held.load(Ordering::Relaxed));
         let mib = |bytes: &AtomicU64| count(bytes).map(|bytes| bytes.div_ceil(1 << 20));
         let ms = |time: Duration| u64::try_from(time.as_micros().div_ceil(1000)).ok();
-        let share = |total| largest_share(total).min(quota_of(grant, total));
+        let [instances, memory, open] = Shares::of(engine).bounds(grant);
         let is_called = self.kind().http || self.kind().reactive();
         Quota::ALL.map(|quota| {
             let (used, limit) = match quota {
@@ -39,13 +39,19 @@ impl Module {
                     count(&held.messages).map(|bytes| bytes.div_ceil(1 << 10)),
                     Some(INBOX_BYTES as u64 >> 10),
                 ),
-                Quota::Instances => (count(&held.places), Some(share(engine.max_instances().into()))),
-                Quota::NodeMemory => (mib(&held.memory), Some(share(engine.max_memory()) >> 20)),
-                Quota::Open => (count(&held.open), Some(share(engine.max_open()))),
+                Quota::Instances => (count(&held.places), Some(instances.most)),
+                Quota::NodeMemory => (mib(&held.memory), Some(memory.most >> 20)),
+                Quota::Open => (count(&held.open), Some(open.most)),
                 Quota::Connections => (count(&held.connections), None),
                 Quota::Disk | Quota::Window | Quota::Flows => (None, None),
             };
-            QuotaUse { quota, used, limit, exceeded: grant.times_exceeded(quota) }
+            let guaranteed = match quota {
+                Quota::Instances => Some(instances.guaranteed),
+                Quota::NodeMemory => Some(memory.guaranteed >> 20),
+                Quota::Open => Some(open.guaranteed),
+                _ => None,
+            };
+            QuotaUse { quota, used, limit, guaranteed, exceeded: grant.times_exceeded(quota) }
         })
     }
 }

@@ -22,11 +22,11 @@ pub(crate) struct Ports {
 
 /// One that a connection has, if they are counted; free again when it is dropped.
 #[derive(Default)]
-pub(crate) struct Port(Vec<(Arc<Supply>, Arc<AtomicU64>)>);
+pub(crate) struct Port(Vec<(Arc<Supply>, Arc<ModuleGrant>, Arc<AtomicU64>)>);
 
 impl Ports {
     /// None if the module has its share. Over loopback the system takes the ports of closed connections again.
-    pub(crate) fn take(&self, grant: &ModuleGrant, server: SocketAddr) -> Option<Port> {
+    pub(crate) fn take(&self, grant: &Arc<ModuleGrant>, server: SocketAddr) -> Option<Port> {
         let server = SocketAddr::new(server.ip().to_canonical(), server.port());
         let Some(each) = self.each.get_or_init(ports_for_one_server).filter(|_| !server.ip().is_loopback())
         else {
@@ -40,7 +40,7 @@ impl Ports {
                 grant.exceeded(Quota::Open);
                 return None;
             }
-            port.0.push((all, held));
+            port.0.push((all, grant.clone(), held));
         }
         Some(port)
     }
@@ -54,7 +54,7 @@ impl Port {
 
 impl Drop for Port {
     fn drop(&mut self) {
-        self.0.iter().for_each(|(all, held)| all.give_back(held, 1));
+        self.0.iter().for_each(|(all, grant, held)| all.give_back(grant, held, 1));
     }
 }
 

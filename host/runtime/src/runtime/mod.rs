@@ -38,7 +38,7 @@ struct Inner {
 impl Runtime {
     /// A runtime on an engine and a node.
     pub fn new(engine: Engine, backend: Arc<dyn Backend>) -> Runtime {
-        let shares = Arc::new(Shares::new(engine.max_instances(), engine.max_memory(), engine.max_open()));
+        let shares = Arc::new(Shares::of(&engine));
         let uplink = Arc::new(Uplink {
             backend: backend.clone(),
             shares: shares.clone(),
@@ -97,7 +97,7 @@ impl Runtime {
         wires: bool,
     ) -> Result<Slot, RunError> {
         let place = place.ok_or_else(|| too_many_instances(&self.inner.engine))?;
-        let wired = if wires { self.inner.shares.wire() } else { Wired::default() };
+        let wired = if wires { self.inner.shares.wire(module.grant()) } else { Wired::default() };
         Ok(Slot { store: new_store(self, module, stdio, wired)?, _place: place })
     }
 

@@ -1,14 +1,18 @@
 //! What all modules take from the node: places for instances, memory, connections, open files. No module gets all of it.
 
 mod lent;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use lent::Lent;
 
 use crate::ceiling::Ceiling;
 use crate::deadlocks::Waits;
+use crate::engine::Engine;
 use crate::error::RunError;
 use crate::fair::ClientId;
 use crate::grant::{AllRows, ModuleGrant, Quota};
+use crate::guarantee::Guarantee;
 use crate::supply::{SHARE, Supply, WHOLE, quota_of};
 use crate::wired::Wired;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,12 +68,19 @@ pub(crate) trait Requests: Send + Sync {
     fn displace(self: Arc<Self>, shares: &Shares, grant: &Arc<ModuleGrant>, wants: u64) -> bool;
 }
 
+/// What a module gets of one thing: beside any neighbours, and beside idle ones.
+pub(crate) struct Bounds {
+    pub(crate) guaranteed: u64,
+    pub(crate) most: u64,
+}
+
 /// What the node has for instances.
 pub(crate) struct Shares {
+    instances: AtomicU64,
     places: Supply,
     memory: Supply,
     open: Supply,
-    /// Bytes of the memory that are not [`Wired`].
+    /// Bytes of the common memory that are not [`Wired`].
     unwired: Arc<AtomicU64>,
     pub(crate) rows: Arc<AllRows>,
     pub(crate) ceiling: Ceiling,
@@ -79,20 +90,42 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
-    /// So many instances with so many bytes of memory, and so many sockets and files.
+    /// All that an engine has, with nothing taken.
+    pub(crate) fn of(engine: &Engine) -> Shares {
+        Shares::with(engine.max_instances(), engine.max_memory(), engine.max_open(), engine.guarantees())
+    }
+
+    #[cfg(test)]
     pub(crate) fn new(instances: u32, memory: u64, open: u64) -> Shares {
+        Shares::with(instances, memory, open, &[])
+    }
+
+    /// So many instances with so many bytes of memory, and so many sockets and files.
+    fn with(instances: u32, memory: u64, open: u64, guarantees: &[Guarantee]) -> Shares {
+        let [places, memory, open] =
+            [instances.into(), memory, open].map(|total| Supply::with(total, guarantees));
         Shares {
-            places: Supply::new(u64::from(instances)),
+            instances: AtomicU64::new(0),
+            unwired: Arc::new(memory.common().into()),
+            places,
             // An instance never shrinks: beside a full neighbour, a module whose handlers have once been large would get no byte for a request.
-            memory: Supply::new(memory).exempting(|grant| Purpose::Resident.beside_requests(grant)),
-            open: Supply::new(open),
-            unwired: Arc::new(memory.into()),
+            memory: memory.exempting(|grant| Purpose::Resident.beside_requests(grant)),
+            open,
             rows: Arc::default(),
             ceiling: Ceiling::default(),
             waits: Waits::default(),
             pools: Mutex::default(),
             requests: Mutex::default(),
         }
+    }
+
+    /// Of instances, bytes of memory, and sockets and files.
+    pub(crate) fn bounds(&self, grant: &ModuleGrant) -> [Bounds; 3] {
+        let [places, memory, mut open] = [&self.places, &self.memory, &self.open]
+            .map(|it| Bounds { guaranteed: it.guaranteed(grant).min(it.most(grant)), most: it.most(grant) });
+        open.guaranteed = open.guaranteed.min(memory.guaranteed / BUFFERS);
+        open.most = open.most.min(memory.most / BUFFERS).min(self.most_open(grant));
+        [places, memory, open]
     }
 
     /// The error of a call for which there is no memory.
@@ -102,7 +135,7 @@ impl Shares {
 
     /// How many instances there are.
     pub(crate) fn instances(&self) -> u64 {
-        self.places.total().saturating_sub(self.places.free())
+        self.instances.load(Ordering::Relaxed)
     }
 
     /// Somebody whose waiting instances may be ended when others need their room.
@@ -126,16 +159,19 @@ impl Shares {
     /// A place for an instance, unless the node or the module has too many.
     pub(crate) fn place(self: &Arc<Self>, grant: &Arc<ModuleGrant>) -> Option<Place> {
         let taken = self.take(&self.places, &grant.held().places, grant, 1, Quota::Instances);
-        taken.then(|| Place { shares: self.clone(), grant: grant.clone() })
+        taken.then(|| Place::taken(self, grant))
     }
 
     /// Any free place, for the instance that has a module's timers and handlers, whatever its requests hold. It has one of those, and
     /// two during a reload.
     pub(crate) fn resident_place(self: &Arc<Self>, grant: &Arc<ModuleGrant>) -> Option<Place> {
-        self.take(&self.places, &AtomicU64::new(0), grant, 1, Quota::Instances).then(|| {
-            grant.held().places.fetch_add(1, Ordering::Relaxed);
-            Place { shares: self.clone(), grant: grant.clone() }
-        })
+        while !self.places.take_any(grant, &grant.held().places, 1) {
+            if !self.let_one_go(grant, true) {
+                grant.exceeded(Quota::Instances);
+                return None;
+            }
+        }
+        Some(Place::taken(self, grant))
     }
 
     /// Bytes of memory within a module's share.
@@ -161,9 +197,9 @@ impl Shares {
 
     fn overdraw(&self, grant: &ModuleGrant, bytes: u64) -> bool {
         let taken =
-            self.may_overdraw(grant, bytes) && self.memory.take(grant, &grant.held().overdraft, bytes);
+            self.may_overdraw(grant, bytes) && self.memory.take_any(grant, &grant.held().memory, bytes);
         if taken {
-            grant.held().memory.fetch_add(bytes, Ordering::Relaxed);
+            grant.held().overdraft.fetch_add(bytes, Ordering::Relaxed);
         }
         taken
     }
@@ -191,14 +227,29 @@ impl Shares {
             return 0;
         }
         let for_host = wanted / PARTS_FOR_HOST;
-        let counted = grant.held().of_requests() + purpose.beside_requests(grant) + more;
-        (more + for_host + (counted + for_host) / SHARE).saturating_sub(self.memory.free())
+        let needed = self.memory.excess(grant, wanted + for_host).min(more + for_host);
+        (needed + self.excess(grant, more + for_host, purpose) / SHARE).saturating_sub(self.memory.free())
+    }
+
+    /// Bytes of common memory that a module would have with so many `more`: in its requests, or with its handlers. Those are first in its guarantee.
+    pub(crate) fn excess(&self, grant: &ModuleGrant, more: u64, purpose: Purpose) -> u64 {
+        let held = grant.held();
+        let all = self.memory.excess(grant, held.memory.load(Ordering::Relaxed).saturating_add(more));
+        all.min((held.of_requests() + purpose.beside_requests(grant)).saturating_add(more))
+    }
+
+    /// Whether a module is within its guarantee, with so many more instances of its largest size.
+    fn is_guaranteed(&self, grant: &ModuleGrant, more: u64) -> bool {
+        let held = grant.held();
+        let [places, has, largest] =
+            [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
+        self.places.excess(grant, places + more) == 0 && self.memory.excess(grant, has + more * largest) == 0
     }
 
     /// Whether it lacks such bytes, and other modules are made to let go of some.
     pub(crate) fn is_draining_for(&self, grant: &ModuleGrant, more: u64, purpose: Purpose) -> bool {
         self.lacking(grant, more, purpose) > 0
-            && self.part_with(grant, more + purpose.beside_requests(grant)) <= WHOLE / 2
+            && self.part_with(grant, more, purpose) <= WHOLE / 2
             && self.ceiling.bytes(Instant::now).is_some()
     }
 
@@ -208,7 +259,9 @@ impl Shares {
         match self.ceiling.bytes(Instant::now) {
             Some(_) if self.is_large_above_ceiling(grant) || held.rest.lasts(Instant::now()) => 0,
             Some(ceiling) if held.places.load(Ordering::Relaxed) > 1 => {
-                ceiling.saturating_sub(held.of_requests())
+                let unused =
+                    self.memory.guaranteed(grant).saturating_sub(held.memory.load(Ordering::Relaxed));
+                (ceiling + unused).saturating_sub(self.excess(grant, 0, Purpose::Request))
             }
             _ => u64::MAX,
         }
@@ -216,8 +269,9 @@ impl Shares {
 
     /// The ceiling is asked last: while it stands that takes a lock of the whole node.
     fn is_large_above_ceiling(&self, grant: &ModuleGrant) -> bool {
-        let has = grant.held().of_requests();
-        has > self.memory.total() / 4 && self.ceiling.bytes(Instant::now).is_some_and(|ceiling| has > ceiling)
+        let has = self.excess(grant, 0, Purpose::Request);
+        has > self.memory.common() / 4
+            && self.ceiling.bytes(Instant::now).is_some_and(|ceiling| has > ceiling)
     }
 
     /// Whether that is enough for another request. Its idle instances end for that.
@@ -327,9 +381,9 @@ impl Shares {
         self.memory.is_short()
     }
 
-    /// Whether less than an eighth of the places or of the memory is free. Idle instances end for that.
+    /// Whether less than an eighth of the places or of the memory is free, and the module may need that. Idle instances end for that.
     pub(crate) fn is_short(&self, grant: &ModuleGrant) -> bool {
-        while self.places.is_short() || self.memory.is_short() {
+        while (self.places.is_short() || self.memory.is_short()) && !self.is_guaranteed(grant, 1) {
             if !self.let_one_go(grant, true) {
                 return true;
             }
@@ -337,20 +391,20 @@ impl Shares {
         false
     }
 
-    /// How much of [`WHOLE`] a module has, of the places or, with its requests, of the memory.
+    /// How much of [`WHOLE`] a module has, of the places or, with its requests, of the memory. Nothing within its guarantee, so it gives way to nobody.
     pub(crate) fn part(&self, grant: &ModuleGrant) -> u64 {
-        self.part_with(grant, 0)
+        self.part_with(grant, 0, Purpose::Request)
     }
 
     /// The same with so many bytes `more`.
-    pub(crate) fn part_with(&self, grant: &ModuleGrant, more: u64) -> u64 {
-        let memory = grant.held().of_requests().saturating_add(more);
-        self.places.part(&grant.held().places).max(self.memory.part(&memory.into()))
+    pub(crate) fn part_with(&self, grant: &ModuleGrant, more: u64, purpose: Purpose) -> u64 {
+        let places = self.places.excess(grant, grant.held().places.load(Ordering::Relaxed));
+        self.places.part(&places.into()).max(self.memory.part(&self.excess(grant, more, purpose).into()))
     }
 
     /// For a new instance that will not give way.
-    pub(crate) fn wire(&self) -> Wired {
-        Wired::of(self.memory.total(), self.unwired.clone())
+    pub(crate) fn wire(&self, grant: &ModuleGrant) -> Wired {
+        Wired::of(self.memory.common(), self.unwired.clone(), self.memory.guaranteed(grant))
     }
 
     /// Such a part of the memory that is not [`Wired`], as one of all.
@@ -360,7 +414,7 @@ impl Shares {
 
     /// Bytes of memory in such a part.
     pub(crate) fn memory_of(&self, part: u64) -> u64 {
-        self.memory.total() / WHOLE * part
+        self.memory.common() / WHOLE * part
     }
 
     /// They are free again.
@@ -368,7 +422,7 @@ impl Shares {
         if self.is_large_above_ceiling(grant) {
             grant.held().rest.begin(Instant::now());
         }
-        self.memory.give_back(&grant.held().memory, bytes);
+        self.memory.give_back(grant, &grant.held().memory, bytes);
         let repaid = |overdraft: u64| (overdraft > 0).then(|| overdraft.saturating_sub(bytes));
         let _ = grant.held().overdraft.fetch_update(Ordering::Relaxed, Ordering::Relaxed, repaid);
     }
@@ -388,7 +442,7 @@ impl Shares {
             if memory.resize(bytes.saturating_add(BUFFERS)) {
                 return Some(Open { memory, _of_client: grant.held().open_of.get(client, || ()) });
             }
-            self.open.give_back(&grant.held().open, 1);
+            self.open.give_back(grant, &grant.held().open, 1);
         }
         grant.exceeded(Quota::Open);
         None
@@ -400,12 +454,17 @@ impl Shares {
         has > 0 && !self.may_open(grant, OPEN_FOR_PAGE.min(has / 8))
     }
 
-    /// Whether it may have so many `more` sockets and files. One that is closed with unsent bytes gives way to nobody, so they and its handlers
-    /// have half of the memory at most; a page's are always allowed.
+    /// Whether it may have so many `more` sockets and files.
     fn may_open(&self, grant: &ModuleGrant, more: u64) -> bool {
         let has = grant.held().open.load(Ordering::Relaxed);
-        let memory = (self.memory.total() / 2).saturating_sub(Purpose::Resident.beside_requests(grant));
-        has + more <= OPEN_FOR_PAGE.max(memory / BUFFERS) && self.open.has_room(grant, has, more)
+        has + more <= self.most_open(grant) && self.open.has_room(grant, has, more)
+    }
+
+    /// A socket that is closed with unsent bytes gives way to nobody, so sockets, files and handlers have half of the common memory at most;
+    /// a page's are always allowed.
+    fn most_open(&self, grant: &ModuleGrant) -> u64 {
+        let memory = self.memory.guaranteed(grant) + self.memory.common() / 2;
+        OPEN_FOR_PAGE.max(memory.saturating_sub(Purpose::Resident.beside_requests(grant)) / BUFFERS)
     }
 
     /// Ends idle instances until a module has room for so many sockets or files after the next. False if that is not enough.
@@ -449,7 +508,7 @@ impl Shares {
 
     /// Ends an idle instance, of this module if it has one, else of `others` if that can help it. False if there is none.
     fn let_one_go(&self, grant: &ModuleGrant, others: bool) -> bool {
-        self.let_go(|of| of.is_of(grant)) || others && self.let_go(|_| true)
+        self.let_go(|of| of.is_of(grant)) || others && self.let_go(|of| !self.is_guaranteed(of, 0))
     }
 
     fn let_go(&self, of: impl Fn(&ModuleGrant) -> bool) -> bool {
@@ -464,9 +523,17 @@ pub(crate) struct Place {
     grant: Arc<ModuleGrant>,
 }
 
+impl Place {
+    fn taken(shares: &Arc<Shares>, grant: &Arc<ModuleGrant>) -> Place {
+        shares.instances.fetch_add(1, Ordering::Relaxed);
+        Place { shares: shares.clone(), grant: grant.clone() }
+    }
+}
+
 impl Drop for Place {
     fn drop(&mut self) {
-        self.shares.places.give_back(&self.grant.held().places, 1);
+        self.shares.places.give_back(&self.grant, &self.grant.held().places, 1);
+        self.shares.instances.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -478,118 +545,6 @@ pub(crate) struct Open {
 
 impl Drop for Open {
     fn drop(&mut self) {
-        self.memory.shares.open.give_back(&self.memory.grant.held().open, 1);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::supply::tests::module;
-
-    #[test]
-    fn a_place_that_is_kept_for_another_request_is_no_headroom() {
-        let shares = Arc::new(Shares::new(100, 1 << 30, 0));
-        let grant = module("");
-        let mut places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
-        places.pop();
-        assert!(!shares.has_headroom(&grant, 1));
-        places.pop();
-        assert!(shares.has_headroom(&grant, 1) && !shares.has_headroom(&grant, 2));
-    }
-
-    #[test]
-    fn headroom_for_one_is_none_for_who_has_to_spare_more() {
-        let shares = Arc::new(Shares::new(1000, 1000, 0));
-        let grant = module("");
-        let _places: Vec<_> = (0..75).map(|_| shares.place(&grant)).collect();
-        assert!(shares.take_memory(&grant, 725));
-        assert!(shares.has_headroom_beside(&grant, 0, 4) && !shares.has_headroom_beside(&grant, 0, 16));
-    }
-
-    #[test]
-    fn large_handlers_cost_their_module_no_request_and_gain_it_no_share() {
-        let (shares, [large, neighbour]) = (Shares::new(10, 1000, 0), [""; 2].map(module));
-        let fill =
-            |grant, purpose| (0..).take_while(|_| shares.take_instance_memory(grant, 10, purpose)).count();
-        assert!(shares.take_instance_memory(&large, 500, Purpose::Resident));
-        large.held().resident_memory.store(500, Ordering::Relaxed);
-        assert_eq!(fill(&large, Purpose::Request), 27);
-        shares.give_back_memory(&large, 270);
-        assert_eq!(fill(&neighbour, Purpose::Request), 38);
-        assert_eq!([Purpose::Resident, Purpose::Request].map(|purpose| fill(&large, purpose)), [0, 7]);
-    }
-
-    #[test]
-    fn guests_that_a_neighbour_has_put_beyond_their_share_can_still_answer() {
-        let (shares, [busy, neighbour]) = (Arc::new(Shares::new(10, 1000, 0)), [""; 2].map(module));
-        assert!(shares.take_instance_memory(&busy, 620, Purpose::Request));
-        while shares.take_memory(&neighbour, 1) {}
-        for _ in 0..2 {
-            let mut answers = Lent::nothing(shares.clone(), busy.clone(), &Wired::default());
-            assert_eq!((1..).take_while(|bytes| answers.resize(*bytes)).count(), 19);
-        }
-        assert!(!shares.take_instance_memory(&busy, 1, Purpose::Request));
-    }
-
-    #[test]
-    fn one_hungry_request_after_another_leaves_a_gap_for_who_waits() {
-        for (bytes, rests) in [(200, false), (700, true)] {
-            let (shares, grant, before) = (Shares::new(10, 1000, 0), module(""), Instant::now());
-            assert!(shares.take_instance_memory(&grant, bytes, Purpose::Request));
-            shares.ceiling.lower(100, before + std::time::Duration::from_secs(3600));
-            assert_eq!(shares.below_ceiling(&grant) == 0, rests, "its instance would serve again");
-            shares.give_back_memory(&grant, bytes);
-            assert_eq!(grant.held().rest.lasts(before), rests);
-        }
-    }
-
-    #[test]
-    fn one_client_leaves_sockets_and_files_to_others_whatever_they_are_short_of() {
-        // Files, the half of the memory that they may have, and what a neighbour leaves of it, which can be overdrawn.
-        for (files, memory, taken, left) in
-            [(1000, 1 << 20, 0, 79), (1 << 20, 1600, 0, 79), (1 << 20, 2000, 1000, 101)]
-        {
-            let shares = Shares::new(1, memory * BUFFERS, files);
-            assert!(shares.take_memory(&module(""), taken * BUFFERS));
-            let shares = Arc::new(shares);
-            let grant = module("");
-            let fill = |client| {
-                Vec::from_iter(std::iter::from_fn(|| {
-                    shares.open(&grant, ClientId(client), &Wired::default(), 0)
-                }))
-            };
-            let (first, second) = (fill(1), fill(2));
-            assert_eq!((first.len(), second.len()), (712, left), "{files}, {memory}");
-        }
-    }
-
-    #[test]
-    fn a_quota_bounds_a_share_and_costs_no_neighbour_its_idle_instances() {
-        struct Neighbour(Arc<ModuleGrant>);
-        impl IdlePool for Neighbour {
-            fn grant(&self) -> &Arc<ModuleGrant> {
-                &self.0
-            }
-            fn let_one_go(&self) -> bool {
-                panic!("the node has room")
-            }
-        }
-        let (shares, grant) = (Arc::new(Shares::new(1000, 1000 << 20, 50)), module("share_percent = 10"));
-        let neighbour: Arc<dyn IdlePool> = Arc::new(Neighbour(module("")));
-        shares.register(Arc::downgrade(&neighbour));
-        let places: Vec<_> = std::iter::from_fn(|| shares.place(&grant)).collect();
-        let files: Vec<_> =
-            std::iter::from_fn(|| shares.open(&grant, ClientId(0), &Wired::default(), 0)).collect();
-        assert_eq!((places.len(), files.len()), (100, 5));
-        assert!(!shares.allows_another(&grant) && shares.allows_another(neighbour.grant()));
-        assert!(shares.take_instance_memory(&grant, 90 << 20, Purpose::Request));
-        drop(places);
-        grant.held().largest.store(90 << 20, Ordering::Relaxed);
-        assert!(shares.allows_another(&grant) && shares.has_room(&grant), "the node lacks nothing");
-        assert!(
-            !shares.take_instance_memory(&grant, 8 << 20, Purpose::Request)
-                && !shares.take_memory(&grant, 10 << 20)
-        );
+        self.memory.shares.open.give_back(&self.memory.grant, &self.memory.grant.held().open, 1);
     }
 }

@@ -105,7 +105,7 @@ async fn a_module_with_large_handlers_ends_no_short_request_of_a_neighbour() {
         client.request("GET", "/poll?1500").await;
         polls.push(client);
     }
-    crate::giving_way::until_full(&polled).await;
+    crate::neighbours::until_full(&polled).await;
     assert_eq!(crate::client::post(server.addr(), "/keep?11", "").await.status(), 200);
     for mut poll in polls {
         poll.answer().await.expect("a poll was cut");

@@ -25,6 +25,7 @@ mod legacy;
 mod limits;
 mod loading;
 mod logs;
+mod neighbours;
 mod node;
 mod outbound;
 mod passwords;

@@ -48,6 +48,7 @@ pub(crate) async fn run(
     // The files of all are guarded from the start, also of those on the command line.
     let mut with_all = config.clone();
     with_all.modules.extend(wanted.iter().filter(|module| !config.modules.contains(module)).cloned());
+    with_all.guarantees = ModuleConfig::guarantees(&wanted);
     let modules = Modules::new(&node, &with_all, numax_guest::cache::code());
     let door = tokio::spawn(door(node.clone(), modules.clone()));
     let _observed = observed(config, &modules).await?;

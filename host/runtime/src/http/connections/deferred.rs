@@ -35,7 +35,7 @@ impl Deferred {
 
 impl Drop for Deferred {
     fn drop(&mut self) {
-        self.all.deferred.give_back(&self.grant.held().deferred, self.bytes);
+        self.all.deferred.give_back(&self.grant, &self.grant.held().deferred, self.bytes);
         self.client.deferred.fetch_sub(self.bytes, Relaxed);
     }
 }

@@ -35,7 +35,7 @@ impl Place {
     }
 
     fn give_back(&mut self, weight: u64) {
-        self.quiet.give_back(&self.grant.held().connections, weight);
+        self.quiet.give_back(&self.grant, &self.grant.held().connections, weight);
         self.weight -= weight;
     }
 }

@@ -1,4 +1,5 @@
-//! Who gives way in other modules when the node has no room for a request.
+//! Who gives way in other modules when the node has no room for a request. Parts and bytes are of what is common: a module has none within its
+//! [guarantee](crate::guarantee).
 
 use super::asker::{Asker, BRIEF, TRANSFER, burst};
 use super::client::FEW;
@@ -36,15 +37,15 @@ impl Asker {
     pub(in crate::http) fn relieve_growth(&self, shares: &Shares, grant: &ModuleGrant, wants: u64) -> bool {
         let (lacking, own, now) = (
             shares.lacking(grant, wants, self.purpose()),
-            shares.part_with(grant, wants + self.purpose().beside_requests(grant)),
+            shares.part_with(grant, wants, self.purpose()),
             self.all.now(),
         );
         if lacking == 0 || own > WHOLE / 2 {
             return false;
         }
-        let elsewhere = |state: &State| is_elsewhere(state, grant);
-        let with_handlers =
-            |of: &ModuleGrant, more| shares.part_with(of, more + Purpose::Resident.beside_requests(of));
+        let elsewhere =
+            |state: &State| is_elsewhere(state, grant) && state.module(|of| shares.part(of)) > Some(0);
+        let with_handlers = |of: &ModuleGrant, more| shares.part_with(of, more, Purpose::Resident);
         let all_own = with_handlers(grant, wants);
         // A module that is large by its handlers takes nothing from a smaller one.
         let owes = |state: &State| {
@@ -109,16 +110,14 @@ impl Asker {
     fn drain(&self, shares: &Shares, grant: &ModuleGrant, wants: u64, term: Duration) {
         let mut modules = BTreeMap::new();
         for state in self.all.open().values().filter(|state| is_elsewhere(state, grant)) {
-            state.module(|of| modules.insert(of.identity(), of.held().of_requests()));
+            state.module(|of| modules.insert(of.identity(), shares.excess(of, 0, Purpose::Request)));
         }
         let mut have = Vec::from_iter(modules.into_values());
         have.sort_unstable_by(|one, other| other.cmp(one));
-        let (wanted, ceiling) =
-            (grant.held().of_requests() + self.purpose().beside_requests(grant) + wants, |more| {
-                freeing(shares.lacking(grant, more, self.purpose()), &have)
-            });
+        let wanted = shares.excess(grant, wants, self.purpose());
+        let ceiling = |more| freeing(shares.lacking(grant, more, self.purpose()), &have);
         // A guest grows in steps, and would wait at each.
-        let ahead = wanted
+        let ahead = (grant.held().of_requests() + self.purpose().beside_requests(grant) + wants)
             .min(grant.held().largest.load(Relaxed))
             .min(shares.memory_of(FAIR_PART).saturating_sub(wanted));
         let (needed, floor) = (ceiling(wants), self.floor(wanted));

@@ -1,0 +1,48 @@
+//! What a module is sure of, whatever its neighbours do.
+//!
+//! A guarantee is set aside at the node's start and never lent, so nobody has to wait or give way for it. All rules of sharing are about
+//! the rest, the *common* part, and about what each module has of that.
+
+/// Millionths, so that each of thousands of modules has some.
+const WHOLE: u64 = 1_000_000;
+
+/// By default a module is sure of a third of an equal part. More would stand idle beside the one module that is busy on most nodes.
+const PARTS: u64 = 3;
+
+/// The part of the node's instances, their memory, and their sockets and files that is one module's alone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Guarantee(u64);
+
+impl Guarantee {
+    /// That of a command that is sent to a running node, and of a module without neighbours.
+    pub const NONE: Guarantee = Guarantee(0);
+
+    /// What may be chosen for all modules together. The rest is for those that have none.
+    pub const MOST_PERCENT: u64 = 90;
+
+    /// One for each module of a node: the percentage that was `chosen` for it, or the default of what those leave.
+    pub fn of_all(chosen: &[Option<u64>]) -> Vec<Guarantee> {
+        let of_percent = |percent: u64| percent.min(Guarantee::MOST_PERCENT) * (WHOLE / 100);
+        let left = WHOLE.saturating_sub(chosen.iter().flatten().copied().map(of_percent).sum());
+        let default = if chosen.len() > 1 { left / PARTS / chosen.len() as u64 } else { 0 };
+        chosen.iter().map(|percent| Guarantee(percent.map_or(default, of_percent))).collect()
+    }
+
+    pub(crate) fn of(self, total: u64) -> u64 {
+        total / WHOLE * self.0 + total % WHOLE * self.0 / WHOLE
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_is_a_third_of_an_equal_part_of_what_was_not_chosen() {
+        let parts = |chosen: &[_]| Vec::from_iter(Guarantee::of_all(chosen).iter().map(|it| it.of(1000)));
+        assert_eq!(parts(&[None]), [0]);
+        assert_eq!(parts(&[None, None]), [166, 166]);
+        assert_eq!(parts(&[Some(40), None, Some(0), None]), [400, 50, 0, 50]);
+        assert_eq!(Guarantee(WHOLE).of(u64::MAX), u64::MAX);
+    }
+}
