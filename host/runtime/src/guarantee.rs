@@ -14,7 +14,7 @@ const PARTS: u64 = 3;
 pub struct Guarantee(u64);
 
 impl Guarantee {
-    /// That of a command that is sent to a running node, and of a module without neighbours.
+    /// That of a command that is sent to a running node, and by default of a module without neighbours.
     pub const NONE: Guarantee = Guarantee(0);
 
     /// What may be chosen for all modules together. The rest is for those that have none.
@@ -22,9 +22,12 @@ impl Guarantee {
 
     /// One for each module of a node: the percentage that was `chosen` for it, or the default of what those leave.
     pub fn of_all(chosen: &[Option<u64>]) -> Vec<Guarantee> {
-        let of_percent = |percent: u64| percent.min(Guarantee::MOST_PERCENT) * (WHOLE / 100);
-        let left = WHOLE.saturating_sub(chosen.iter().flatten().copied().map(of_percent).sum());
-        let default = if chosen.len() > 1 { left / PARTS / chosen.len() as u64 } else { 0 };
+        let sum: u64 = chosen.iter().flatten().sum();
+        // Together no more than the most, or the node could not keep them.
+        let of_percent =
+            |percent: u64| percent * (WHOLE / 100) * Self::MOST_PERCENT / sum.max(Self::MOST_PERCENT);
+        let default =
+            if chosen.len() > 1 { (WHOLE - of_percent(sum)) / PARTS / chosen.len() as u64 } else { 0 };
         chosen.iter().map(|percent| Guarantee(percent.map_or(default, of_percent))).collect()
     }
 
@@ -43,6 +46,7 @@ mod tests {
         assert_eq!(parts(&[None]), [0]);
         assert_eq!(parts(&[None, None]), [166, 166]);
         assert_eq!(parts(&[Some(40), None, Some(0), None]), [400, 50, 0, 50]);
+        assert_eq!(parts(&[Some(60), Some(60)]), [450, 450]);
         assert_eq!(Guarantee(WHOLE).of(u64::MAX), u64::MAX);
     }
 }

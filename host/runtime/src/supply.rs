@@ -79,7 +79,8 @@ impl Supply {
         self.take_if(grant, held, more, |_, _| true)
     }
 
-    fn take_if(
+    /// The same if it `may`, by what it has and what is free.
+    pub(crate) fn take_if(
         &self,
         grant: &ModuleGrant,
         held: &AtomicU64,

@@ -152,6 +152,8 @@ pub(crate) struct Held {
     /// The instances with its handlers or a command, and their part of that.
     pub(crate) residents: AtomicU64,
     pub(crate) resident_memory: AtomicU64,
+    /// What of its memory is [wired](crate::wired).
+    pub(crate) wired: AtomicU64,
     /// The most memory that one of its instances has wanted within its limit.
     pub(crate) largest: AtomicU64,
     /// The same before its first request: what a new one needs.

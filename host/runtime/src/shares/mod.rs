@@ -80,8 +80,8 @@ pub(crate) struct Shares {
     places: Supply,
     memory: Supply,
     open: Supply,
-    /// Bytes of the common memory that are not [`Wired`].
-    unwired: Arc<AtomicU64>,
+    /// The memory once more, of which only what is [`Wired`] is taken.
+    wired: Arc<Supply>,
     pub(crate) rows: Arc<AllRows>,
     pub(crate) ceiling: Ceiling,
     pub(crate) waits: Waits,
@@ -106,7 +106,7 @@ impl Shares {
             [instances.into(), memory, open].map(|total| Supply::with(total, guarantees));
         Shares {
             instances: AtomicU64::new(0),
-            unwired: Arc::new(memory.common().into()),
+            wired: Arc::new(Supply::with(memory.total(), guarantees)),
             places,
             // An instance never shrinks: beside a full neighbour, a module whose handlers have once been large would get no byte for a request.
             memory: memory.exempting(|grant| Purpose::Resident.beside_requests(grant)),
@@ -238,12 +238,22 @@ impl Shares {
         all.min((held.of_requests() + purpose.beside_requests(grant)).saturating_add(more))
     }
 
-    /// Whether a module is within its guarantee, with so many more instances of its largest size.
-    fn is_guaranteed(&self, grant: &ModuleGrant, more: u64) -> bool {
+    /// Whether a module is within its guarantee, with so many `new` instances.
+    fn is_guaranteed(&self, grant: &ModuleGrant, new: u64) -> bool {
         let held = grant.held();
-        let [places, has, largest] =
-            [&held.places, &held.memory, &held.largest].map(|it| it.load(Ordering::Relaxed));
-        self.places.excess(grant, places + more) == 0 && self.memory.excess(grant, has + more * largest) == 0
+        let [places, has, initial] =
+            [&held.places, &held.memory, &held.initial].map(|it| it.load(Ordering::Relaxed));
+        self.places.excess(grant, places + new) == 0 && self.memory.excess(grant, has + new * initial) == 0
+    }
+
+    /// Whether its requests have common memory: else their end would give a neighbour none.
+    pub(crate) fn has_common_memory(&self, grant: &ModuleGrant) -> bool {
+        self.excess(grant, 0, Purpose::Request) > 0
+    }
+
+    /// The same for places.
+    pub(crate) fn has_common_places(&self, grant: &ModuleGrant) -> bool {
+        self.places.excess(grant, grant.held().places.load(Ordering::Relaxed)) > 0
     }
 
     /// Whether it lacks such bytes, and other modules are made to let go of some.
@@ -276,7 +286,8 @@ impl Shares {
 
     /// Whether that is enough for another request. Its idle instances end for that.
     pub(crate) fn may_begin(&self, grant: &ModuleGrant) -> bool {
-        while self.below_ceiling(grant) < grant.held().average_instance() {
+        let needed = || if self.is_guaranteed(grant, 1) { 1 } else { grant.held().average_instance() };
+        while self.below_ceiling(grant) < needed() {
             if !self.let_one_go(grant, false) {
                 return false;
             }
@@ -381,6 +392,11 @@ impl Shares {
         self.memory.is_short()
     }
 
+    /// The same for places.
+    pub(crate) fn is_short_of_places(&self) -> bool {
+        self.places.is_short()
+    }
+
     /// Whether less than an eighth of the places or of the memory is free, and the module may need that. Idle instances end for that.
     pub(crate) fn is_short(&self, grant: &ModuleGrant) -> bool {
         while (self.places.is_short() || self.memory.is_short()) && !self.is_guaranteed(grant, 1) {
@@ -403,13 +419,18 @@ impl Shares {
     }
 
     /// For a new instance that will not give way.
-    pub(crate) fn wire(&self, grant: &ModuleGrant) -> Wired {
-        Wired::of(self.memory.common(), self.unwired.clone(), self.memory.guaranteed(grant))
+    pub(crate) fn wire(&self, grant: &Arc<ModuleGrant>) -> Wired {
+        Wired::of(self.wired.clone(), grant.clone())
     }
 
     /// Such a part of the memory that is not [`Wired`], as one of all.
     pub(crate) fn of_unwired(&self, part: u64) -> u64 {
-        part * self.memory.part(&self.unwired) / WHOLE
+        part * self.wired.free_part() / WHOLE
+    }
+
+    /// Bytes of memory that the node has, with all guarantees.
+    pub(crate) fn all_memory(&self) -> u64 {
+        self.memory.total()
     }
 
     /// Bytes of memory in such a part.

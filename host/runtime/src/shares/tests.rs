@@ -116,3 +116,18 @@ fn full_neighbours_leave_a_module_the_sockets_of_its_guarantee() {
         Vec::from_iter((0..).map_while(|client| shares.open(&grant, ClientId(client), &Wired::default(), 0)));
     assert_eq!((open.len(), shares.bounds(&grant)[2].guaranteed, shares.part(&grant)), (50, 50, 0));
 }
+
+#[test]
+fn within_its_guarantee_a_module_heeds_no_ceiling_and_no_shortage_whatever_it_has_once_wanted() {
+    let guarantees = Guarantee::of_all(&[Some(20)]);
+    let (shares, grant) = (Arc::new(Shares::with(100, 1000, 0, &guarantees)), sure_of(guarantees[0]));
+    assert!(shares.take_memory(&module(""), 640) && shares.take_memory(&module(""), 120));
+    let _places = [shares.place(&grant), shares.place(&grant)];
+    assert!(shares.take_memory(&grant, 160));
+    grant.held().initial.store(10, Ordering::Relaxed);
+    grant.held().largest.store(500, Ordering::Relaxed);
+    shares.ceiling.lower(1, Instant::now() + std::time::Duration::from_secs(3600));
+    assert!(shares.may_begin(&grant) && !shares.is_short(&grant));
+    assert!(shares.take_memory(&grant, 35));
+    assert!(!shares.may_begin(&grant) && shares.is_short(&grant));
+}

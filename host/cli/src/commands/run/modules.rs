@@ -43,12 +43,13 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
     distinct(&list).map(|()| list)
 }
 
-/// A module of the command line. It keeps the hosts that `numax.toml` gives to that file, on which no other answers.
+/// A module of the command line. It keeps the guarantee and the hosts that `numax.toml` gives to that file, on which no other answers.
 fn named(path: &Path, config: &NodeConfig) -> ModuleConfig {
     let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let entry = config.modules.iter().find(|entry| real(&entry.path) == real(path));
     ModuleConfig {
         hosts: entry.map(|entry| entry.hosts.clone()).unwrap_or_default(),
+        guarantee_percent: entry.and_then(|entry| entry.guarantee_percent),
         ..ModuleConfig::file(path)
     }
 }

@@ -43,8 +43,9 @@ impl Asker {
         if lacking == 0 || own > WHOLE / 2 {
             return false;
         }
-        let elsewhere =
-            |state: &State| is_elsewhere(state, grant) && state.module(|of| shares.part(of)) > Some(0);
+        let elsewhere = |state: &State| {
+            is_elsewhere(state, grant) && state.module(|of| shares.has_common_memory(of)) == Some(true)
+        };
         let with_handlers = |of: &ModuleGrant, more| shares.part_with(of, more, Purpose::Resident);
         let all_own = with_handlers(grant, wants);
         // A module that is large by its handlers takes nothing from a smaller one.
@@ -53,7 +54,7 @@ impl Asker {
                 && (all_own <= FAIR_PART || state.module(|of| with_handlers(of, 0)) > Some(all_own))
         };
         // A client that alone would keep a fifth of the node in other modules after it has given what lacks, and not by one hungry request.
-        let hoard = lacking + shares.memory_of(WHOLE / 5);
+        let hoard = lacking + shares.all_memory() / 5;
         let hoards = |state: &State| {
             state.client.id != self.client.id
                 && state.client.requests() > FEW
@@ -163,7 +164,14 @@ impl Asker {
 
     /// Where the node is short of instances or their memory: see [`Asker::relieve`]. It lets the request end.
     pub(in crate::http) async fn relieve_guests(&self, shares: &Shares, grant: &ModuleGrant) -> bool {
-        let part = |of: &ModuleGrant| shares.part(of);
+        let helps = |of: &ModuleGrant| {
+            shares.is_short_of_memory() && shares.has_common_memory(of)
+                || shares.is_short_of_places() && shares.has_common_places(of)
+        };
+        let part = |of: &ModuleGrant| if of.is_of(grant) || helps(of) { shares.part(of) } else { 0 };
+        let has_place = |state: &State| {
+            state.has_guest() && state.module(|of| shares.has_common_places(of)) == Some(true)
+        };
         let urgent = !shares.has_room(grant);
         let of_module = |state: &State| state.module(part).unwrap_or(0);
         let is_large = |state: &State| of_module(state) >= LARGE_PART;
@@ -180,8 +188,7 @@ impl Asker {
             self.relieve(grant, part, State::has_guest, urgent)
                 || leftovers
                 || urgent && self.shed(victims, |state| state.has_guest() && is_far_larger(state))
-                || !shares.has_place(grant)
-                    && self.evict_for_small(shares, grant, part(grant), State::has_guest)
+                || !shares.has_place(grant) && self.evict_for_small(shares, grant, part(grant), has_place)
         });
         if closes {
             tokio::time::sleep(RETRY).await;
