@@ -28,7 +28,7 @@ pub(in crate::http) struct Reserved<'a> {
 impl Drop for Reserved<'_> {
     fn drop(&mut self) {
         let Connection { all, state, .. } = self.connection;
-        all.arriving.give_back(&self.grant, &self.grant.held().arriving, state.kind.weight());
+        all.arriving.give_back(self.grant, &self.grant.held().arriving, state.kind.weight());
     }
 }
 
