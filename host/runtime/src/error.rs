@@ -332,13 +332,14 @@ pub enum RunError {
     Lingers(Duration),
     /// The node, or the module's share of it, is used up.
     #[error(
-        "the node has room for {0}, of which a module gets a share (at most its share_percent), and it is taken; try again"
+        "the node has room for {0}, of which a module gets a share (at least its guarantee_percent, at most its share_percent), and it is taken; try again"
     )]
     Busy(String),
     /// Handlers or a command want more of the memory that never gives way.
     #[error(
-        "its handlers or its command need {needs} MiB and may have {most}: its guarantee and half of the memory that is in none, less beside \
-         those of other modules or versions; raise guests.max_memory (--max-memory), or its guarantee_percent in numax.toml"
+        "its handlers or its command need {needs} MiB and may have {most}: its guarantee and half of the common memory, less beside those of \
+         other modules or of its older version; restart with more guests.max_memory (--max-memory), or in numax.toml with more \
+         guarantee_percent for it or less for others"
     )]
     Wired {
         /// MiB that the instance would have.

@@ -49,11 +49,13 @@ impl Wired {
 
     fn room(&self, Account { node, grant, guest, host }: &Account, of_module: u64, unwired: u64) -> u64 {
         let host = host.load(Relaxed);
-        let has = node.excess(grant, of_module).min(guest.load(Relaxed) + host);
+        let own = guest.load(Relaxed) + host;
+        // In a reload the older version may have all of the guarantee.
+        let (least, most) = (node.excess(grant, own), node.excess(grant, of_module).min(own));
         let anyway = if self.is_host { (unwired / PARTS_ANYWAY).saturating_sub(host) } else { 0 };
-        let half = (node.common() / 2).saturating_sub(has).min(unwired.saturating_sub(node.common() / 4));
+        let half = (node.common() / 2).saturating_sub(least).min(unwired.saturating_sub(node.common() / 4));
         node.guaranteed(grant).saturating_sub(of_module)
-            + anyway.max(half).max(unwired.saturating_sub(has) / 2)
+            + anyway.max(half).max(unwired.saturating_sub(most) / 2)
     }
 
     /// Has so many bytes from now on, if it may wire them and can then `take` them. False, and as before, if not.
@@ -133,5 +135,8 @@ mod tests {
         assert_eq!(all.each_ref().map(|it| it.bytes), [500, 100, 350]);
         drop(all);
         assert_eq!(node.free(), 400);
+        let grant = sure_of(guarantees[0]);
+        let mut old = Wired::of(node.clone(), grant.clone());
+        assert!(old.grow(300, || true) && filled(Wired::of(node, grant)).bytes == 300, "a reload");
     }
 }

@@ -33,7 +33,7 @@ pub fn template() -> String {
             key.help, key.flag, key.variable, key.name
         );
     }
-    out + "\n# [[module]]\n# path = \"app.wasm\"\n# hosts = [\"app.example\"]\n"
+    out + "\n# [[module]]\n# path = \"app.wasm\"\n# hosts = [\"app.example\"]\n# guarantee_percent = 40\n"
 }
 
 /// What is written beside the settings that somebody has set.

@@ -148,6 +148,13 @@ pub async fn load(
             tracing::warn!("{name}: {warning}");
         }
         let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
+        if let Some((guarantee, share)) = config.guarantee_percent.zip(policy.quotas().share_percent)
+            && share < guarantee
+        {
+            tracing::warn!(
+                "{name}: guarantee_percent = {guarantee} keeps room that nobody can use, since its policy has share_percent = {share}"
+            );
+        }
         let guarded = guarded(&node, &config, &policy);
         let options =
             ModuleOptions { name: name.clone(), env: config.env.clone(), structured_log, guarded, ..options };

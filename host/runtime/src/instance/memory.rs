@@ -21,7 +21,8 @@ const LEAST: u64 = 1 << 20;
 const MAX_TABLE: usize = 20_000;
 
 const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so trying again will not help; raise \
-    guests.max_memory (--max-memory), its guarantee_percent in numax.toml, or share_percent if its policy has one";
+    share_percent if its policy has one; else restart with more guests.max_memory (--max-memory), or in numax.toml with more \
+    guarantee_percent for it or less for others";
 
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.

@@ -95,7 +95,7 @@ async fn long_polls_that_fill_two_modules_leave_a_third_some_instances_whatever_
     let modules = ["a", "b", "test"].map(|host| {
         let policy = numax_policy::Policy::parse(OPEN, host).unwrap().on_hosts(&[host.to_owned()]);
         let options = ModuleOptions { name: format!("limits-polls-{host}"), ..ModuleOptions::default() };
-        numax_runtime::Module::load(&engine, Guest::Web.path(), policy, options).unwrap()
+        Module::load(&engine, Guest::Web.path(), policy, options).unwrap()
     });
     let (server, mut clients) = (serve_on(engine, &node, modules.into(), |_| {}).await, Vec::new());
     assert_eq!(crate::client::post(server.addr(), "/keep?60", "").await.status(), 200);
@@ -163,7 +163,7 @@ async fn behind_a_proxy_a_small_module_loses_no_request_for_what_a_full_one_has(
     let modules = ["full", "small", "test"].map(|host| {
         let policy = numax_policy::Policy::parse(OPEN, host).unwrap().on_hosts(&[host.to_owned()]);
         let options = ModuleOptions { name: format!("limits-proxy-{host}"), ..ModuleOptions::default() };
-        numax_runtime::Module::load(&engine, Guest::Web.path(), policy, options).unwrap()
+        Module::load(&engine, Guest::Web.path(), policy, options).unwrap()
     });
     let (server, mut polls) = (serve_on(engine, &node, modules.clone().into(), |_| {}).await, Vec::new());
     for (module, host, count, time) in [(0, "full", 52, 60_000), (1, "small", 1, 1500)] {
@@ -243,7 +243,7 @@ async fn an_instance_that_begins_large_waits_until_a_neighbour_has_drained() {
 }
 
 /// A module that serves the path of its name.
-fn of_text(engine: &numax_runtime::Engine, name: &str, text: &str) -> numax_runtime::Module {
+fn of_text(engine: &numax_runtime::Engine, name: &str, text: &str) -> Module {
     let policy = numax_policy::Policy::parse(&format!("{OPEN}[http]\nroutes = ['/{name}']"), name).unwrap();
     let options = ModuleOptions { name: format!("limits-text-{name}"), ..ModuleOptions::default() };
     numax_runtime::Artifact::new(wat::parse_str(text).unwrap(), policy, options)
@@ -252,7 +252,7 @@ fn of_text(engine: &numax_runtime::Engine, name: &str, text: &str) -> numax_runt
         .unwrap()
 }
 
-async fn fill_with_sleepers(addr: std::net::SocketAddr, sleeper: &numax_runtime::Module) -> Vec<Client> {
+async fn fill_with_sleepers(addr: std::net::SocketAddr, sleeper: &Module) -> Vec<Client> {
     let mut clients = Vec::new();
     for host in 10..30 {
         let mut client = Client::connect_from(host, addr).await;
@@ -263,7 +263,7 @@ async fn fill_with_sleepers(addr: std::net::SocketAddr, sleeper: &numax_runtime:
     clients
 }
 
-pub async fn until_full(module: &numax_runtime::Module) {
+pub async fn until_full(module: &Module) {
     soon("a full module", async {
         while module.quotas().iter().all(|quota| quota.exceeded == 0) {
             tokio::time::sleep(Duration::from_millis(10)).await;
