@@ -65,6 +65,14 @@ impl Client {
         self.requests.load(Ordering::Relaxed)
     }
 
+    /// Its requests to this module, and to all of which it asks no more. Behind a proxy a rush on one module so does not count against
+    /// the few requests to another, and nobody gains by spreading his over many.
+    pub(super) fn requests_up_to(&self, grant: &ModuleGrant) -> usize {
+        let own = self.tally(grant).requests;
+        let tallies = self.tallies.lock().unwrap_or_else(PoisonError::into_inner);
+        tallies.iter().map(|(_, tally)| tally.requests).filter(|requests| *requests <= own).sum()
+    }
+
     /// Bytes of memory that its guests have in all modules.
     pub(super) fn memory(&self) -> u64 {
         self.tallies

@@ -37,16 +37,19 @@ impl<'a> Spared<'a> {
 
     /// Whether it is one of them, or carries one.
     pub(super) fn has(&self, state: &State) -> bool {
-        let is_spared_in = |of: &ModuleGrant| match state.idle_since(self.now) {
+        let is_spared_in = |of: &ModuleGrant, requests| match state.idle_since(self.now) {
+            _ if requests >= PAGE => false,
             _ if !self.is_short => true,
             BUSY => self.all.quiet.part(&of.held().connections) <= WHOLE / 2,
-            _ => state.client.requests() <= PAGE / 4 && self.slowest != Some(of.identity()),
+            _ => requests <= PAGE / 4 && self.slowest != Some(of.identity()),
         };
-        state.client.requests() < PAGE
-            && !state.is_mute(self.now)
+        !state.is_mute(self.now)
             && match state.carried.load(Relaxed) {
-                0 => state.is_claimed() && state.module(is_spared_in) == Some(true),
-                _ => state.last().as_deref().is_some_and(is_spared_in),
+                0 => {
+                    state.is_claimed()
+                        && state.module(|of| is_spared_in(of, state.client.requests_up_to(of))) == Some(true)
+                }
+                _ => state.last().as_deref().is_some_and(|of| is_spared_in(of, state.client.requests())),
             }
     }
 }

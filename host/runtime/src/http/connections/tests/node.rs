@@ -439,3 +439,18 @@ async fn a_stream_does_not_close_its_own_socket() {
     socket.state.idle.store(0, Ordering::Relaxed);
     assert!(!socket.close_for_stream());
 }
+
+#[tokio::test]
+async fn behind_a_proxy_slow_downloads_outlast_a_rush_elsewhere_unless_they_are_one_themselves() {
+    for (rush, modules, end) in [(170, 1, false), (0, 25, true)] {
+        let (all, mut downloads) = (Connections::new(256), Vec::new());
+        let _rush = requests_of(&all, &grant(), vec![2; rush]).await;
+        for _ in 0..modules {
+            downloads.extend(requests_of(&all, &grant(), [2; 6]).await);
+        }
+        let waits = Vec::from_iter(downloads.iter().map(|it| it.connection().silence(Side::Answer)));
+        waits.iter().for_each(|it| it.begins(Duration::MAX));
+        all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false);
+        assert_eq!(!closing(&downloads).is_empty(), end, "in {modules} modules");
+    }
+}
