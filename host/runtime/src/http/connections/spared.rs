@@ -43,11 +43,17 @@ impl<'a> Spared<'a> {
             BUSY => self.all.quiet.part(&of.held().connections) <= WHOLE / 2,
             _ => requests <= PAGE / 4 && self.slowest != Some(of.identity()),
         };
+        // No connections are set aside, so half of them must be able to give way whatever is guaranteed.
+        let is_modest = |of: &ModuleGrant| {
+            2 * of.held().connections.load(Relaxed) <= of.guarantee().of(self.all.quiet.total())
+        };
         !state.is_mute(self.now)
             && match state.carried.load(Relaxed) {
                 0 => {
                     state.is_claimed()
-                        && state.module(|of| is_spared_in(of, state.client.requests_up_to(of))) == Some(true)
+                        && state
+                            .module(|of| is_modest(of) || is_spared_in(of, state.client.requests_up_to(of)))
+                            == Some(true)
                 }
                 _ => state.last().as_deref().is_some_and(|of| is_spared_in(of, state.client.requests())),
             }
