@@ -109,7 +109,7 @@ fn full_neighbours_leave_a_module_the_sockets_of_its_guarantee() {
     let guarantees = Guarantee::of_all(&[Some(5); 8]);
     let shares = Arc::new(Shares::with(1000, 1000 * BUFFERS, 4000, &guarantees));
     for neighbour in guarantees[1..].iter().copied().map(sure_of) {
-        while shares.take_memory(&neighbour, BUFFERS) {}
+        while shares.take_memory(&neighbour, BUFFERS / 8) {}
     }
     let grant = sure_of(guarantees[0]);
     let open =
