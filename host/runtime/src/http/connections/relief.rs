@@ -62,7 +62,9 @@ impl Asker {
                 && state.client.memory() > hoard + state.client.tally(grant).memory
         };
         // Strangers can ask a hungry handler as often as they like, so for that nothing else ends that would soon by itself.
-        let is_pressing = all_own <= shares.of_unwired(SMALL_PART);
+        // Here its guarantee counts too, or a hungry module would pass for a small one.
+        let of_node = (grant.held().memory.load(Relaxed) + wants) * WHOLE / shares.all_memory().max(1);
+        let is_pressing = all_own.max(of_node) <= shares.of_unwired(SMALL_PART);
         let lasts = |state: &State| {
             let age = if state.waits_for_client() { BRIEF } else { TRANSFER };
             state.stands(now) || state.guest_began.load(Relaxed) + age <= now
