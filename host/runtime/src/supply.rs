@@ -139,13 +139,13 @@ impl Supply {
     }
 
     /// So much of what is common, as a part of [`WHOLE`].
-    pub(crate) fn part(&self, held: &AtomicU64) -> u64 {
-        held.load(Relaxed).saturating_mul(WHOLE) / self.common.max(1)
+    pub(crate) fn part(&self, held: u64) -> u64 {
+        held.saturating_mul(WHOLE) / self.common.max(1)
     }
 
     /// The same for what is free.
     pub(crate) fn free_part(&self) -> u64 {
-        self.part(&self.free)
+        self.part(self.free())
     }
 
     pub(crate) fn is_mostly_taken(&self) -> bool {

@@ -415,7 +415,7 @@ impl Shares {
     /// The same with so many bytes `more`.
     pub(crate) fn part_with(&self, grant: &ModuleGrant, more: u64, purpose: Purpose) -> u64 {
         let places = self.places.excess(grant, grant.held().places.load(Ordering::Relaxed));
-        self.places.part(&places.into()).max(self.memory.part(&self.excess(grant, more, purpose).into()))
+        self.places.part(places).max(self.memory.part(self.excess(grant, more, purpose)))
     }
 
     /// For a new instance that will not give way.

@@ -266,7 +266,7 @@ impl Asker {
 
     /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
     pub(super) fn close_connection(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let part = |of: &ModuleGrant| self.all.quiet.part(&of.held().connections);
+        let part = |of: &ModuleGrant| self.all.quiet.part(of.held().connections.load(Ordering::Relaxed));
         let is_larger = |state: &State| state.is_claimed() && state.module(part) > Some(2 * part(grant));
         let wanted = grant.held().connections.load(Ordering::Relaxed) + self.state.kind.weight();
         let node_lacks = self.all.quiet.is_short() && self.all.quiet.allows(grant, wanted);

@@ -36,6 +36,8 @@ pub(super) struct Client {
     pub(super) deferred: AtomicU64,
     /// Its connections alone.
     pub(super) sockets: AtomicUsize,
+    /// Those of them of which a module has taken a request.
+    pub(super) used_sockets: AtomicUsize,
     /// Its requests that modules have taken, and those guests.
     pub(super) requests: AtomicUsize,
     /// By the identity of each module of which it has anything.
@@ -125,6 +127,11 @@ impl Client {
         self.next_grace.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 
+    /// Whether half of its sockets have asked, as those of a proxy or an office have.
+    pub(super) fn uses_its_sockets(&self) -> bool {
+        2 * self.used_sockets.load(Ordering::Relaxed) >= self.sockets.load(Ordering::Relaxed)
+    }
+
     pub(super) fn hold_back(&self, from: &Arc<ModuleGrant>, until: Instant) {
         *self.held_back.lock().unwrap_or_else(PoisonError::into_inner) = Some((from.clone(), until));
     }
@@ -197,6 +204,7 @@ impl Clients {
             extra: 0.into(),
             deferred: 0.into(),
             sockets: 0.into(),
+            used_sockets: 0.into(),
             requests: 0.into(),
             tallies: Mutex::default(),
             waiting: 0.into(),

@@ -477,8 +477,12 @@ impl Drop for Connection {
         let (state, now) = (&self.state, self.all.now());
         // Its state may live on with a guest.
         state.release(now);
+        // Marked, so that no stream that outlives its socket counts that as used.
+        let asked = state.first_claimed.fetch_min(now, Ordering::Relaxed);
+        if state.kind.is_socket() && asked != BUSY {
+            state.client.used_sockets.fetch_sub(1, Ordering::Relaxed);
+        }
         if let Some(waited_long) = self.waited_long {
-            let asked = state.first_claimed.load(Ordering::Relaxed);
             let (own, all) = (state.own_time(asked.min(now)), asked.min(now).saturating_sub(state.opened));
             // Its wait for the worker counts a little, or a crowd could draw that out for free. All of it counts if nothing came of it.
             let time = if asked == BUSY { all } else { own.max(all.saturating_mul(NEW) / EXCUSED) };

@@ -248,7 +248,8 @@ impl Asker {
             *slow += if since(state, now) == BUSY { 0 } else { part(state) };
         }
         let are_many = modules.into_values().map(|(all, slow)| slow / all).sum::<u64>() > WHOLE / 5;
-        let may = |state: &State| are_many || state.client.requests() > 2 * FEW || part(state) >= own;
+        let asks_much = |state: &State| state.module(|of| state.client.requests_up_to(of)) > Some(2 * FEW);
+        let may = |state: &State| are_many || asks_much(state) || part(state) >= own;
         self.across(part).close_slow(&self.client, |state| hold(state) && may(state), since)
     }
 }

@@ -49,7 +49,7 @@ impl Request {
         }
         let reserved = Reserved { connection: &self.connection, grant };
         let as_many = held.arriving.load(Ordering::Relaxed) + state.kind.weight();
-        if state.client.is_held_back(grant) || !self.has_room(grant, as_many) {
+        if state.is_evicted() || state.client.is_held_back(grant) || !self.has_room(grant, as_many) {
             return None;
         }
         self.hold(Place::take(&all.quiet, grant, state)?);
@@ -86,7 +86,7 @@ impl Request {
     pub(in crate::http) async fn claim(&self, grant: &Arc<ModuleGrant>, time: Duration) -> bool {
         let Connection { all, state, .. } = &*self.connection;
         state.release(all.now());
-        if state.client.is_held_back(grant) {
+        if state.is_evicted() || state.client.is_held_back(grant) {
             return false;
         }
         let mut is_heir = false;

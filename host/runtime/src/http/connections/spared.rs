@@ -9,7 +9,6 @@ use super::state::{BUSY, State};
 use crate::grant::ModuleGrant;
 use crate::supply::WHOLE;
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The rule as it stands for one search.
@@ -31,7 +30,7 @@ impl<'a> Spared<'a> {
             }
         }
         let most = slow.into_iter().max_by_key(|(_, places)| *places);
-        let most = most.filter(|(_, places)| all.quiet.part(&AtomicU64::new(*places)) >= WHOLE / 8);
+        let most = most.filter(|(_, places)| all.quiet.part(*places) >= WHOLE / 8);
         Spared { all, now, is_short, slowest: most.and_then(|(module, _)| module) }
     }
 
@@ -40,7 +39,7 @@ impl<'a> Spared<'a> {
         let is_spared_in = |of: &ModuleGrant, requests| match state.idle_since(self.now) {
             _ if requests >= PAGE => false,
             _ if !self.is_short => true,
-            BUSY => self.all.quiet.part(&of.held().connections) <= WHOLE / 2,
+            BUSY => self.all.quiet.part(of.held().connections.load(Relaxed)) <= WHOLE / 2,
             _ => requests <= PAGE / 4 && self.slowest != Some(of.identity()),
         };
         // No connections are set aside, so half of them must be able to give way whatever is guaranteed.

@@ -177,6 +177,7 @@ impl State {
         let socket = self.kind.carrier().unwrap_or(self);
         if socket.first_claimed.fetch_min(now, Ordering::Relaxed) == BUSY {
             self.client.has_asked.store(true, Ordering::Relaxed);
+            self.client.used_sockets.fetch_add(1, Ordering::Relaxed);
         }
         self.first_claimed.fetch_min(now, Ordering::Relaxed);
     }
@@ -224,9 +225,17 @@ impl State {
         self.kind.is_socket() && self.own_time(now) < NEW && !has_had_its_turn
     }
 
+    /// Whether it is too new to give way to a smaller client.
     pub(super) fn is_in_grace(&self, now: u64) -> bool {
         // By the clock too, or a client that keeps its worker busy would gather any number of these.
-        self.has_grace.load(Ordering::Relaxed) && now < self.opened + 4 * NEW && self.is_new(now, false)
+        now < self.opened + 4 * NEW
+            && (self.has_grace.load(Ordering::Relaxed) && self.is_new(now, false)
+                || self.client.uses_its_sockets() && self.is_new(now, true))
+    }
+
+    /// Whether it, or its socket, is about to end. A request that began now could commit and lose its answer.
+    pub(super) fn is_evicted(&self) -> bool {
+        self.evicted.load(Ordering::Relaxed) || self.kind.carrier().is_some_and(State::is_evicted)
     }
 
     /// Since when its answer has been endless.

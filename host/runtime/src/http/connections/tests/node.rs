@@ -468,3 +468,25 @@ async fn more_slow_downloads_outlast_a_rush_in_a_module_with_a_larger_guarantee(
         assert_eq!(!closing(&downloads).is_empty(), end, "{percent}");
     }
 }
+
+#[tokio::test]
+async fn a_proxy_s_new_sockets_have_time_to_ask_unless_they_are_most_of_its_own() {
+    for (new, end) in [(10, false), (30, true)] {
+        let all = Connections::new(256);
+        let _asked = requests_of(&all, &grant(), [2; 20]).await;
+        let new = Vec::from_iter((0..new).filter_map(|_| all.try_admit([127, 0, 0, 2].into())));
+        let first = &new[0].state;
+        assert_eq!([0, NEW].map(|age| first.is_in_grace(first.opened + age)), [!end, false]);
+    }
+}
+
+#[tokio::test]
+async fn no_request_begins_on_a_connection_that_was_evicted() {
+    let all = Connections::new(256);
+    let socket = Arc::new(all.admit(HERE).await);
+    all.victims().evict(|_| true).unwrap();
+    for connection in [Arc::new(socket.room_for_stream().unwrap()), socket] {
+        let (request, grant) = (connection.begin(), grant());
+        assert!(request.reserve(&grant).is_none() && !request.claim(&grant, Duration::MAX).await);
+    }
+}
