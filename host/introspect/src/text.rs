@@ -124,11 +124,15 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
     let mut text = table(head, modules.iter().map(row).collect());
     for module in modules {
         for quota in module.quotas.iter().filter(|quota| quota.exceeded > 0) {
-            let limit = quota.limit.map(|limit| format!(" = {limit}")).unwrap_or_default();
-            text.push_str(&format!(
-                "! {} exceeded {}{limit}: {}×\n",
-                module.name, quota.name, quota.exceeded
-            ));
+            let what = match (&quota.name, quota.guaranteed, quota.limit) {
+                // Beside busy neighbours it can be far from its limit, and may only have waited.
+                (name, Some(least), Some(most)) => {
+                    format!("was short of {name} (sure of {least}, at most {most})")
+                }
+                (name, _, Some(limit)) => format!("exceeded {name} = {limit}"),
+                (name, _, None) => format!("exceeded {name}"),
+            };
+            text.push_str(&format!("! {} {what}: {}×\n", module.name, quota.exceeded));
         }
         if let Some(why) = &module.refused {
             text.push_str(&format!("! {} was not reloaded: {why}\n", module.name));

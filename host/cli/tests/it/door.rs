@@ -295,3 +295,21 @@ fn the_datastore_of_another_user_is_said_to_be_that() {
     }
     numax_os::owner::set_mode(&data, 0o700).unwrap();
 }
+
+#[test]
+fn a_module_of_the_command_line_has_the_guarantee_of_its_entry() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    guests(folder);
+    std::fs::write(folder.join("numax.toml"), "[[module]]\npath = 'web.wasm'\nguarantee_percent = 40")
+        .unwrap();
+    let policy = "[capabilities]\nnetwork.serve = true\n[quotas]\nshare_percent = 30";
+    std::fs::write(folder.join("web.policy.toml"), policy).unwrap();
+    let mut node =
+        Running::start(folder, "node", &["run", "web.wasm", "--http", "127.0.0.1:0", "--data", "d"]);
+    ready(&mut node, folder, "d");
+    let facts = Running::start(folder, "facts", &["modules", "--json", "--data", "d"]).end();
+    assert!(facts.out.replace(' ', "").contains("\"guaranteed\":300"), "{}", facts.out);
+    node.signal("TERM");
+    node.end().expect(0, &["guarantee_percent = 40 keeps room that nobody can use"]);
+}

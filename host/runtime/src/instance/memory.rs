@@ -3,6 +3,7 @@
 
 use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota, raise};
+use crate::guarantee::Guarantee;
 use crate::shares::{Lent, PARTS_FOR_HOST, Place, Purpose, Shares, TABLES};
 use crate::wired::Wired;
 use numax_policy::Capability;
@@ -23,6 +24,9 @@ const MAX_TABLE: usize = 20_000;
 const NEVER_FITS: &str = "one instance needs more than the module's whole share of the memory, so trying again will not help; raise \
     share_percent if its policy has one; else restart with more guests.max_memory (--max-memory), or in numax.toml with more \
     guarantee_percent for it or less for others";
+
+const BEYOND_GUARANTEE: &str = "one instance needs more than the module's guarantee, and other modules had the rest; to keep \
+    room for it, restart with at least this guarantee_percent under its [[module]] in numax.toml";
 
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.
@@ -167,9 +171,31 @@ impl MemoryLimit {
     async fn grow_when_free(&mut self, bytes: usize) -> Result<(), RunError> {
         loop {
             let grown = self.grow(bytes);
-            if !matches!(grown, Err(RunError::Busy(_))) || !self.wait_for(bytes as u64).await {
+            if !matches!(grown, Err(RunError::Busy(_))) {
                 return grown;
             }
+            if !self.wait_for(bytes as u64).await {
+                self.advise(bytes as u64);
+                return grown;
+            }
+        }
+    }
+
+    /// Tells the operator once if neighbours have kept so many bytes `more` from it. The error alone looks like a rush that will pass.
+    fn advise(&self, more: u64) {
+        let held = self.grant.held();
+        let needs = held.memory.load(Ordering::Relaxed).saturating_add(more);
+        let is_alone = held.of_requests() < self.used + LEAST;
+        if is_alone
+            && self.grant.guarantee() != Guarantee::NONE
+            && self.could_have(self.used.saturating_add(more))
+            && self.shares.lacking(&self.grant, more, self.purpose()) > 0
+            && self.grant.is_new(BEYOND_GUARANTEE)
+        {
+            let guarantee_percent =
+                (100 * (needs + needs / PARTS_FOR_HOST)).div_ceil(self.shares.all_memory().max(1));
+            let needs_mib = needs.div_ceil(1 << 20);
+            tracing::warn!(module = %self.grant.name(), needs_mib, guarantee_percent, "{BEYOND_GUARANTEE}");
         }
     }
 

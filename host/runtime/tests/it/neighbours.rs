@@ -57,6 +57,43 @@ async fn within_its_guarantee_a_module_waits_for_no_neighbour() {
 }
 
 #[tokio::test]
+async fn the_log_names_a_guarantee_with_which_a_refused_guest_fits() {
+    crate::logs::start();
+    let mut percent = None;
+    for is_served in [false, true] {
+        let node = Node::new();
+        let (server, _modules) = with_guarantees(&node, &[None, None, None, None, percent]).await;
+        let (mut clients, mut addresses) = (Vec::new(), 2..=255);
+        while let Some(client) = served(&server, addresses.next().unwrap(), 0, "/stall").await {
+            clients.push(client);
+        }
+        assert_eq!(served(&server, 1, 4, "/keep-stalled?45").await.is_some(), is_served);
+        let log = crate::logs::of("guaranteed-4").join(" ");
+        let (_, advice) = log.split_once("guarantee_percent=").expect(&log);
+        percent = Some(advice[..2].parse().unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_hungry_module_does_not_pass_for_a_small_one_by_its_guarantee() {
+    let node = Node::new();
+    let ((server, modules), mut polls) =
+        (with_guarantees(&node, &[Some(0), Some(0), Some(20)]).await, Vec::new());
+    for (host, addresses) in [(0, 2..70), (1, 70..90)] {
+        for address in addresses {
+            let mut client = Client::connect_from(address, server.addr()).await;
+            client.send(format!("GET /poll?1500 HTTP/1.1\r\nhost: {host}\r\n\r\n")).await;
+            polls.push(client);
+        }
+        until_full(&modules[host]).await;
+    }
+    served(&server, 1, 2, "/keep-stalled?27").await.unwrap();
+    for mut poll in polls {
+        poll.answer().await.expect("a poll was cut");
+    }
+}
+
+#[tokio::test]
 async fn event_streams_and_long_polls_of_another_module_give_way_to_a_request_that_grows() {
     for lasting in ["/events", "/stall"] {
         let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
