@@ -9,7 +9,7 @@ const WHOLE: u64 = 1_000_000;
 /// By default a module is sure of a third of an equal part. More would stand idle beside the one module that is busy on most nodes.
 const PARTS: u64 = 3;
 
-/// The part of the node's instances, their memory, and their sockets and files that is one module's alone.
+/// The part of the node's instances, their memory, their sockets and files, and of its busy connections that is one module's alone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Guarantee(u64);
 

@@ -148,10 +148,6 @@ impl Supply {
         self.part(self.free())
     }
 
-    pub(crate) fn is_mostly_taken(&self) -> bool {
-        self.free.load(Relaxed) < self.common / 2
-    }
-
     /// Whether [`Supply::take`] would.
     pub(crate) fn has_room(&self, grant: &ModuleGrant, held: u64, more: u64) -> bool {
         self.may_take(grant, held, more, self.free())

@@ -41,7 +41,7 @@ pub struct EngineConfig {
     /// Sockets and files that all instances may have open together. A quarter of the files that the process may open is the
     /// limit in any case: half of them are for clients, and the rest is for storage.
     pub max_open: usize,
-    /// What is set aside of instances, memory, sockets and files: [one for each module](crate::ModuleOptions::guarantee).
+    /// What is set aside of instances, memory, sockets, files and connections: [one for each module](crate::ModuleOptions::guarantee).
     pub guarantees: Vec<Guarantee>,
     /// Bytes of a disk that guests' files leave free. None: an eighth of it, and at most 4 GiB; of the datastore's, half of
     /// what was free at the start if that is more.

@@ -164,7 +164,7 @@ impl HttpServer {
             .await?;
             server.workers.push(ended);
         }
-        let connections = Connections::new(config.max_connections);
+        let connections = Connections::with(config.max_connections, runtime.engine().guarantees());
         runtime.shares().set_requests(Arc::<Connections>::downgrade(&connections));
         let lobby = Lobby::new(connections.clone(), seats);
         thread("numax-http", async move {

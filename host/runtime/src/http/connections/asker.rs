@@ -266,10 +266,10 @@ impl Asker {
 
     /// Closes a request that keeps a connection from a module: of a far larger module, or its own. False if there is none.
     pub(super) fn close_connection(&self, grant: &Arc<ModuleGrant>) -> bool {
-        let part = |of: &ModuleGrant| self.all.quiet.part(of.held().connections.load(Ordering::Relaxed));
+        let part = |of: &ModuleGrant| self.all.places.supply.part(self.all.places.excess(of));
         let is_larger = |state: &State| state.is_claimed() && state.module(part) > Some(2 * part(grant));
         let wanted = grant.held().connections.load(Ordering::Relaxed) + self.state.kind.weight();
-        let node_lacks = self.all.quiet.is_short() && self.all.quiet.allows(grant, wanted);
+        let node_lacks = self.all.places.supply.is_short() && self.all.places.supply.allows(grant, wanted);
         // In a rush room comes by itself, and nobody need lose a request for it.
         let has_waited = self.state.idle.load(Ordering::Relaxed).saturating_add(NEXT_TRY) <= self.all.now();
         self.search(Need::Connection, grant, || {
@@ -383,7 +383,7 @@ impl Asker {
         async move {
             let (entry, now) = (self.all.enter(Kind::Guest, self.client.clone(), None), self.all.now());
             // It weighs nothing, so there always is one.
-            if let Some(place) = Place::take(&self.all.quiet, &grant, &entry.state) {
+            if let Some(place) = Place::take(&self.all.places, &grant, &entry.state) {
                 entry.state.hold(place, now);
             }
             entry.state.endless.store(now, Ordering::Relaxed);

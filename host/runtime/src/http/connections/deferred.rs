@@ -28,7 +28,7 @@ pub(in crate::http) struct Deferred {
 impl Deferred {
     /// How many streams its connection may have under way when it begins.
     pub(in crate::http) fn at_once(&self) -> usize {
-        let left = self.all.quiet.room(&self.grant, self.grant.held().connections.load(Relaxed));
+        let left = self.all.places.supply.room(&self.grant, self.grant.held().connections.load(Relaxed));
         usize::try_from(left / PLACES).unwrap_or(usize::MAX).max(AT_ONCE)
     }
 }

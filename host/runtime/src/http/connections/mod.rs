@@ -20,6 +20,7 @@ mod uploads;
 mod victims;
 
 use super::spare::Spare;
+use crate::guarantee::Guarantee;
 use crate::in_use::InUse;
 use crate::supply::Supply;
 pub(super) use asker::{Asker, HasGuest};
@@ -30,6 +31,7 @@ pub(super) use deferred::{AT_ONCE, Deferred};
 use extra::Extra;
 use history::History;
 pub(super) use lobby::Lobby;
+use place::Places;
 pub(super) use request::{Request, Reserved};
 use searches::{Need, Search, Searches};
 pub(super) use silence::{Side, Silence};
@@ -84,8 +86,8 @@ pub(super) struct Connections {
     clients: Clients,
     debts: Mutex<Debts>,
     history: Mutex<History>,
-    /// Those that are not busy, for modules to share. Some sockets are not among them, or a few full modules would stop the lobby.
-    quiet: Arc<Supply>,
+    /// Some sockets are not among these, or a few full modules would stop the lobby.
+    places: Arc<Places>,
     /// The part of those that requests may [reserve](Request::reserve).
     arriving: Supply,
     /// Bytes of [deferred] streams.
@@ -99,10 +101,15 @@ pub(super) struct Connections {
 }
 
 impl Connections {
+    #[cfg(test)]
     pub(super) fn new(limit: usize) -> Arc<Connections> {
+        Connections::with(limit, &[])
+    }
+
+    pub(super) fn with(limit: usize, guarantees: &[Guarantee]) -> Arc<Connections> {
         let limit = limit.clamp(1, Semaphore::MAX_PERMITS);
         let sockets = limit - limit / 32;
-        let quiet = u64::try_from(sockets - limit / 32).unwrap_or(u64::MAX);
+        let places = u64::try_from(sockets - limit / 32).unwrap_or(u64::MAX);
         Arc::new(Connections {
             room: Arc::new(Semaphore::new(limit)),
             sockets: Arc::new(Semaphore::new(sockets)),
@@ -113,9 +120,9 @@ impl Connections {
             clients: Clients::new(limit.div_ceil(32)),
             debts: Mutex::default(),
             history: Mutex::default(),
-            quiet: Arc::new(Supply::new(quiet)),
-            arriving: Supply::new(quiet / 2),
-            deferred: Supply::new((limit as u64).saturating_mul(deferred::PER_CONNECTION)),
+            places: Arc::new(Places::new(Supply::with(places, guarantees))),
+            arriving: Supply::with(places / 2, guarantees),
+            deferred: Supply::with((limit as u64).saturating_mul(deferred::PER_CONNECTION), guarantees),
             open: Mutex::default(),
             uploads: InUse::default(),
             searches: Searches::default(),
@@ -268,7 +275,7 @@ impl Connections {
     fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
         let now = self.now();
         let may = |state: &State| state.gives_way_to(client) && !state.is_in_grace(now) && may(state);
-        if self.quiet.is_mostly_taken() {
+        if self.places.unused() < self.places.supply.total() / 2 {
             return self.victims().evict(may).is_some();
         }
         let youngest_idle = |state: &State, now| match state.idle_since(now) {
@@ -488,7 +495,7 @@ impl Drop for Connection {
             let time = if asked == BUSY { all } else { own.max(all.saturating_mul(NEW) / EXCUSED) };
             let blame = match state.client.has_asked.load(Ordering::Relaxed) {
                 _ if !waited_long => Blame::None,
-                true if self.all.quiet.free() >= PLENTY && all < own + NEW => Blame::Little,
+                true if self.all.places.unused() >= PLENTY && all < own + NEW => Blame::Little,
                 _ => Blame::Full,
             };
             self.all.debts().charge(state.client.id, time, blame, now);

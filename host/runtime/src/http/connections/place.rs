@@ -3,24 +3,54 @@
 use super::client::Client;
 use super::state::State;
 use crate::grant::ModuleGrant;
-use crate::supply::Supply;
+use crate::supply::{Supply, WHOLE};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The connections that requests may keep busy. What a module does not use of its guarantee is room for new and idle ones.
+pub(super) struct Places {
+    pub(super) supply: Supply,
+    /// Within guarantees or not.
+    taken: AtomicU64,
+}
+
+impl Places {
+    pub(super) fn new(supply: Supply) -> Places {
+        Places { supply, taken: 0.into() }
+    }
+
+    pub(super) fn unused(&self) -> u64 {
+        self.supply.total().saturating_sub(self.taken.load(Relaxed))
+    }
+
+    /// So many, as a part of [`WHOLE`].
+    pub(super) fn part(&self, places: u64) -> u64 {
+        places.saturating_mul(WHOLE) / self.supply.total().max(1)
+    }
+
+    /// How many a module has beyond its guarantee.
+    pub(super) fn excess(&self, grant: &ModuleGrant) -> u64 {
+        self.supply.excess(grant, grant.held().connections.load(Relaxed))
+    }
+}
 
 /// It counts as a request of its client, and is given back when it is dropped.
 pub(super) struct Place {
-    quiet: Arc<Supply>,
+    all: Arc<Places>,
     grant: Arc<ModuleGrant>,
     client: Arc<Client>,
     weight: u64,
 }
 
 impl Place {
-    /// Takes one of the `quiet` connections for an entry, if the module may have more.
-    pub(super) fn take(quiet: &Arc<Supply>, grant: &Arc<ModuleGrant>, state: &State) -> Option<Place> {
+    /// Takes one for an entry, if the module may have more.
+    pub(super) fn take(all: &Arc<Places>, grant: &Arc<ModuleGrant>, state: &State) -> Option<Place> {
         let weight = state.kind.weight();
-        quiet.take(grant, &grant.held().connections, weight).then(|| {
+        all.supply.take(grant, &grant.held().connections, weight).then(|| {
+            all.taken.fetch_add(weight, Relaxed);
             state.client.count(grant.identity(), |has| has.requests += 1);
-            Place { quiet: quiet.clone(), grant: grant.clone(), client: state.client.clone(), weight }
+            Place { all: all.clone(), grant: grant.clone(), client: state.client.clone(), weight }
         })
     }
 
@@ -35,7 +65,8 @@ impl Place {
     }
 
     fn give_back(&mut self, weight: u64) {
-        self.quiet.give_back(&self.grant, &self.grant.held().connections, weight);
+        self.all.taken.fetch_sub(weight, Relaxed);
+        self.all.supply.give_back(&self.grant, &self.grant.held().connections, weight);
         self.weight -= weight;
     }
 }

@@ -52,7 +52,7 @@ impl Request {
         if state.is_evicted() || state.client.is_held_back(grant) || !self.has_room(grant, as_many) {
             return None;
         }
-        self.hold(Place::take(&all.quiet, grant, state)?);
+        self.hold(Place::take(&all.places, grant, state)?);
         Some(reserved)
     }
 
@@ -68,7 +68,7 @@ impl Request {
     fn has_room(&self, grant: &ModuleGrant, more: u64) -> bool {
         let held = grant.held();
         let more = more + 2 * held.connection_heirs.count();
-        self.connection.all.quiet.has_room(grant, held.connections.load(Ordering::Relaxed), more)
+        self.connection.all.places.supply.has_room(grant, held.connections.load(Ordering::Relaxed), more)
     }
 
     fn hold(&self, place: Place) {
@@ -92,7 +92,7 @@ impl Request {
         let mut is_heir = false;
         let place = loop {
             if (is_heir || self.has_room(grant, state.kind.weight()))
-                && let Some(place) = Place::take(&all.quiet, grant, state)
+                && let Some(place) = Place::take(&all.places, grant, state)
             {
                 break place;
             }

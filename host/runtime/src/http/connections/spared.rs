@@ -23,14 +23,15 @@ pub(super) struct Spared<'a> {
 
 impl<'a> Spared<'a> {
     pub(super) fn among(all: &'a Connections) -> Self {
-        let (now, is_short, mut slow) = (all.now(), all.quiet.free_part() < WHOLE / 4, BTreeMap::new());
+        let (now, is_short, mut slow) =
+            (all.now(), all.places.part(all.places.unused()) < WHOLE / 4, BTreeMap::new());
         if is_short {
             for state in all.open().values().filter(|it| it.is_claimed() && it.idle_since(now) != BUSY) {
                 *slow.entry(state.module(ModuleGrant::identity)).or_default() += state.kind.weight();
             }
         }
         let most = slow.into_iter().max_by_key(|(_, places)| *places);
-        let most = most.filter(|(_, places)| all.quiet.part(*places) >= WHOLE / 8);
+        let most = most.filter(|(_, places)| all.places.part(*places) >= WHOLE / 8);
         Spared { all, now, is_short, slowest: most.and_then(|(module, _)| module) }
     }
 
@@ -39,20 +40,17 @@ impl<'a> Spared<'a> {
         let is_spared_in = |of: &ModuleGrant, requests| match state.idle_since(self.now) {
             _ if requests >= PAGE => false,
             _ if !self.is_short => true,
-            BUSY => self.all.quiet.part(of.held().connections.load(Relaxed)) <= WHOLE / 2,
+            BUSY => self.all.places.part(of.held().connections.load(Relaxed)) <= WHOLE / 2,
             _ => requests <= PAGE / 4 && self.slowest != Some(of.identity()),
-        };
-        // No connections are set aside, so half of them must be able to give way whatever is guaranteed.
-        let is_modest = |of: &ModuleGrant| {
-            2 * of.held().connections.load(Relaxed) <= of.guarantee().of(self.all.quiet.total())
         };
         !state.is_mute(self.now)
             && match state.carried.load(Relaxed) {
                 0 => {
                     state.is_claimed()
-                        && state
-                            .module(|of| is_modest(of) || is_spared_in(of, state.client.requests_up_to(of)))
-                            == Some(true)
+                        && state.module(|of| {
+                            self.all.places.excess(of) == 0
+                                || is_spared_in(of, state.client.requests_up_to(of))
+                        }) == Some(true)
                 }
                 _ => state.last().as_deref().is_some_and(|of| is_spared_in(of, state.client.requests())),
             }

@@ -5,6 +5,7 @@ mod places;
 use super::state::STALL;
 use super::*;
 use crate::grant::ModuleGrant;
+use crate::supply::tests::sure_of;
 use std::task::{Context, Poll};
 
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);

@@ -294,7 +294,7 @@ async fn a_smaller_module_loses_slow_requests_only_if_they_or_their_client_are_m
         let held = requests_of(&all, &grant(), (2..2 + clients).cycle().take(slow)).await;
         let waits = Vec::from_iter(held.iter().map(|it| it.connection().silence(Side::Answer)));
         waits.iter().for_each(|it| it.begins(Duration::MAX));
-        let part = |of: &ModuleGrant| all.quiet.part(of.held().connections.load(Ordering::Relaxed));
+        let part = |of: &ModuleGrant| all.places.supply.part(of.held().connections.load(Ordering::Relaxed));
         assert_eq!(busy[0].connection().asker().relieve(&large, part, State::is_claimed, true), loses);
     }
 }

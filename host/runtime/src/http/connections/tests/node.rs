@@ -457,11 +457,11 @@ async fn behind_a_proxy_slow_downloads_outlast_a_rush_elsewhere_unless_they_are_
 
 #[tokio::test]
 async fn more_slow_downloads_outlast_a_rush_in_a_module_with_a_larger_guarantee() {
-    for (percent, end) in [(50, false), (10, true)] {
-        let all = Connections::new(256);
-        let sure = crate::supply::tests::sure_of(crate::Guarantee::of_all(&[Some(percent)])[0]);
+    for (percent, end) in [(20, false), (10, true)] {
+        let guarantees = Guarantee::of_all(&[Some(percent)]);
+        let (all, sure) = (Connections::with(256, &guarantees), sure_of(guarantees[0]));
         let downloads = requests_of(&all, &sure, [2; 40]).await;
-        let _rush = requests_of(&all, &grant(), [2; 160]).await;
+        let _rush = requests_of(&all, &grant(), [2; 150]).await;
         let waits = Vec::from_iter(downloads.iter().map(|it| it.connection().silence(Side::Answer)));
         waits.iter().for_each(|it| it.begins(Duration::MAX));
         all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false);

@@ -115,7 +115,7 @@ async fn a_flood_cannot_make_a_few_slow_downloads_look_like_a_crowd() {
     let grant = grant();
     assert!(download.claim(&grant, Duration::MAX).await);
     // In a module that has too much to protect it.
-    assert!(all.quiet.take(&grant, &grant.held().connections, 60));
+    assert!(all.places.supply.take(&grant, &grant.held().connections, 60));
     let slow = download.connection().silence(Side::Answer);
     slow.begins(Duration::from_millis(SILENCE));
     tokio::time::sleep(Duration::from_millis(NEW)).await;
@@ -156,7 +156,7 @@ async fn a_burst_of_one_client_ends_one_transfer_of_a_crowd() {
     let (all, grant, mut burst) = (Connections::new(1000), grant(), Vec::new());
     let held = requests_of(&all, &grant, 10..46).await;
     let quiet = &grant.held().connections;
-    while all.quiet.take(&grant, quiet, 1) {}
+    while all.places.supply.take(&grant, quiet, 1) {}
     for _ in 0..10 {
         burst.push(Arc::new(all.admit(HERE).await).begin());
     }
@@ -192,14 +192,14 @@ async fn heads_alone_get_half_of_the_node_in_any_number_of_modules_and_have_not_
     let streams = [(); 40].map(|()| Arc::new(socket.room_for_stream().unwrap()).begin());
     let reserved = streams.iter().zip(grants.iter().cycle()).filter_map(|(it, grant)| it.reserve(grant));
     let reserved = Vec::from_iter(reserved);
-    assert_eq!(all.quiet.free(), 30);
+    assert_eq!(all.places.supply.free(), 30);
     let have_asked = || [&socket, streams[0].connection()].map(Connection::was_claimed);
     assert_eq!(have_asked(), [false; 2]);
     streams[0].has_arrived(Duration::MAX);
     assert_eq!(have_asked(), [true; 2]);
     drop(reserved);
     drop((streams, socket));
-    assert_eq!([all.quiet.free(), all.arriving.free()], [60, 30]);
+    assert_eq!([all.places.supply.free(), all.arriving.free()], [60, 30]);
 }
 
 #[tokio::test]
@@ -209,4 +209,22 @@ async fn a_proxy_defers_many_streams_and_leaves_others_room_for_that() {
     let deferred = Vec::from_iter(proxy.iter().cycle().map_while(|socket| socket.defer(grant.clone(), 2000)));
     assert!(deferred.len() > 700);
     assert!(all.admit([10, 0, 0, 1].into()).await.defer(grant, 2000).is_some());
+}
+
+#[tokio::test]
+async fn within_its_guarantee_a_module_has_its_places_beside_many_full_ones() {
+    let guarantees = Guarantee::of_all(&[Some(50)]);
+    let (all, sure) = (Connections::with(128, &guarantees), sure_of(guarantees[0]));
+    let (proxied, mut crowd, mut hosts) = (requests_of(&all, &sure, [2; 25]).await, Vec::new(), 3..=255);
+    for module in [(); 6].map(|()| grant()) {
+        for host in &mut hosts {
+            let request = Arc::new(all.admit([127, 0, 0, host].into()).await).begin();
+            if !request.claim(&module, Duration::MAX).await {
+                break;
+            }
+            crowd.push(request);
+        }
+    }
+    assert_eq!((closing(&proxied).len(), crowd.len()), (0, 60));
+    requests_of(&all, &sure, [2; 35]).await;
 }
