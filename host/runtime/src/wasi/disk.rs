@@ -6,6 +6,7 @@
 use super::folder_share::{Count, Standing, usage};
 use crate::backend::Backend;
 use crate::grant::{ModuleGrant, Quota, REST};
+use crate::guarantee::Guarantee;
 use crate::supply::quota_of;
 use numax_os::files::{Space, files_left, is_copy_on_write, sync_file_system};
 use numax_os::usage::Usage;
@@ -257,7 +258,10 @@ fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) ->
         let files = files.checked_sub(FILES).ok_or(Lack::Room)?;
         let (own, quota) = (&grant.held().files, quota_of(grant, disk.total));
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
-        let is_alone = quota == u64::MAX && grant.folder_disks().writers(disk) < 2;
+        // With a guarantee it has neighbours, which a reload can give a folder there.
+        let is_alone = quota == u64::MAX
+            && grant.guarantee() == Guarantee::NONE
+            && grant.folder_disks().writers(disk) < 2;
         let last = counts().get(&device).copied();
         if is_alone || last.is_some_and(|last| last.allows(now)) {
             continue;
@@ -339,6 +343,8 @@ mod tests {
         let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true).is_ok();
         let large = module("large", 100_000);
         assert!(has_room(&large), "it is alone");
+        let (again, folder) = module("large", 100_000);
+        assert!(!has_room(&(again.sure_of(Guarantee::of_all(&[None; 2])[0]), folder)));
         let small = module("small", 1000);
         assert_eq!([&large, &small].map(has_room), [false, true]);
         // No count would make room on a full disk.
