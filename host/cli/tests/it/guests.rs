@@ -168,17 +168,23 @@ fn requests_for_a_module_that_does_not_run_do_not_go_to_its_neighbour() {
 }
 
 #[test]
-fn a_module_keeps_the_routes_that_it_ran_with_whatever_becomes_of_its_policy() {
+fn a_module_keeps_the_routes_that_it_ran_with_and_gains_none_when_its_policy_breaks() {
     let folder = tempfile::tempdir().unwrap();
     guests(folder.path());
     fs::copy(folder.path().join("web.wasm"), folder.path().join("shop.wasm")).unwrap();
     let args = ["run", "web.wasm", "shop.wasm", "--http", "127.0.0.1:0", "--http-first-body", "0B"];
-    for (routes, status) in [("http.routes = ['/instance']", 200), ("http.routes = 7", 503)] {
+    for (routes, status) in [
+        ("http.routes = ['/instance']", 200),
+        ("http.routes = 7", 503),
+        ("http.routes = ['/none']\n[[[", 503),
+    ] {
         let policy = format!("capabilities.network.serve = true\n{routes}");
         fs::write(folder.path().join("shop.policy.toml"), policy).unwrap();
         let mut node = Running::start(folder.path(), &format!("node-{status}"), &args);
         let (answer, _) = ask(&mut node, "POST /instance");
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{answer}");
+        let (answer, _) = ask(&mut node, "GET /none");
+        assert!(answer.starts_with("HTTP/1.1 404"), "{answer}");
         node.signal("TERM");
         node.end();
     }

@@ -40,6 +40,11 @@ struct Awaited {
 }
 
 impl Awaited {
+    /// A broken policy gains no route by a restart that its reload was refused.
+    fn routes(&self) -> impl Iterator<Item = &KeyPattern> {
+        self.last.iter().chain(self.meant.iter().filter(|_| self.is_valid || self.last.is_empty()))
+    }
+
     fn keeps(&self, route: &KeyPattern) -> bool {
         self.last.contains(route) && (!self.is_valid || self.meant.contains(route))
     }
@@ -111,14 +116,7 @@ impl Http {
     }
 
     async fn awaited(&self) -> Vec<KeyPattern> {
-        self.awaited
-            .lock()
-            .await
-            .values()
-            .flat_map(|routes| routes.last.iter().chain(&routes.meant))
-            .chain(&self.hosts)
-            .cloned()
-            .collect()
+        self.awaited.lock().await.values().flat_map(Awaited::routes).chain(&self.hosts).cloned().collect()
     }
 
     /// Keeps other modules from a version's routes for as long as the answer is held.

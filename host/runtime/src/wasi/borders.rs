@@ -125,8 +125,14 @@ impl Borders {
             .filter_map(Weak::upgrade)
             .chain(guarded.established.iter().cloned())
             .filter(|other| other.module != module);
-        for other in [new.clone(), Arc::new(node)].into_iter().chain(others) {
-            if let Some((folder, path)) = new.reaches(&other) {
+        // A folder that it writes already lays nothing more open, whatever link another module has got since.
+        let running =
+            Vec::from_iter(loaded.iter().filter_map(Weak::upgrade).filter(|it| it.module == module));
+        let mut gained = Paths { writable: new.writable.clone(), ..Paths::default() };
+        gained.writable.retain(|folder| !running.iter().any(|it| it.writable.contains(folder)));
+        let first = [(&*new, new.clone()), (&*new, Arc::new(node))];
+        for (writer, other) in first.into_iter().chain(others.map(|other| (&gained, other))) {
+            if let Some((folder, path)) = writer.reaches(&other) {
                 let path = path.display();
                 return refuse(
                     folder,
@@ -184,4 +190,23 @@ fn way_to(path: &Path) -> Option<Vec<PathBuf>> {
         rest = link.join(parts);
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_neighbour_s_new_link_into_its_folder_does_not_stop_a_module_s_reload() {
+        let (home, borders) = (tempfile::tempdir().unwrap(), Borders::new(None));
+        let [folder, file] = ["folder", "other.wasm"].map(|name| home.path().join(name));
+        std::fs::create_dir(&folder).unwrap();
+        let grant = format!("capabilities.fs = [{{ host = {folder:?}, guest = '/d', write = true }}]");
+        let writer = |name| borders.admit(name, &Policy::parse(&grant, "test").unwrap(), &Guarded::default());
+        let guarded = Guarded { own: vec![file.clone()], ..Guarded::default() };
+        let other = || borders.admit("other", &Policy::default_denied(), &guarded);
+        let _running = [writer("first").unwrap(), other().unwrap()];
+        numax_os::files::symlink(folder.join("planted"), file).unwrap();
+        assert_eq!([writer("first"), writer("second"), other()].map(|it| it.is_ok()), [true, false, false]);
+    }
 }
