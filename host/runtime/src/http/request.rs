@@ -179,7 +179,7 @@ impl Worker {
         connection: &connections::Request,
         reserved: Option<Reserved<'_>>,
     ) -> bool {
-        if reserved.is_some() {
+        if reserved.is_some() && !connection.is_evicted() {
             connection.has_arrived(self.config.timeout);
             return true;
         }

@@ -226,7 +226,7 @@ mod tests {
             let (_, first) = lobby.next().await;
             let state = &first.state;
             if asks {
-                state.first_claimed.store(state.opened, Relaxed);
+                state.has_arrived(state.opened);
             }
             assert_eq!([false, true].map(|urgently| state.is_new(state.opened, urgently)), [true, !asks]);
             first.set_held_up(true);
@@ -242,8 +242,7 @@ mod tests {
         let (_, first) = lobby.next().await;
         first.set_held_up(true);
         sleep(std::time::Duration::from_millis(EXCUSED)).await;
-        first.state.first_claimed.store(lobby.all.now(), Relaxed);
-        first.state.client.has_asked.store(true, Relaxed);
+        first.state.has_arrived(lobby.all.now());
         drop(first);
         assert_eq!(lobby.next().await.0, 2);
     }

@@ -271,12 +271,12 @@ impl Connections {
         self.victims().close(|state| may(state) && state.kind.carrier().is_some(), State::idle_since)
     }
 
-    /// Closes the youngest of a far larger client. One with a request only if most have one: it may be sent again after it has run.
+    /// Closes the youngest of a far larger client. One with a request only if most have one and it has no other: that may be sent again after it has run.
     fn evict_for(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
         let now = self.now();
         let may = |state: &State| state.gives_way_to(client) && !state.is_in_grace(now) && may(state);
         if self.places.unused() < self.places.supply.total() / 2 {
-            return self.victims().evict(may).is_some();
+            return self.victims().evict_by(may, |state| state.idle_since(now) == BUSY).is_some();
         }
         let youngest_idle = |state: &State, now| match state.idle_since(now) {
             BUSY => BUSY,

@@ -24,8 +24,8 @@ impl Places {
         self.supply.total().saturating_sub(self.taken.load(Relaxed))
     }
 
-    /// So many, as a part of [`WHOLE`].
-    pub(super) fn part(&self, places: u64) -> u64 {
+    /// So many as a part of [`WHOLE`], guarantees included.
+    pub(super) fn part_of_all(&self, places: u64) -> u64 {
         places.saturating_mul(WHOLE) / self.supply.total().max(1)
     }
 

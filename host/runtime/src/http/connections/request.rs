@@ -56,6 +56,11 @@ impl Request {
         Some(reserved)
     }
 
+    /// Whether its connection is about to end, so that it must not begin.
+    pub(in crate::http) fn is_evicted(&self) -> bool {
+        self.connection.state.is_evicted()
+    }
+
     /// It is there as far as its module needs it, and safe in its place for so long.
     pub(in crate::http) fn has_arrived(&self, time: Duration) {
         let Connection { all, state, .. } = &*self.connection;

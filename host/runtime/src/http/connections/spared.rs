@@ -24,14 +24,14 @@ pub(super) struct Spared<'a> {
 impl<'a> Spared<'a> {
     pub(super) fn among(all: &'a Connections) -> Self {
         let (now, is_short, mut slow) =
-            (all.now(), all.places.part(all.places.unused()) < WHOLE / 4, BTreeMap::new());
+            (all.now(), all.places.part_of_all(all.places.unused()) < WHOLE / 4, BTreeMap::new());
         if is_short {
             for state in all.open().values().filter(|it| it.is_claimed() && it.idle_since(now) != BUSY) {
                 *slow.entry(state.module(ModuleGrant::identity)).or_default() += state.kind.weight();
             }
         }
         let most = slow.into_iter().max_by_key(|(_, places)| *places);
-        let most = most.filter(|(_, places)| all.places.part(*places) >= WHOLE / 8);
+        let most = most.filter(|(_, places)| all.places.part_of_all(*places) >= WHOLE / 8);
         Spared { all, now, is_short, slowest: most.and_then(|(module, _)| module) }
     }
 
@@ -40,7 +40,7 @@ impl<'a> Spared<'a> {
         let is_spared_in = |of: &ModuleGrant, requests| match state.idle_since(self.now) {
             _ if requests >= PAGE => false,
             _ if !self.is_short => true,
-            BUSY => self.all.places.part(of.held().connections.load(Relaxed)) <= WHOLE / 2,
+            BUSY => self.all.places.part_of_all(of.held().connections.load(Relaxed)) <= WHOLE / 2,
             _ => requests <= PAGE / 4 && self.slowest != Some(of.identity()),
         };
         !state.is_mute(self.now)

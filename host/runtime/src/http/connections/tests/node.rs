@@ -490,3 +490,12 @@ async fn no_request_begins_on_a_connection_that_was_evicted() {
         assert!(request.reserve(&grant).is_none() && !request.claim(&grant, Duration::MAX).await);
     }
 }
+
+#[tokio::test]
+async fn a_large_client_loses_an_idle_socket_before_a_younger_request() {
+    let all = Connections::new(32);
+    let requests = requests_of(&all, &grant(), [2; 20]).await;
+    requests[0].connection.state.release(all.now());
+    assert!(all.evict_for(&all.clients.at(HERE), |_| true));
+    assert_eq!(closing(&requests), [0]);
+}

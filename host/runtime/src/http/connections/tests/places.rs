@@ -115,7 +115,8 @@ async fn a_flood_cannot_make_a_few_slow_downloads_look_like_a_crowd() {
     let grant = grant();
     assert!(download.claim(&grant, Duration::MAX).await);
     // In a module that has too much to protect it.
-    assert!(all.places.supply.take(&grant, &grant.held().connections, 60));
+    let other = State::new(Kind::Socket, all.clients.at([127, 0, 0, 3].into()), 0);
+    let _places = [(); 60].map(|()| place::Place::take(&all.places, &grant, &other).unwrap());
     let slow = download.connection().silence(Side::Answer);
     slow.begins(Duration::from_millis(SILENCE));
     tokio::time::sleep(Duration::from_millis(NEW)).await;
