@@ -115,7 +115,7 @@ impl Quota {
             Quota::Log => Some("the module logs too much; the rest is dropped"),
             Quota::Changes => Some("it was too slow for the changes and is told of every value"),
             Quota::Open => Some(
-                "the module has its share of sockets and files open; see guests.max_open, guests.max_memory and its share_percent",
+                "the module has its share of sockets and files open; see guests.max_open, guests.max_memory, its guarantee_percent and its share_percent",
             ),
             Quota::Disk => Some(
                 "a folder's disk is nearly full, or is the datastore's, of which files may take half of what would be free without them, \

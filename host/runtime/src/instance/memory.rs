@@ -25,8 +25,8 @@ const NEVER_FITS: &str = "one instance needs more than the module's whole share 
     share_percent if its policy has one; else restart with more guests.max_memory (--max-memory), or in numax.toml with more \
     guarantee_percent for it or less for others";
 
-const BEYOND_GUARANTEE: &str = "one instance needs more than the module's guarantee, and other modules had the rest; to keep \
-    room for it, restart with at least this guarantee_percent under its [[module]] in numax.toml";
+const BEYOND_GUARANTEE: &str = "one instance needs more than the module's guarantee, and other modules had the rest; restart with more \
+    guests.max_memory, or, if they can do with less, with at least this guarantee_percent under its [[module]] in numax.toml";
 
 /// Whom a call is for, if that one waits when its module has no memory left. What a guest will want is not known when it is let in, and
 /// it cannot be run again.
