@@ -165,6 +165,9 @@ impl Worker {
         let mut answer = self
             .first_of(site, connection.connection(), run, response, Asked { target, bodiless, body })
             .await;
+        if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
+            connection.set_refused();
+        }
         if missing {
             batch::forget(answer.headers_mut());
         }

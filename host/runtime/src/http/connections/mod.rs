@@ -222,8 +222,9 @@ impl Connections {
         let peer = |state: &State| may(state) && !client.outweighs(&state.client);
         // These give way in a moment.
         let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
-        let choices: [&dyn Fn() -> bool; 5] = [
+        let choices: [&dyn Fn() -> bool; 6] = [
             &|| self.victims().close_slow(client, has, State::stale_since),
+            &|| self.close_refused(client, has),
             &|| self.evict_for(client, has),
             &|| self.close_stream(peer),
             &|| self.victims().close(peer, State::idle_since),
@@ -269,6 +270,12 @@ impl Connections {
     /// Closes an idle stream: streams cost their client nothing, and must not push out connections that are about to ask.
     fn close_stream(&self, may: impl Fn(&State) -> bool) -> bool {
         self.victims().close(|state| may(state) && state.kind.carrier().is_some(), State::idle_since)
+    }
+
+    /// Closes one that a full module has refused, so that a crowd there takes its room from itself and not from a neighbour's proxy.
+    fn close_refused(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
+        let is_ahead = |state: &State| state.has_request() && client.outweighs(&state.client);
+        self.victims().close(|state| may(state) && !is_ahead(state), State::refused_since)
     }
 
     /// Closes the youngest of a far larger client. One with a request only if most have one and it has no other: that may be sent again after it has run.
@@ -388,7 +395,8 @@ impl Connection {
                 // A client can be large by streams that only wait, and its socket would take all of them with it.
                 let may =
                     |state: &State| !state.kind.is_socket() || state.client.has_far_more_sockets(client);
-                all.evict_for(client, |state| has_room(state) && may(state))
+                all.close_refused(client, &has_room)
+                    || all.evict_for(client, |state| has_room(state) && may(state))
                     || all.close_stream(|state| has_room(state) && !client.outweighs(&state.client))
             })
     }
@@ -466,6 +474,7 @@ impl Connection {
         // Until a module has taken it, it would go before all that have been answered later. It stays busy if it is.
         self.state.idle.fetch_max(self.all.now(), Ordering::Relaxed);
         self.state.over.store(false, Ordering::Relaxed);
+        self.state.set_refused(false);
         self.state.had_guest.store(false, Ordering::Relaxed);
         self.state.had_events.store(false, Ordering::Relaxed);
         self.state.asked.store(true, Ordering::Relaxed);

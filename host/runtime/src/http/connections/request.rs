@@ -56,6 +56,11 @@ impl Request {
         Some(reserved)
     }
 
+    /// Its module has no room for it.
+    pub(in crate::http) fn set_refused(&self) {
+        self.connection.state.set_refused(true);
+    }
+
     /// Whether its connection is about to end, so that it must not begin.
     pub(in crate::http) fn is_evicted(&self) -> bool {
         self.connection.state.is_evicted()
@@ -102,6 +107,7 @@ impl Request {
                 break place;
             }
             if !self.connection.asker().close_connection(grant) {
+                self.set_refused();
                 return false;
             }
             let _promised = Promised::to(&state.client, grant);

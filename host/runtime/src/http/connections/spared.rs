@@ -38,21 +38,19 @@ impl<'a> Spared<'a> {
     /// Whether it is one of them, or carries one.
     pub(super) fn has(&self, state: &State) -> bool {
         let is_spared_in = |of: &ModuleGrant, requests| match state.idle_since(self.now) {
-            _ if requests >= PAGE => false,
+            _ if requests >= PAGE || state.is_mute(self.now) => false,
             _ if !self.is_short => true,
             BUSY => self.all.places.part_of_all(of.held().connections.load(Relaxed)) <= WHOLE / 2,
             _ => requests <= PAGE / 4 && self.slowest != Some(of.identity()),
         };
-        !state.is_mute(self.now)
-            && match state.carried.load(Relaxed) {
-                0 => {
-                    state.is_claimed()
-                        && state.module(|of| {
-                            self.all.places.excess(of) == 0
-                                || is_spared_in(of, state.client.requests_up_to(of))
-                        }) == Some(true)
-                }
-                _ => state.last().as_deref().is_some_and(|of| is_spared_in(of, state.client.requests())),
+        match state.carried.load(Relaxed) {
+            0 => {
+                let is_spared = |of: &ModuleGrant| {
+                    self.all.places.excess(of) == 0 || is_spared_in(of, state.client.requests_up_to(of))
+                };
+                state.is_claimed() && state.module(is_spared) == Some(true)
             }
+            _ => state.last().as_deref().is_some_and(|of| is_spared_in(of, state.client.requests())),
+        }
     }
 }

@@ -87,6 +87,8 @@ pub(super) struct State {
     pub(super) has_grace: AtomicBool,
     /// It has a request whose answer has not all been sent.
     pub(super) asked: AtomicBool,
+    /// Its latest request, or that of a stream of it, has found its module full.
+    refused: AtomicBool,
     /// The number of its latest request.
     pub(super) latest: AtomicU64,
     /// Its answer is over, but for what has not been sent yet.
@@ -141,6 +143,7 @@ impl State {
             first_claimed: BUSY.into(),
             has_grace: false.into(),
             asked: false.into(),
+            refused: false.into(),
             latest: 0.into(),
             over: false.into(),
             answered: false.into(),
@@ -167,8 +170,20 @@ impl State {
     pub(super) fn hold(&self, place: Place, now: u64) {
         self.claimed.store(if matches!(self.kind, Kind::Guest) { BUSY } else { now }, Ordering::Relaxed);
         self.idle.store(BUSY, Ordering::Relaxed);
+        self.set_refused(false);
         *self.kind.carrier().unwrap_or(self).last() = Some(place.grant().clone());
         *self.place() = Some(place);
+    }
+
+    pub(super) fn set_refused(&self, refused: bool) {
+        self.refused.store(refused, Ordering::Relaxed);
+        self.kind.carrier().inspect(|socket| socket.set_refused(refused));
+    }
+
+    /// Since when it has been idle, if a full module has had no room for it and it has had a moment to find some, or to ask again.
+    pub(super) fn refused_since(&self, now: u64) -> u64 {
+        let is_refused = self.refused.load(Ordering::Relaxed) && self.carried.load(Ordering::Relaxed) == 0;
+        if is_refused { long(&self.idle, NEW, now) } else { BUSY }
     }
 
     /// Its module takes the request for which it has a place. A head alone does not bring that about.

@@ -499,3 +499,26 @@ async fn a_large_client_loses_an_idle_socket_before_a_younger_request() {
     assert!(all.evict_for(&all.clients.at(HERE), |_| true));
     assert_eq!(closing(&requests), [0]);
 }
+
+#[tokio::test]
+async fn those_whom_a_full_module_has_refused_go_before_a_proxy_s_idle_sockets() {
+    let (all, full) = (Connections::new(100), crate::supply::tests::module("share_percent = 1"));
+    let (proxied, _served) =
+        (requests_of(&all, &grant(), [2; 20]).await, requests_of(&all, &full, [3, 4]).await);
+    let refused = [Arc::new(all.admit([127, 0, 0, 5].into()).await).begin()];
+    assert!(!refused[0].claim(&full, Duration::MAX).await);
+    tokio::time::sleep(Duration::from_millis(NEW)).await;
+    proxied[0].connection.state.release(all.now());
+    all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false);
+    assert_eq!([closing(&proxied).len(), closing(&refused).len()], [0, 1]);
+}
+
+#[tokio::test]
+async fn within_a_guarantee_a_small_upload_may_pause() {
+    let guarantees = Guarantee::of_all(&[Some(10)]);
+    let all = Connections::with(256, &guarantees);
+    let requests = requests_of(&all, &sure_of(guarantees[0]), [2]).await;
+    let wait = requests[0].connection().silence(Side::Request);
+    wait.begins(Duration::MAX);
+    assert!(!all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false));
+}
