@@ -504,7 +504,7 @@ async fn a_large_client_loses_an_idle_socket_before_a_younger_request() {
 async fn those_whom_a_full_module_has_refused_go_before_a_proxy_s_idle_sockets() {
     let (all, full) = (Connections::new(100), crate::supply::tests::module("share_percent = 1"));
     let (proxied, _served) =
-        (requests_of(&all, &grant(), [2; 20]).await, requests_of(&all, &full, [3, 4]).await);
+        (requests_of(&all, &grant(), [2; 20]).await, requests_of(&all, &full, [5, 5]).await);
     let refused = [Arc::new(all.admit([127, 0, 0, 5].into()).await).begin()];
     assert!(!refused[0].claim(&full, Duration::MAX).await);
     tokio::time::sleep(Duration::from_millis(NEW)).await;
