@@ -60,8 +60,12 @@ impl Supply {
         self.common
     }
 
+    pub(crate) fn has_guarantees(&self) -> bool {
+        self.common < self.total
+    }
+
     pub(crate) fn guaranteed(&self, grant: &ModuleGrant) -> u64 {
-        if self.common < self.total { grant.guarantee().of(self.total) } else { 0 }
+        if self.has_guarantees() { grant.guarantee().of(self.total) } else { 0 }
     }
 
     /// What is common of so much that a module `has`.

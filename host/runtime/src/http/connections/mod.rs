@@ -216,6 +216,8 @@ impl Connections {
         let spared = Spared::among(self);
         let (now, has) = (self.now(), |state: &State| has(&state.kind) && !spared.has(state));
         let new = |urgently| self.open().values().filter(|state| state.is_new(now, urgently)).count();
+        // Or the room that a full module leaves would let in four sockets a second each, and its crowd would queue before all neighbours.
+        let patience = if urgently { 0 } else { NEW };
         // Among a silent crowd, to close the few that have had an answer would gain nothing.
         let urgently = urgently && 4 * new(true) < 3 * new(false);
         let may = |state: &State| has(state) && !state.is_new(now, urgently);
@@ -224,7 +226,7 @@ impl Connections {
         let is_new = |state: &Arc<State>| has(state) && !may(state) && state.idle_since(now) != BUSY;
         let choices: [&dyn Fn() -> bool; 6] = [
             &|| self.victims().close_slow(client, has, State::stale_since),
-            &|| self.close_refused(client, has),
+            &|| self.close_refused(client, has, patience),
             &|| self.evict_for(client, has),
             &|| self.close_stream(peer),
             &|| self.victims().close(peer, State::idle_since),
@@ -273,9 +275,10 @@ impl Connections {
     }
 
     /// Closes one that a full module has refused, so that a crowd there takes its room from itself and not from a neighbour's proxy.
-    fn close_refused(&self, client: &Client, may: impl Fn(&State) -> bool) -> bool {
+    fn close_refused(&self, client: &Client, may: impl Fn(&State) -> bool, patience: u64) -> bool {
         let is_ahead = |state: &State| state.has_request() && client.outweighs(&state.client);
-        self.victims().close(|state| may(state) && !is_ahead(state), State::refused_since)
+        self.victims()
+            .close(|state| may(state) && !is_ahead(state), |state, now| state.refused_since(patience, now))
     }
 
     /// Closes the youngest of a far larger client. One with a request only if most have one and it has no other: that may be sent again after it has run.
@@ -395,7 +398,7 @@ impl Connection {
                 // A client can be large by streams that only wait, and its socket would take all of them with it.
                 let may =
                     |state: &State| !state.kind.is_socket() || state.client.has_far_more_sockets(client);
-                all.close_refused(client, &has_room)
+                all.close_refused(client, &has_room, NEW)
                     || all.evict_for(client, |state| has_room(state) && may(state))
                     || all.close_stream(|state| has_room(state) && !client.outweighs(&state.client))
             })

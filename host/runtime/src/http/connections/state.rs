@@ -180,10 +180,10 @@ impl State {
         self.kind.carrier().inspect(|socket| socket.set_refused(refused));
     }
 
-    /// Since when it has been idle, if a full module has had no room for it and it has had a moment to find some, or to ask again.
-    pub(super) fn refused_since(&self, now: u64) -> u64 {
+    /// Since when it has been idle, if a full module has had no room for it and it has had so much `time` to find some, or to ask again.
+    pub(super) fn refused_since(&self, time: u64, now: u64) -> u64 {
         let is_refused = self.refused.load(Ordering::Relaxed) && self.carried.load(Ordering::Relaxed) == 0;
-        if is_refused { long(&self.idle, NEW, now) } else { BUSY }
+        if is_refused { long(&self.idle, time, now) } else { BUSY }
     }
 
     /// Its module takes the request for which it has a place. A head alone does not bring that about.
@@ -329,6 +329,15 @@ impl State {
     pub(super) fn stale_since(&self, now: u64) -> u64 {
         let until = self.held_up.load(Ordering::Relaxed).clamp(now.saturating_sub(EXCUSED), now);
         Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= until).unwrap_or(BUSY)
+    }
+
+    /// Whether it is a socket that has nothing with any module, though not for long, and was not refused either.
+    pub(super) fn pauses(&self, now: u64) -> bool {
+        let is_free = !self.is_claimed() && self.carried.load(Ordering::Relaxed) == 0;
+        self.kind.is_socket()
+            && is_free
+            && !self.refused.load(Ordering::Relaxed)
+            && self.stale_since(now) == BUSY
     }
 
     pub(super) fn has_guest(&self) -> bool {

@@ -522,3 +522,50 @@ async fn within_a_guarantee_a_small_upload_may_pause() {
     wait.begins(Duration::MAX);
     assert!(!all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false));
 }
+
+#[tokio::test]
+async fn a_guarantee_covers_as_many_sockets_between_their_requests_as_it_has_places() {
+    for (sockets, is_stale, closes) in [(24, false, false), (25, false, true), (24, true, true)] {
+        let guarantees = Guarantee::of_all(&[Some(10)]);
+        let all = Connections::with(256, &guarantees);
+        let proxied = requests_of(&all, &sure_of(guarantees[0]), vec![2; sockets]).await;
+        for request in &proxied[..3] {
+            // Never for long, however slowly this test runs.
+            request.connection.state.release(if is_stale { 0 } else { BUSY / 2 });
+        }
+        assert_eq!(all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false), closes, "{sockets}");
+    }
+}
+
+#[tokio::test]
+async fn a_guarantee_covers_the_socket_of_a_stream() {
+    for (percent, is_spared) in [(10, true), (0, false)] {
+        let guarantees = Guarantee::of_all(&[Some(percent)]);
+        let all = Connections::with(256, &guarantees);
+        let (_others, socket) = (requests_of(&all, &grant(), [1; client::PAGE]).await, all.admit(HERE).await);
+        let request = Arc::new(socket.room_for_stream().unwrap()).begin();
+        assert!(request.claim(&sure_of(guarantees[0]), Duration::MAX).await);
+        assert_eq!(Spared::among(&all).has(&socket.state), is_spared);
+    }
+}
+
+#[tokio::test]
+async fn one_whom_a_full_module_has_just_refused_does_not_hold_up_a_congested_lobby() {
+    let (all, full) = (Connections::new(100), crate::supply::tests::module("share_percent = 1"));
+    let _served = requests_of(&all, &full, [5, 5]).await;
+    let refused = [Arc::new(all.admit([127, 0, 0, 5].into()).await).begin()];
+    assert!(!refused[0].claim(&full, Duration::MAX).await);
+    all.close_ahead(&all.clients.at(HERE), Kind::is_socket, true);
+    assert_eq!(closing(&refused), [0]);
+}
+
+#[tokio::test]
+async fn a_request_that_has_reserved_its_place_learns_that_its_socket_was_evicted() {
+    let (all, grant) = (Connections::new(256), grant());
+    let socket = all.admit(HERE).await;
+    let request = Arc::new(socket.room_for_stream().unwrap()).begin();
+    let _reserved = request.reserve(&grant).unwrap();
+    assert!(!request.is_evicted());
+    all.victims().evict(|state| state.kind.is_socket()).unwrap();
+    assert!(request.is_evicted());
+}
