@@ -101,7 +101,13 @@ impl Worker {
             }
             Err((status, why)) => plain(status, why),
         };
-        if is_event_source { for_event_source(answer) } else { answer }
+        let is_last = answer.status() == StatusCode::SERVICE_UNAVAILABLE && connection.is_on_closing_socket();
+        let mut answer = if is_event_source { for_event_source(answer) } else { answer };
+        if is_last {
+            // A guest's own headers may be as many as there can be.
+            let _ = answer.headers_mut().try_insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        answer
     }
 
     async fn ask(
@@ -190,7 +196,11 @@ impl Worker {
             if connection.claim(grant, self.config.timeout).await {
                 return true;
             }
-            Box::pin(sleep(Duration::from_millis(connections::NEXT_TRY))).await;
+            // Without an answer a proxy would take the node for dead, and stop asking the neighbours too.
+            let pause = Duration::from_millis(connections::NEXT_TRY);
+            if Box::pin(timeout(pause, connection.loses_its_socket())).await.is_ok() {
+                break;
+            }
         }
         false
     }

@@ -484,3 +484,21 @@ async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
         assert_eq!(client.head().await.unwrap().status, 200);
     }
 }
+
+#[tokio::test]
+async fn a_request_that_waits_for_a_place_is_answered_before_its_socket_gives_way() {
+    let (node, engine) = (Node::new(), new_engine(10));
+    let module = load_with(&engine, Guest::Web, "limits-dismissed", OPEN, ModuleOptions::default());
+    let server = serve_on(engine, &node, vec![module], |config| config.max_connections = 5).await;
+    let mut clients = Vec::new();
+    for has_place in [true, true, true, true, false] {
+        let mut client = Client::connect(server.addr()).await;
+        client.request("GET", "/stall").await;
+        if has_place {
+            assert_eq!(client.head().await.unwrap().status, 200);
+        }
+        clients.push(client);
+    }
+    let _next = Client::connect(server.addr()).await;
+    assert_eq!(clients[4].head().await.unwrap().status, 503);
+}

@@ -6,6 +6,7 @@ use super::{Connection, RETRY};
 use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -64,6 +65,17 @@ impl Request {
     /// Whether its connection is about to end, so that it must not begin.
     pub(in crate::http) fn is_evicted(&self) -> bool {
         self.connection.state.is_evicted()
+    }
+
+    /// Whether it has a socket of its own, whose room another one needs.
+    pub(in crate::http) fn is_on_closing_socket(&self) -> bool {
+        let state = &self.connection.state;
+        state.kind.is_socket() && state.closing.load(Ordering::Relaxed)
+    }
+
+    /// Returns when that is so. It needs no waker: the socket's task is woken, and polls its request once more before it closes.
+    pub(in crate::http) fn loses_its_socket(&self) -> impl Future<Output = ()> {
+        poll_fn(|_| if self.is_on_closing_socket() { Poll::Ready(()) } else { Poll::Pending })
     }
 
     /// It is there as far as its module needs it, and safe in its place for so long.
