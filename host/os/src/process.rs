@@ -56,11 +56,12 @@ pub fn own_program() -> Option<std::path::PathBuf> {
     if cfg!(target_os = "linux") { Some("/proc/self/exe".into()) } else { std::env::current_exe().ok() }
 }
 
-/// Lets other processes have the processors first, and makes this the one that is ended when memory runs out; as far as the
+/// Lets other processes have more of the processors, and makes this the one that is ended when memory runs out; as far as the
 /// system allows. It counts for threads that are started afterwards.
 pub fn give_way() {
+    // Half the weight of others. With a tenth, busy guests starve a neighbour's compiler, and short requests gain next to nothing.
     #[cfg(unix)]
-    let _ = rustix::process::nice(10);
+    let _ = rustix::process::nice(3);
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
 }
 
