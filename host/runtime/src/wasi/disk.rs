@@ -6,7 +6,6 @@
 use super::folder_share::{Count, Standing, usage};
 use crate::backend::Backend;
 use crate::grant::{ModuleGrant, Quota, REST};
-use crate::guarantee::Guarantee;
 use crate::supply::quota_of;
 use numax_os::files::{Space, files_left, is_copy_on_write, sync_file_system};
 use numax_os::usage::Usage;
@@ -80,13 +79,21 @@ fn by_disk(folders: &[PathBuf]) -> BTreeMap<u64, (Space, Vec<PathBuf>)> {
 
 /// The disks on which modules of this process have had folders to write in, with the names of those.
 #[derive(Debug, Default)]
-pub(crate) struct FolderDisks(Mutex<BTreeMap<u64, BTreeSet<String>>>);
+pub(crate) struct FolderDisks {
+    writers: Mutex<BTreeMap<u64, BTreeSet<String>>>,
+    /// Those of the node. A reload can give any of them a folder.
+    modules: usize,
+}
 
 impl FolderDisks {
+    pub(crate) fn of(modules: usize) -> FolderDisks {
+        FolderDisks { modules, ..FolderDisks::default() }
+    }
+
     /// Blocking.
     pub(crate) fn add(&self, module: &str, policy: &Policy) {
         for (device, (_, folders)) in by_disk(&writable(policy)) {
-            let mut disks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut disks = self.writers.lock().unwrap_or_else(PoisonError::into_inner);
             let writers = disks.entry(device).or_default();
             if writers.insert(module.to_owned())
                 && writers.len() == 2
@@ -101,11 +108,11 @@ impl FolderDisks {
     }
 
     fn is_empty(&self) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        self.writers.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
     fn writers(&self, disk: Space) -> usize {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&disk.device).map_or(0, BTreeSet::len)
+        self.writers.lock().unwrap_or_else(PoisonError::into_inner).get(&disk.device).map_or(0, BTreeSet::len)
     }
 
     /// Bytes of the datastore's disk that are not given to files.
@@ -258,10 +265,8 @@ fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) ->
         let files = files.checked_sub(FILES).ok_or(Lack::Room)?;
         let (own, quota) = (&grant.held().files, quota_of(grant, disk.total));
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
-        // With a guarantee it has neighbours, which a reload can give a folder there.
-        let is_alone = quota == u64::MAX
-            && grant.guarantee() == Guarantee::NONE
-            && grant.folder_disks().writers(disk) < 2;
+        let is_alone =
+            quota == u64::MAX && grant.folder_disks().modules < 2 && grant.folder_disks().writers(disk) < 2;
         let last = counts().get(&device).copied();
         if is_alone || last.is_some_and(|last| last.allows(now)) {
             continue;
@@ -344,7 +349,7 @@ mod tests {
         let large = module("large", 100_000);
         assert!(has_room(&large), "it is alone");
         let (again, folder) = module("large", 100_000);
-        assert!(!has_room(&(again.sure_of(Guarantee::of_all(&[None; 2])[0]), folder)));
+        assert!(!has_room(&(again.beside(FolderDisks::of(2).into()), folder)));
         let small = module("small", 1000);
         assert_eq!([&large, &small].map(has_room), [false, true]);
         // No count would make room on a full disk.
