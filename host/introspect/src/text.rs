@@ -138,6 +138,7 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
             text.push_str(&format!("! {} was not reloaded: {why}\n", module.name));
         }
         if let Some(trouble) = &module.trouble {
+            let trouble = trouble.strip_prefix(&format!("{}: ", module.name)).unwrap_or(trouble);
             text.push_str(&format!("! {} failed last: {trouble}\n", module.name));
         }
     }

@@ -213,6 +213,20 @@ fn a_route_stays_with_its_module_when_another_one_that_wants_it_is_loaded_first(
 }
 
 #[test]
+fn the_log_names_a_route_that_lies_within_another_module_s() {
+    let folder = tempfile::tempdir().unwrap();
+    guests(folder.path());
+    for (name, route) in [("shop", "/shop/*"), ("till", "/shop/pay")] {
+        let policy = format!("capabilities.network.serve = true\nhttp.routes = ['{route}']");
+        fs::copy(folder.path().join("web.wasm"), folder.path().join(name).with_extension("wasm")).unwrap();
+        fs::write(folder.path().join(name).with_extension("policy.toml"), policy).unwrap();
+    }
+    let args = ["run", "web.wasm", "shop.wasm", "till.wasm", "--http", "127.0.0.1:0"];
+    Running::start(folder.path(), "node", &args)
+        .line("till gets the requests for /shop/pay, although shop has /shop/*");
+}
+
+#[test]
 fn a_log_that_nobody_reads_holds_up_no_request() {
     let folder = tempfile::tempdir().unwrap();
     guests(folder.path());

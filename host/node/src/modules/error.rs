@@ -47,7 +47,7 @@ pub enum ModuleError {
         name: String,
     },
     /// None runs under this name.
-    #[error("no module is called {name}")]
+    #[error("no module is called {name}; `numax modules` lists them")]
     Unknown {
         /// The name.
         name: String,

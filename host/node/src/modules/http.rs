@@ -94,9 +94,7 @@ impl Http {
 
     /// Notes the routes of a version that runs, for the next start.
     pub(super) async fn remember(&self, module: &Module) {
-        let (last, policy) = (Last::routes(&self.datastore, module.name()), module.grant().policy());
-        let serves = module.kind().http && policy.allows(Capability::Serve, "");
-        let routes = if serves { policy.http().routes.clone() } else { Vec::new() };
+        let (last, routes) = (Last::routes(&self.datastore, module.name()), served_routes(module).to_vec());
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || last.write(&routes)).await {
             tracing::debug!(module = module.name(), %error, "cannot note the module's routes");
         }
@@ -129,6 +127,8 @@ impl Http {
             for other in claims.iter().filter_map(Weak::upgrade).filter(|other| other.name() != module.name())
             {
                 HttpServer::check_routes(&other, module)?;
+                tell_of_nesting(module, &other);
+                tell_of_nesting(&other, module);
             }
             claims.push(Arc::downgrade(&claim));
         }
@@ -138,11 +138,9 @@ impl Http {
     /// A route stays with the module that last ran with it and still wants it, whichever is loaded first.
     async fn check_kept(&self, module: &Module) -> Result<(), StartError> {
         drop(self.announcing.write().await);
-        let (awaited, policy) = (self.awaited.lock().await, module.grant().policy());
+        let awaited = self.awaited.lock().await;
         let had = |route: &&KeyPattern| awaited.get(module.name()).is_some_and(|own| own.keeps(route));
-        for route in
-            policy.http().routes.iter().filter(|route| policy.allows(Capability::Serve, "") && !had(route))
-        {
+        for route in served_routes(module).iter().filter(|route| !had(route)) {
             if let Some((first, _)) = awaited.iter().find(|(_, other)| other.keeps(route)) {
                 let (route, first, second) = (route.to_string(), first.clone(), module.name().to_owned());
                 return Err(StartError::Route { route, first, second });
@@ -183,6 +181,27 @@ impl Http {
     pub(super) async fn take(&self) -> Option<HttpServer> {
         self.server.lock().await.take()
     }
+}
+
+/// Says if one module's route takes paths from another's. Whoever has `/*` expects that.
+fn tell_of_nesting(inner: &Module, outer: &Module) {
+    let is_all = |route: &KeyPattern| route.start().split_once('/').is_none_or(|(_, path)| path.is_empty());
+    let nested = served_routes(outer)
+        .iter()
+        .filter(|within| !is_all(within))
+        .find_map(|within| Some((served_routes(inner).iter().find(|route| within.covers(route))?, within)));
+    if let Some((route, within)) = nested {
+        tracing::info!(
+            "{} gets the requests for {route}, although {} has {within}",
+            inner.name(),
+            outer.name()
+        );
+    }
+}
+
+fn served_routes(module: &Module) -> &[KeyPattern] {
+    let policy = module.grant().policy();
+    if module.kind().http && policy.allows(Capability::Serve, "") { &policy.http().routes } else { &[] }
 }
 
 /// Whether a module with these hosts can have a route. Its operator may have taken one from it.
