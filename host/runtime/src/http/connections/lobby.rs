@@ -38,6 +38,8 @@ struct Queue<S> {
     passed: usize,
     /// The average of those who have lately taken their only seat. Such a seat costs no more.
     usual_price: u64,
+    /// Until when others are taken to wait in the kernel's queue. Seats that are free for a moment say nothing of those.
+    overflows_until: u64,
 }
 
 impl<S> Queue<S> {
@@ -79,8 +81,13 @@ impl Drop for Seat {
 
 impl<S> Lobby<S> {
     pub(in crate::http) fn new(all: Arc<Connections>, seats: usize) -> Self {
-        let queue =
-            Mutex::new(Queue { waiting: BTreeMap::new(), clock: AT_ONCE, passed: 0, usual_price: NEW });
+        let queue = Mutex::new(Queue {
+            waiting: BTreeMap::new(),
+            clock: AT_ONCE,
+            passed: 0,
+            usual_price: NEW,
+            overflows_until: 0,
+        });
         Lobby { all, seats: seats.max(1), queue, came: Notify::new() }
     }
 
@@ -97,6 +104,7 @@ impl<S> Lobby<S> {
         }
         // A crowd of small clients loses nothing: the rest of it stays in the kernel's queue.
         while self.is_crowded() {
+            self.queue().overflows_until = self.all.now() + NEW;
             sleep(RETRY).await;
         }
         let (client, mut queue) = (self.all.clients.at(from), self.queue());
@@ -120,7 +128,7 @@ impl<S> Lobby<S> {
                 self.came.notified().await;
                 continue;
             };
-            let is_crowded = self.is_crowded();
+            let is_crowded = self.is_crowded() || self.overflows(self.all.now());
             let is_long = |since| is_crowded || since + NEW <= self.all.now();
             // Not for long: a still smaller one may come.
             let room = timeout(RETRY, self.all.make_room(&smallest, small_since.is_some_and(is_long))).await;
@@ -190,6 +198,10 @@ impl<S> Lobby<S> {
 
     fn is_in_debt(&self, client: &Client) -> bool {
         size(self.all.debts().of(client.id, self.all.now())) > 0
+    }
+
+    fn overflows(&self, now: u64) -> bool {
+        now < self.queue().overflows_until
     }
 
     fn is_crowded(&self) -> bool {
@@ -336,5 +348,13 @@ mod tests {
         sleep(std::time::Duration::from_millis(PATIENCE)).await;
         drop(inside);
         assert_eq!(lobby.next().await.0, 3);
+    }
+
+    #[tokio::test]
+    async fn a_free_seat_does_not_end_the_hurry_while_others_wait_in_the_kernel() {
+        let lobby = seated(3, 1..=3).await;
+        assert!(timeout(RETRY / 2, lobby.enter(4, from(4))).await.is_err());
+        drop(lobby.next().await);
+        assert_eq!(lobby.next().await.1.waited_long, Some(true));
     }
 }
