@@ -124,9 +124,10 @@ impl Http {
             self.check_kept(module).await?;
             let mut claims = self.claims.lock().await;
             claims.retain(|other| other.strong_count() > 0);
-            for other in claims.iter().filter_map(Weak::upgrade).filter(|other| other.name() != module.name())
-            {
-                HttpServer::check_routes(&other, module)?;
+            let others =
+                || claims.iter().filter_map(Weak::upgrade).filter(|other| other.name() != module.name());
+            others().try_for_each(|other| HttpServer::check_routes(&other, module))?;
+            for other in others() {
                 tell_of_nesting(module, &other);
                 tell_of_nesting(&other, module);
             }
@@ -186,16 +187,11 @@ impl Http {
 /// Says if one module's route takes paths from another's. Whoever has `/*` expects that.
 fn tell_of_nesting(inner: &Module, outer: &Module) {
     let is_all = |route: &KeyPattern| route.start().split_once('/').is_none_or(|(_, path)| path.is_empty());
-    let nested = served_routes(outer)
-        .iter()
-        .filter(|within| !is_all(within))
-        .find_map(|within| Some((served_routes(inner).iter().find(|route| within.covers(route))?, within)));
-    if let Some((route, within)) = nested {
-        tracing::info!(
-            "{} gets the requests for {route}, although {} has {within}",
-            inner.name(),
-            outer.name()
-        );
+    for route in served_routes(inner) {
+        if let Some(within) = served_routes(outer).iter().find(|it| !is_all(it) && it.covers(route)) {
+            let (inner, outer) = (inner.name(), outer.name());
+            tracing::info!("{inner} gets the requests for {route}, although {outer} has {within}");
+        }
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) async fn serve(
                 worker.scheduler.share(client, is_dear, answer).await
             };
             // If a body ends after its answer, hyper takes the next request before it has flushed that: heads would pile up in it.
-            if ended.is_some_and(|ended| !ended.load(Relaxed)) {
+            if ended.is_some_and(|ended| !ended.load(Relaxed)) || busy.is_on_closing_socket() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 // Or hyper would turn it into `keep-alive` for HTTP/1.0.
                 *answer.version_mut() = version;

@@ -101,13 +101,7 @@ impl Worker {
             }
             Err((status, why)) => plain(status, why),
         };
-        let is_last = answer.status() == StatusCode::SERVICE_UNAVAILABLE && connection.is_on_closing_socket();
-        let mut answer = if is_event_source { for_event_source(answer) } else { answer };
-        if is_last {
-            // A guest's own headers may be as many as there can be.
-            let _ = answer.headers_mut().try_insert(header::CONNECTION, HeaderValue::from_static("close"));
-        }
-        answer
+        if is_event_source { for_event_source(answer) } else { answer }
     }
 
     async fn ask(

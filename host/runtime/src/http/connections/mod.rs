@@ -6,6 +6,7 @@ mod client;
 mod debts;
 mod deferred;
 mod extra;
+mod guaranteed;
 mod history;
 mod lobby;
 mod place;

@@ -83,6 +83,8 @@ pub(super) struct State {
     pub(super) claimed: AtomicU64,
     /// The same for the first time that one took it, or that of one of its streams.
     pub(super) first_claimed: AtomicU64,
+    /// The same for when it last gave up a place, or 0.
+    released: AtomicU64,
     /// While it is new it does not give way to a smaller client.
     pub(super) has_grace: AtomicBool,
     /// It has a request whose answer has not all been sent.
@@ -141,6 +143,7 @@ impl State {
             endless: BUSY.into(),
             claimed: BUSY.into(),
             first_claimed: BUSY.into(),
+            released: 0.into(),
             has_grace: false.into(),
             asked: false.into(),
             refused: false.into(),
@@ -183,6 +186,9 @@ impl State {
     /// Since when it has been idle, if a full module has had no room for it and it has had so much `time` to find some, or to ask again.
     pub(super) fn refused_since(&self, time: u64, now: u64) -> u64 {
         let is_refused = self.refused.load(Ordering::Relaxed) && self.carried.load(Ordering::Relaxed) == 0;
+        // One that has been answered may be about to bring a proxy's request for a neighbour.
+        let waits = self.asked.load(Ordering::Relaxed) && !self.over.load(Ordering::Relaxed);
+        let time = if waits || self.first_claimed.load(Ordering::Relaxed) == BUSY { time } else { NEW };
         if is_refused { long(&self.idle, time, now) } else { BUSY }
     }
 
@@ -200,6 +206,7 @@ impl State {
     /// Gives up its place, if it has one; it is idle then.
     pub(super) fn release(&self, now: u64) -> Option<Place> {
         let place = self.place().take()?;
+        self.released.store(now, Ordering::Relaxed);
         self.claimed.store(BUSY, Ordering::Relaxed);
         self.idle.store(now, Ordering::Relaxed);
         Some(place)
@@ -331,13 +338,11 @@ impl State {
         Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= until).unwrap_or(BUSY)
     }
 
-    /// Whether it is a socket that has nothing with any module, though not for long, and was not refused either.
+    /// Whether it is a socket that a module has just answered, and that has nothing with any since.
     pub(super) fn pauses(&self, now: u64) -> bool {
         let is_free = !self.is_claimed() && self.carried.load(Ordering::Relaxed) == 0;
-        self.kind.is_socket()
-            && is_free
-            && !self.refused.load(Ordering::Relaxed)
-            && self.stale_since(now) == BUSY
+        let is_recent = long(&self.released, SILENCE, now) == BUSY;
+        self.kind.is_socket() && is_free && is_recent && !self.refused.load(Ordering::Relaxed)
     }
 
     pub(super) fn has_guest(&self) -> bool {

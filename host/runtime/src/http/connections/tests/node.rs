@@ -545,6 +545,8 @@ async fn a_guarantee_covers_the_socket_of_a_stream() {
         let (_others, socket) = (requests_of(&all, &grant(), [1; client::PAGE]).await, all.admit(HERE).await);
         let request = Arc::new(socket.room_for_stream().unwrap()).begin();
         assert!(request.claim(&sure_of(guarantees[0]), Duration::MAX).await);
+        let later = Arc::new(socket.room_for_stream().unwrap()).begin();
+        assert!(later.claim(&grant(), Duration::MAX).await);
         assert_eq!(Spared::among(&all).has(&socket.state), is_spared);
     }
 }
