@@ -130,7 +130,8 @@ pub(crate) enum Command {
     /// Puts a new version of a module in the place of the one that runs
     ///
     /// Its component and its policy are read anew, checked and compiled first; if anything is wrong with them, or the new
-    /// version's init fails, the old one goes on. Requests under way end on the old one, and none fails. Only where the
+    /// version's init fails, the old one goes on. Requests under way end on the old one; if the new policy is
+    /// stricter, they have half of shutdown_timeout for that. A changed entry in numax.toml needs a restart. Only where the
     /// same component gets a policy that takes something away, and is loaded with it, the old version ends though the init
     /// fails. `numax status` shows a refused reload until one succeeds.
     #[command(after_help = "Examples:\n  \

@@ -123,6 +123,9 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
     ];
     let mut text = table(head, modules.iter().map(row).collect());
     for module in modules {
+        if let [.., failed @ (1..)] = module.answers {
+            text.push_str(&format!("! {} answered with a status of 5xx: {failed}×\n", module.name));
+        }
         for quota in module.quotas.iter().filter(|quota| quota.exceeded > 0) {
             let what = match (&quota.name, quota.guaranteed, quota.limit) {
                 // Beside busy neighbours it can be far from its limit, and may only have waited.

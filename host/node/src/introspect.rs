@@ -18,7 +18,7 @@ use numax_runtime::QuotaUse;
 use numax_runtime::{Backend, Module, PeerState, RunError};
 use tokio::sync::mpsc::Sender;
 
-use crate::config::ModuleConfig;
+use crate::config::{ModuleConfig, entry_warning};
 use crate::modules::{ModuleError, Modules, State, Status};
 
 fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
@@ -90,6 +90,11 @@ impl RuntimeIntrospection for Modules {
         }
         troubles.extend(open.and_then(|open| open.replica.trouble()).map(of_datastore));
         troubles.extend(node.net().into_iter().flat_map(of_network));
+        troubles.extend(node.settings().borrow().pending.iter().map(|what| Trouble {
+            // An error goes on to quote the file, which may hold secrets.
+            what: what.lines().next().unwrap_or_default().to_owned(),
+            next: "run `numax config validate`, then start the node again".to_owned(),
+        }));
         let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
         if dead > 0 {
             troubles.push(Trouble {
@@ -216,8 +221,10 @@ impl RuntimeControl for Modules {
         tracing::info!(module, "reloaded, with its policy");
         let status = self.status(&module);
         let status = status.ok_or_else(|| problem(ModuleError::Stopped { name: module.clone() }))?;
-        let config = status.config.clone();
-        let warning = tokio::task::spawn_blocking(move || config?.policy_warning()).await.unwrap_or_default();
+        let (config, name, in_force) =
+            (status.config.clone(), module.clone(), self.node().settings().borrow().clone());
+        let warning = move || entry_warning(&in_force, &name).or_else(|| config?.policy_warning());
+        let warning = tokio::task::spawn_blocking(warning).await.unwrap_or_default();
         Ok(ModuleFacts { warning, ..facts(module, &status) })
     }
 }

@@ -332,7 +332,7 @@ pub enum RunError {
     Lingers(Duration),
     /// The node, or the module's share of it, is used up.
     #[error(
-        "the node has room for {0}, of which a module gets a share (at least its guarantee_percent, at most its share_percent), and it is taken; try again"
+        "the node has room for {0}, of which a module gets a share (at least its guarantee_percent in numax.toml, at most the share_percent of its policy), and it is taken; try again"
     )]
     Busy(String),
     /// Handlers or a command want more of the memory that never gives way.

@@ -1,11 +1,13 @@
 //! `numax config`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
 use clap::{Args, Subcommand};
 use numax_node::config::{Show, load, template};
-use numax_policy::{Policy, path_for};
+use numax_policy::{Capability, Policy, path_for};
+use numax_runtime::StartError;
 
 use super::node::Running;
 use super::print;
@@ -77,14 +79,27 @@ fn validate(settings: &SettingsArgs) -> Result<(), Failure> {
     crate::logging::start(config.log_level.value, config.log_format.value);
     super::run::warn_of_unknown(&inputs, &[]);
     super::run::modules::distinct(&config.modules)?;
-    let mut wrong = false;
+    let (mut wrong, mut owners) = (false, BTreeMap::new());
     for module in &config.modules {
         let beside = path_for(&module.path);
         // A module that is not built yet has none beside it.
         let policy = module.policy.as_ref().or(Some(&beside).filter(|file| file.exists()));
-        if let Some(Err(error)) = policy.map(|file| Policy::load(file)) {
-            wrong = true;
-            let _ = Failure::policy(error).report();
+        match policy.map(|file| Policy::load(file)) {
+            Some(Ok(policy)) if policy.allows(Capability::Serve, "") => {
+                for route in policy.on_hosts(&module.hosts).http().routes.iter().map(ToString::to_string) {
+                    let (first, second) =
+                        (owners.entry(route.clone()).or_insert(module).name(), module.name());
+                    // No error: only its component tells whether a module answers HTTP at all.
+                    if first != second {
+                        eprintln!("warning: {}", StartError::Route { route, first, second });
+                    }
+                }
+            }
+            Some(Err(error)) => {
+                wrong = true;
+                let _ = Failure::policy(error).report();
+            }
+            _ => {}
         }
     }
     if wrong { Err(Failure::said(FAILED)) } else { Ok(()) }

@@ -134,6 +134,7 @@ fn a_running_node_takes_live_settings_over_and_says_what_is_in_force() {
     fs::write(folder.join("numax.toml"), text).unwrap();
     node.line("the log goes on level=debug");
     node.line("`storage.cache_rows` has changed in numax.toml; that needs a restart");
+    prints(folder, "status", "`storage.cache_rows` has changed");
     let shown = prints(folder, "config show --running", "log_level = \"debug\"  # numax.toml:1");
     assert!(shown.contains("cache_rows = 65536") && shown.contains(&id), "{shown}");
 }

@@ -33,6 +33,19 @@ fn a_configuration_is_written_checked_and_shown() {
 }
 
 #[test]
+fn a_route_of_two_modules_on_one_host_is_named_before_they_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    fs::write(at.join("both.toml"), "capabilities.network.serve = true").unwrap();
+    let module = |name| format!("[[module]]\npath = '{name}.wasm'\npolicy = 'both.toml'\n");
+    for (hosts, clashes) in [("", true), ("hosts = ['b.example']", false)] {
+        fs::write(at.join("numax.toml"), module("a") + &module("b") + hosts).unwrap();
+        let said = run(at, &["config", "validate"]).expect(0, &[]).err;
+        assert_eq!(said.contains("a and b both have the route"), clashes, "{said}");
+    }
+}
+
+#[test]
 fn what_a_component_lacks_is_said_without_running_it() {
     let folder = tempfile::tempdir().unwrap();
     let name = b"acme:thing/x@1.0.0";

@@ -227,6 +227,21 @@ fn the_log_names_a_route_that_lies_within_another_module_s() {
 }
 
 #[test]
+fn a_reload_says_that_it_does_not_take_over_a_changed_entry() {
+    let folder = tempfile::tempdir().unwrap();
+    let (at, entry) = (folder.path(), "[[module]]\npath = 'web.wasm'\n");
+    guests(at);
+    fs::write(at.join("numax.toml"), entry).unwrap();
+    let mut node = Running::start(at, "node", &["run", "--http", "127.0.0.1:0"]);
+    ask(&mut node, "GET /instance");
+    for (more, warns) in [("", false), ("policy = 'strict.toml'", true)] {
+        fs::write(at.join("numax.toml"), format!("{entry}{more}")).unwrap();
+        let said = run(at, &["reload", "web"]).expect(0, &[]).err;
+        assert_eq!(said.contains("that needs a restart"), warns, "{said}");
+    }
+}
+
+#[test]
 fn a_log_that_nobody_reads_holds_up_no_request() {
     let folder = tempfile::tempdir().unwrap();
     guests(folder.path());

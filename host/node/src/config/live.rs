@@ -1,14 +1,15 @@
 //! Settings that change while a node runs.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::Source;
 use super::layers::{Inputs, load};
 use super::settings::{NodeConfig, Said};
+use super::{ConfigError, Source};
 
 /// How often the file is read.
 const READ_AGAIN: Duration = Duration::from_secs(1);
@@ -17,24 +18,40 @@ const READ_AGAIN: Duration = Duration::from_secs(1);
 pub(crate) fn follow(config: &NodeConfig) -> watch::Receiver<NodeConfig> {
     let (in_force, seen) = watch::channel(config.clone());
     tokio::spawn(async move {
-        let mut said = Vec::new();
         while timeout(READ_AGAIN, in_force.closed()).await.is_err() {
             let file = in_force.borrow().file.clone();
-            // Not a pipe, which can be read only once.
-            let read =
-                move || file.is_file().then(|| load(&Inputs { file: Some(file), ..Inputs::default() }));
-            let warnings = match spawn_blocking(read).await {
+            let warnings = match spawn_blocking(|| read(file)).await {
                 Ok(Some(Ok(new))) => take_over(&in_force, &new),
                 Ok(Some(Err(error))) => vec![format!("the settings stay as they are: {error}")],
                 Ok(None) | Err(_) => continue,
             };
-            for warning in warnings.iter().filter(|warning| !said.contains(*warning)) {
+            for warning in warnings.iter().filter(|warning| !in_force.borrow().pending.contains(*warning)) {
                 tracing::warn!("{warning}");
             }
-            said = warnings;
+            // No setting has changed, so nobody is woken.
+            in_force.send_if_modified(|config| {
+                config.pending = warnings;
+                false
+            });
         }
     });
     seen
+}
+
+/// Blocking. Not a pipe, which can be read only once.
+fn read(file: PathBuf) -> Option<Result<NodeConfig, ConfigError>> {
+    file.is_file().then(|| load(&Inputs { file: Some(file), ..Inputs::default() }))
+}
+
+/// What to tell who reloads a module whose entry in the file has changed: he may believe that another policy counts now. Blocking.
+pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String> {
+    let entry = |config: &NodeConfig| config.modules.iter().find(|module| module.name() == name).cloned();
+    let (new, file) = (read(in_force.file.clone())?.ok()?, in_force.file.display());
+    (entry(in_force) != entry(&new)).then(|| {
+        format!(
+            "the [[module]] of {name} has changed in {file}; that needs a restart, a reload keeps the old one"
+        )
+    })
 }
 
 /// Puts in force what can be, and answers what to say of the other changes.

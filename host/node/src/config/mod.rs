@@ -19,7 +19,7 @@ use numax_policy::{Policy, PolicyError, path_for};
 use numax_runtime::Guarantee;
 
 pub use layers::{Inputs, load, own_variables, unknown_variables};
-pub(crate) use live::follow;
+pub(crate) use live::{entry_warning, follow};
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{
     Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel,

@@ -107,6 +107,8 @@ macro_rules! settings {
             pub one_command: bool,
             /// Those of the modules that are to run, which need not be the file's: see [`ModuleConfig::guarantees`].
             pub guarantees: std::collections::BTreeMap<String, numax_runtime::Guarantee>,
+            /// What the file has come to say while the node runs, and is not in force.
+            pub pending: Vec<String>,
             /// The file that was read, or would have been if it were there.
             pub file: PathBuf,
             /// Modules of the file.
@@ -142,6 +144,7 @@ macro_rules! settings {
                     compiler: None,
                     one_command: false,
                     guarantees: Default::default(),
+                    pending: Vec::new(),
                     file: PathBuf::new(),
                     modules: Vec::new(),
                 })

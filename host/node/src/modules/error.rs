@@ -47,7 +47,7 @@ pub enum ModuleError {
         name: String,
     },
     /// None runs under this name.
-    #[error("no module is called {name}; `numax modules` lists them")]
+    #[error("no module is called {name}; `numax modules` lists them, and a new one needs a restart")]
     Unknown {
         /// The name.
         name: String,

@@ -77,7 +77,10 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
         RunError::NoExport { .. } => plain(StatusCode::NOT_FOUND, "there is no such file"),
         RunError::Late(_) => plain(StatusCode::GATEWAY_TIMEOUT, "the module took too long"),
         RunError::Busy(_) => {
-            let mut response = plain(StatusCode::SERVICE_UNAVAILABLE, "the node is at its limit; try again");
+            let mut response = plain(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the node has no room for this module at present; try again",
+            );
             response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
             response
         }

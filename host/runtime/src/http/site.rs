@@ -308,7 +308,7 @@ impl IdlePool for Site {
 
 pub(super) fn withdrawn() -> RunError {
     RunError::Unavailable(
-        "a reload has taken grants from its module, or its version is too many reloads old".to_owned(),
+        "a reload has made its module's policy stricter, or its version is too many reloads old".to_owned(),
     )
 }
 

@@ -130,7 +130,7 @@ impl Shares {
 
     /// The error of a call for which there is no memory.
     pub(crate) fn used_up(&self) -> RunError {
-        RunError::Busy(format!("{} MiB of guests' memory", self.memory.total() >> 20))
+        RunError::Busy(format!("{} MiB of running guests under guests.max_memory", self.memory.total() >> 20))
     }
 
     /// How many instances there are.
