@@ -2,6 +2,7 @@
 
 use super::NEW;
 use super::client::Client;
+use super::guaranteed::Answers;
 use super::place::Place;
 use crate::grant::ModuleGrant;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -83,8 +84,7 @@ pub(super) struct State {
     pub(super) claimed: AtomicU64,
     /// The same for the first time that one took it, or that of one of its streams.
     pub(super) first_claimed: AtomicU64,
-    /// The same for when it last gave up a place, or 0.
-    released: AtomicU64,
+    pub(super) answers: Answers,
     /// While it is new it does not give way to a smaller client.
     pub(super) has_grace: AtomicBool,
     /// It has a request whose answer has not all been sent.
@@ -143,7 +143,7 @@ impl State {
             endless: BUSY.into(),
             claimed: BUSY.into(),
             first_claimed: BUSY.into(),
-            released: 0.into(),
+            answers: Answers::default(),
             has_grace: false.into(),
             asked: false.into(),
             refused: false.into(),
@@ -206,7 +206,7 @@ impl State {
     /// Gives up its place, if it has one; it is idle then.
     pub(super) fn release(&self, now: u64) -> Option<Place> {
         let place = self.place().take()?;
-        self.released.store(now, Ordering::Relaxed);
+        self.kind.carrier().unwrap_or(self).answers.note(place.grant(), now);
         self.claimed.store(BUSY, Ordering::Relaxed);
         self.idle.store(now, Ordering::Relaxed);
         Some(place)
@@ -338,11 +338,9 @@ impl State {
         Some(self.idle_since(now)).filter(|since| since.saturating_add(SILENCE) <= until).unwrap_or(BUSY)
     }
 
-    /// Whether it is a socket that a module has just answered, and that has nothing with any since.
-    pub(super) fn pauses(&self, now: u64) -> bool {
-        let is_free = !self.is_claimed() && self.carried.load(Ordering::Relaxed) == 0;
-        let is_recent = long(&self.released, SILENCE, now) == BUSY;
-        self.kind.is_socket() && is_free && is_recent && !self.refused.load(Ordering::Relaxed)
+    /// Whether it is a socket that has nothing with any module at present.
+    pub(super) fn pauses(&self) -> bool {
+        self.kind.is_socket() && !self.is_claimed() && self.carried.load(Ordering::Relaxed) == 0
     }
 
     pub(super) fn has_guest(&self) -> bool {
