@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, Kind, OpKind, Range, family::lists, rows::past};
+use numax_crdt::{Dot, Key, Kind, OpKind, Range, family::lists, limits::RESERVED_PREFIX, rows::past};
 
 use crate::draft::WriterId;
 
@@ -16,6 +16,9 @@ const ENTRY_BYTES: usize = 64;
 
 /// Bytes of keys by which changes are told apart when some are [shed](Changes::shed).
 const MAX_PREFIX: usize = 256;
+
+/// Key-value stores that are told apart then.
+const MAX_STORES: usize = 4096;
 
 /// A batch that was applied, or a state transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -124,7 +127,7 @@ impl Changes {
 
     /// If they take more than so many bytes, forgets those under the prefix that has most, and gives its keys. Modules are granted
     /// prefixes, so one that writes much costs the watchers of others nothing.
-    pub(crate) fn shed(&mut self, most: usize) -> Option<(Kind, Range)> {
+    pub(crate) fn shed(&mut self, most: usize) -> Option<Vec<(Kind, Range)>> {
         if self.bytes <= most {
             return None;
         }
@@ -143,10 +146,22 @@ impl Changes {
             prefix.push(*byte);
         }
         let family = part.first()?.0;
-        self.bytes -= weight(&part);
-        self.more.retain(|(kind, key), _| *kind != family || !key.as_bytes().starts_with(&prefix));
+        // The stores of all modules have one prefix, so only those go that are not far below the average.
+        let stores = Vec::from_iter(part.chunk_by(|a, b| store_of(a.1) == store_of(b.1)));
+        let light = weight(&part) / stores.len() / 2;
+        let heavy = stores.iter().filter(|store| weight(store) >= light);
+        let prefixes: Option<Vec<_>> =
+            heavy.map(|store| Some(store_of(store.first()?.1)?.to_vec())).collect();
+        let prefixes = prefixes.filter(|_| (2..=MAX_STORES).contains(&stores.len())).unwrap_or(vec![prefix]);
+        let is_shed = |key: &[u8]| {
+            let before = prefixes.partition_point(|prefix| **prefix <= *key).checked_sub(1);
+            before.and_then(|at| prefixes.get(at)).is_some_and(|prefix| key.starts_with(prefix))
+        };
+        self.more.retain(|(kind, key), _| *kind != family || !is_shed(key.as_bytes()));
+        self.bytes = self.more.values().map(|(_, bytes)| bytes).sum();
         self.first = self.more.pop_first().map(|(_, first)| first);
-        Some((family, Range { to: past(&prefix), from: prefix.into(), back: false }))
+        let keys = |prefix: Vec<u8>| (family, Range { to: past(&prefix), from: prefix.into(), back: false });
+        Some(prefixes.into_iter().map(keys).collect())
     }
 
     pub(crate) fn into_list(self) -> Vec<Change> {
@@ -158,5 +173,31 @@ impl Changes {
             }
         }
         list
+    }
+}
+
+/// What a key of the system begins with up to its third slash, as in `__nx/kv/<store>/`.
+fn store_of(key: &[u8]) -> Option<&[u8]> {
+    let key = key.starts_with(RESERVED_PREFIX.as_bytes()).then_some(key)?;
+    key.get(..key.split_inclusive(|byte| *byte == b'/').take(3).map(<[u8]>::len).sum())
+        .filter(|it| it.ends_with(b"/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_heavy_stores_are_shed_without_a_light_one_among_them() {
+        let mut changes = Changes::default();
+        for store in 'a'..='z' {
+            let key = Key::new(format!("__nx/kv/{store}/")).unwrap();
+            let entry = Bytes::from(vec![0; if store == 'm' { 1 } else { 5000 }]);
+            changes.add(Kind::Map, &key, Some(&entry), OpKind::Remove);
+        }
+        let missed = changes.shed(100_000).unwrap();
+        let is_missed = |key: &[u8; 10]| missed.iter().any(|(_, keys)| keys.contains(key));
+        assert_eq!([b"__nx/kv/l/", b"__nx/kv/m/"].map(is_missed), [true, false]);
+        assert_eq!((changes.shed(1000), changes.into_list().len()), (None, 1));
     }
 }

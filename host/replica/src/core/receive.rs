@@ -132,7 +132,7 @@ impl Incoming {
     }
 
     fn shed_changes(&mut self) {
-        while let Some(range) = self.changes.shed(MAX_CHANGES) {
+        for range in std::iter::from_fn(|| self.changes.shed(MAX_CHANGES)).flatten() {
             if !self.missed.contains(&range) {
                 self.missed.push(range);
             }
