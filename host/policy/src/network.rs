@@ -21,7 +21,9 @@ const METADATA: &[IpNet] = &[
     v4([100, 100, 100, 200], 32),
     v4([168, 63, 129, 16], 32),
     v4([169, 254, 169, 254], 32),
+    IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(0xfd00, 0xc1, 0, 0, 0, 0, 0xa9fe, 0xa9fe), 128)),
     v6([0xfd00, 0xec2, 0x254], 128),
+    v6([0xfd20, 0xce, 0x254], 128),
 ];
 
 /// What else is not the public internet: IANA's special-purpose registries.
@@ -310,6 +312,7 @@ mod tests {
             ("[::/0]", "[::1]", false),
             ("169.254.0.0/16", "169.254.1.1", true),
             ("169.254.0.0/16", "169.254.169.254", false),
+            ("[fd00::/8]", "[fd20:ce::254]", false),
             ("169.254.169.254", "169.254.169.254", true),
         ] {
             let covers = Host::parse(granted).unwrap().covers(&Host::parse(asked).unwrap());
