@@ -91,7 +91,8 @@ impl Cluster {
 fn takes(link: &mut Link, message: &Fleeting, backlog_bytes: u64) -> bool {
     let limit = backlog_bytes / if link.serving.sending.is_some() { 16 } else { 2 };
     let bytes = (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
-    let waiting = link.fleeting.min(link.backlog);
+    // Not by the backlog as last reported: a burst since then would fill the room of the other kinds too.
+    let waiting = link.fleeting;
     if waiting <= limit {
         link.overflow.clear();
     } else if waiting > backlog_bytes / 4 * 3 || link.overflow.len() >= MAX_KINDS {

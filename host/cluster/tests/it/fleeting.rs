@@ -40,8 +40,8 @@ fn a_message_is_delivered_and_passed_on_once_and_not_into_a_full_link() {
     let message = publish(&mut publisher);
     assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
     // Messages wait for one link, and batches for the other.
-    for _ in 0..120 {
-        relay.step(Event::Publish { topic: "flood".into(), payload: vec![0; 60_000].into() });
+    for kind in 0..120 {
+        relay.step(Event::Publish { topic: format!("flood{kind}"), payload: vec![0; 60_000].into() });
     }
     relay.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 7 << 20)]));
     relay.step(Event::Backlog(vec![(LinkId(3), 9 << 20)]));
@@ -57,6 +57,7 @@ fn a_flood_leaves_room_for_the_messages_of_others() {
     let mut node = among(1, &[2, 3, 4]);
     node.step(Event::Backlog(vec![(LinkId(2), 100 << 20)]));
     let mut copies = |topic: &str| {
+        node.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 0)]));
         sent(&node.step(Event::Publish { topic: topic.into(), payload: vec![0; 60_000].into() })).len()
     };
     assert!((0..100).any(|n| copies(&format!("flood.{n}")) == 2));
@@ -64,4 +65,16 @@ fn a_flood_leaves_room_for_the_messages_of_others() {
     // They have left, and only batches wait.
     node.step(Event::BulkBacklog(vec![(LinkId(2), 0)]));
     assert_eq!(sent(&node.step(Event::Publish { topic: "flood".into(), payload: "x".into() })).len(), 3);
+}
+
+#[test]
+fn a_burst_between_two_reports_of_the_backlog_leaves_that_room_too() {
+    let mut node = among(1, &[2, 3, 4]);
+    let mut waiting = 0;
+    for _ in 0..120 {
+        let effects = node.step(Event::Publish { topic: "flood".into(), payload: vec![0; 60_000].into() });
+        waiting += 60_000 * u64::from(!sent(&effects).is_empty());
+    }
+    node.step(Event::Backlog(vec![(LinkId(2), waiting)]));
+    assert_eq!(sent(&node.step(Event::Publish { topic: "chat".into(), payload: "x".into() })).len(), 3);
 }
