@@ -223,7 +223,10 @@ impl RuntimeControl for Modules {
         let status = status.ok_or_else(|| problem(ModuleError::Stopped { name: module.clone() }))?;
         let (config, name, in_force) =
             (status.config.clone(), module.clone(), self.node().settings().borrow().clone());
-        let warning = move || entry_warning(&in_force, &name).or_else(|| config?.policy_warning());
+        let warning = move || {
+            let all = [entry_warning(&in_force, &name), config.and_then(|config| config.policy_warning())];
+            all.into_iter().flatten().reduce(|one, other| format!("{one}; also, {other}"))
+        };
         let warning = tokio::task::spawn_blocking(warning).await.unwrap_or_default();
         Ok(ModuleFacts { warning, ..facts(module, &status) })
     }

@@ -17,7 +17,7 @@ const ENTRY_BYTES: usize = 64;
 /// Bytes of keys by which changes are told apart when some are [shed](Changes::shed).
 const MAX_PREFIX: usize = 256;
 
-/// Key-value stores that are told apart then.
+/// Key-value stores that are told apart then, in all: each range is compared with the others, and with every watch.
 const MAX_STORES: usize = 4096;
 
 /// A batch that was applied, or a state transfer.
@@ -126,8 +126,8 @@ impl Changes {
     }
 
     /// If they take more than so many bytes, forgets those under the prefix that has most, and gives its keys. Modules are granted
-    /// prefixes, so one that writes much costs the watchers of others nothing.
-    pub(crate) fn shed(&mut self, most: usize) -> Option<Vec<(Kind, Range)>> {
+    /// prefixes, so one that writes much costs the watchers of others nothing. So many ranges were given `before`.
+    pub(crate) fn shed(&mut self, most: usize, before: usize) -> Option<Vec<(Kind, Range)>> {
         if self.bytes <= most {
             return None;
         }
@@ -152,7 +152,9 @@ impl Changes {
         let heavy = stores.iter().filter(|store| weight(store) >= light);
         let prefixes: Option<Vec<_>> =
             heavy.map(|store| Some(store_of(store.first()?.1)?.to_vec())).collect();
-        let prefixes = prefixes.filter(|_| (2..=MAX_STORES).contains(&stores.len())).unwrap_or(vec![prefix]);
+        let prefixes = prefixes
+            .filter(|_| (2..=MAX_STORES.saturating_sub(before)).contains(&stores.len()))
+            .unwrap_or(vec![prefix]);
         let is_shed = |key: &[u8]| {
             let before = prefixes.partition_point(|prefix| **prefix <= *key).checked_sub(1);
             before.and_then(|at| prefixes.get(at)).is_some_and(|prefix| key.starts_with(prefix))
@@ -195,9 +197,9 @@ mod tests {
             let entry = Bytes::from(vec![0; if store == 'm' { 1 } else { 5000 }]);
             changes.add(Kind::Map, &key, Some(&entry), OpKind::Remove);
         }
-        let missed = changes.shed(100_000).unwrap();
+        let missed = changes.shed(100_000, 0).unwrap();
         let is_missed = |key: &[u8; 10]| missed.iter().any(|(_, keys)| keys.contains(key));
         assert_eq!([b"__nx/kv/l/", b"__nx/kv/m/"].map(is_missed), [true, false]);
-        assert_eq!((changes.shed(1000), changes.into_list().len()), (None, 1));
+        assert_eq!((changes.shed(1000, 0), changes.into_list().len()), (None, 1));
     }
 }

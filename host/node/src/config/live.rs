@@ -23,7 +23,8 @@ pub(crate) fn follow(config: &NodeConfig) -> watch::Receiver<NodeConfig> {
             let warnings = match spawn_blocking(|| read(file)).await {
                 Ok(Some(Ok(new))) => take_over(&in_force, &new),
                 Ok(Some(Err(error))) => vec![format!("the settings stay as they are: {error}")],
-                Ok(None) | Err(_) => continue,
+                Ok(None) => Vec::new(),
+                Err(_) => continue,
             };
             for warning in warnings.iter().filter(|warning| !in_force.borrow().pending.contains(*warning)) {
                 tracing::warn!("{warning}");
@@ -46,7 +47,12 @@ fn read(file: PathBuf) -> Option<Result<NodeConfig, ConfigError>> {
 /// What to tell who reloads a module whose entry in the file has changed: he may believe that another policy counts now. Blocking.
 pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String> {
     let entry = |config: &NodeConfig| config.modules.iter().find(|module| module.name() == name).cloned();
-    let (new, file) = (read(in_force.file.clone())?.ok()?, in_force.file.display());
+    let file = in_force.file.display();
+    let Ok(new) = read(in_force.file.clone())? else {
+        return Some(format!(
+            "{file} is not valid, and no change in it counts; `numax config validate` says why"
+        ));
+    };
     (entry(in_force) != entry(&new)).then(|| {
         format!(
             "the [[module]] of {name} has changed in {file}; that needs a restart, a reload keeps the old one"

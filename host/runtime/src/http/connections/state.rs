@@ -186,7 +186,7 @@ impl State {
     /// Since when it has been idle, if a full module has had no room for it and it has had so much `time` to find some, or to ask again.
     pub(super) fn refused_since(&self, time: u64, now: u64) -> u64 {
         let is_refused = self.refused.load(Ordering::Relaxed) && self.carried.load(Ordering::Relaxed) == 0;
-        // One that has been answered may be about to bring a proxy's request for a neighbour.
+        // One that a module has served may be about to bring a proxy's request for a neighbour.
         let waits = self.asked.load(Ordering::Relaxed) && !self.over.load(Ordering::Relaxed);
         let time = if waits || self.first_claimed.load(Ordering::Relaxed) == BUSY { time } else { NEW };
         if is_refused { long(&self.idle, time, now) } else { BUSY }

@@ -526,14 +526,14 @@ async fn within_a_guarantee_a_small_upload_may_pause() {
 #[tokio::test]
 async fn sockets_between_their_requests_have_half_of_what_is_left_of_a_guarantee() {
     for (sockets, is_stale, closes) in [(21, false, false), (22, false, true), (21, true, true)] {
-        let guarantees = Guarantee::of_all(&[Some(10)]);
-        let all = Connections::with(256, &guarantees);
+        let guarantees = Guarantee::of_all(&[Some(10), Some(1)]);
+        let (all, neighbour) = (Connections::with(256, &guarantees), sure_of(guarantees[1]));
         let proxied = requests_of(&all, &sure_of(guarantees[0]), vec![2; sockets]).await;
         for request in &proxied[..3] {
             // Never for long, however slowly this test runs.
             request.connection.state.release(if is_stale { 0 } else { BUSY / 2 });
             // A neighbour's answer in between changes nothing.
-            assert!(request.claim(&grant(), Duration::MAX).await);
+            assert!(request.claim(&neighbour, Duration::MAX).await);
             request.connection.state.release(0);
         }
         assert_eq!(all.close_ahead(&all.clients.at(HERE), Kind::is_socket, false), closes, "{sockets}");
