@@ -17,6 +17,8 @@ pub mod depth;
 pub mod files;
 pub mod flows;
 pub mod memory;
+#[cfg(target_os = "linux")]
+mod netlink;
 pub mod owner;
 pub mod ports;
 pub mod process;

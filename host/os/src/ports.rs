@@ -64,16 +64,23 @@ impl Drop for OwnPort {
 #[must_use]
 pub fn is_own(protocol: Protocol, to: SocketAddr) -> bool {
     let ip = to.ip().to_canonical();
-    // Only the machine's own addresses can be bound. When in doubt, it is one.
-    let is_local =
-        || !UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
     let ports = PORTS.read().unwrap_or_else(PoisonError::into_inner);
     ports.iter().filter(|(spoken, bound)| (*spoken, bound.port()) == (protocol, to.port())).any(
         |(_, bound)| {
             let bound = bound.ip().to_canonical();
-            bound == ip || ip.is_unspecified() || bound.is_unspecified() && is_local()
+            bound == ip || ip.is_unspecified() || bound.is_unspecified() && is_local(ip)
         },
     )
+}
+
+/// Whether an address is this machine's. When in doubt, it is.
+fn is_local(ip: IpAddr) -> bool {
+    // Those of a `local` route of IPv6 cannot be bound.
+    #[cfg(target_os = "linux")]
+    if crate::netlink::is_routed_here(ip) == Some(true) {
+        return true;
+    }
+    !UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
 }
 
 #[cfg(test)]

@@ -86,21 +86,20 @@ pub fn ports_for_one_server() -> Option<u64> {
         .filter(|_| setting("tcp_tw_reuse").trim() != "1")
 }
 
-/// By sock_diag(7), which needs no privilege and answers within the call that asks.
+/// By sock_diag(7).
 #[cfg(target_os = "linux")]
 fn send_queue(local: SocketAddr, remote: SocketAddr) -> Option<u32> {
-    use socket2::{Domain, Socket, Type};
-    const BY_FAMILY: [u8; 2] = 20u16.to_ne_bytes();
+    const BY_FAMILY: u16 = 20;
     const LISTENS: u8 = 10;
-    let family = u8::try_from(i32::from(Domain::for_address(local))).ok()?;
+    let family = u8::try_from(i32::from(socket2::Domain::for_address(local))).ok()?;
     let octets = |of: SocketAddr| match of {
         SocketAddr::V4(of) => (u128::from(of.ip().to_bits()) << 96).to_be_bytes(),
         SocketAddr::V6(of) => of.ip().octets(),
     };
-    // `nlmsghdr`: length, type, a request. `inet_diag_req_v2`: TCP in any state, on any interface, with any cookie.
-    let head: [&[u8]; 6] =
-        [&72u32.to_ne_bytes(), &BY_FAMILY, &1u16.to_ne_bytes(), &[0; 8], &[family, 6, 0, 0], &[!0; 4]];
-    let id: [&[u8]; 6] = [
+    // `inet_diag_req_v2`: TCP in any state, on any interface, with any cookie.
+    let request: [&[u8]; 8] = [
+        &[family, 6, 0, 0],
+        &[!0; 4],
         &local.port().to_be_bytes(),
         &remote.port().to_be_bytes(),
         &octets(local),
@@ -108,14 +107,11 @@ fn send_queue(local: SocketAddr, remote: SocketAddr) -> Option<u32> {
         &[0; 4],
         &[!0; 8],
     ];
-    let protocol = Some(libc::NETLINK_SOCK_DIAG.into());
-    let mut system = Socket::new(libc::AF_NETLINK.into(), Type::DGRAM.nonblocking(), protocol).ok()?;
-    system.send(&[head, id].as_flattened().concat()).ok()?;
-    // `nlmsghdr`, and `inet_diag_msg` up to `idiag_wqueue`.
-    let mut answer = [0; 80];
-    io::Read::read_exact(&mut system, &mut answer).ok()?;
-    let is_found = answer[4..6] == BY_FAMILY && answer[17] != LISTENS;
-    answer.last_chunk().copied().filter(|_| is_found).map(u32::from_ne_bytes)
+    let protocol = Some(rustix::net::netlink::SOCK_DIAG);
+    // `inet_diag_msg` up to `idiag_wqueue`.
+    let answer @ [_, state, ..] =
+        crate::netlink::ask::<64>(protocol, BY_FAMILY, &request.concat(), BY_FAMILY)?;
+    answer.last_chunk().copied().filter(|_| state != LISTENS).map(u32::from_ne_bytes)
 }
 
 #[cfg(not(target_os = "linux"))]
