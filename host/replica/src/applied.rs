@@ -1,9 +1,9 @@
 //! Change notices: what was applied, in the order of the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, Kind, OpKind, Range, family::lists, limits::RESERVED_PREFIX, rows::past};
+use numax_crdt::{Dot, Key, Kind, OpKind, Range, family::lists, rows::past};
 
 use crate::draft::WriterId;
 
@@ -16,9 +16,6 @@ const ENTRY_BYTES: usize = 64;
 
 /// Bytes of keys by which changes are told apart when some are [shed](Changes::shed).
 const MAX_PREFIX: usize = 256;
-
-/// Key-value stores that are told apart then, in all: each range is compared with the others, and with every watch.
-const MAX_STORES: usize = 4096;
 
 /// A batch that was applied, or a state transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,45 +122,32 @@ impl Changes {
         }
     }
 
-    /// If they take more than so many bytes, forgets those under the prefix that has most, and gives its keys. Modules are granted
-    /// prefixes, so one that writes much costs the watchers of others nothing. So many ranges were given `before`.
-    pub(crate) fn shed(&mut self, most: usize, before: usize) -> Option<Vec<(Kind, Range)>> {
+    /// If they take more than so many bytes, forgets those under the prefix that has most, and gives its keys. Several modules may
+    /// write there, and who looks at all values finds no removal: so removals keep up to half of that room, [in fair shares](spare).
+    pub(crate) fn shed(&mut self, most: usize) -> Option<(Kind, Range)> {
         if self.bytes <= most {
             return None;
         }
         self.more.extend(self.first.take().map(|first| ((first.0.kind, first.0.key.clone()), first)));
-        let all =
-            Vec::from_iter(self.more.iter().map(|((kind, key), (_, bytes))| (*kind, key.as_bytes(), *bytes)));
-        let weight = |part: &&[(Kind, &[u8], usize)]| part.iter().map(|(.., bytes)| bytes).sum::<usize>();
-        let mut part = all.chunk_by(|a, b| a.0 == b.0).max_by_key(weight)?;
-        let (least, mut prefix) = (weight(&part) / 8, Vec::new());
+        let all = Vec::from_iter(self.more.values());
+        let mut part = all.chunk_by(|a, b| a.0.kind == b.0.kind).max_by_key(|it| weight(it))?;
+        let (least, mut prefix) = (weight(part) / 8, Vec::new());
         while let at @ ..MAX_PREFIX = prefix.len()
-            && let Some(narrower @ [(_, key, _), ..]) =
-                part.chunk_by(|a, b| a.1.get(at) == b.1.get(at)).max_by_key(weight)
-            && let Some(byte) = key.get(at).filter(|_| at == 0 || weight(&narrower) > least)
+            && let Some(narrower @ [(change, _), ..]) = branches(part, at).max_by_key(|it| weight(it))
+            && let Some(byte) = change.key.as_bytes().get(at).filter(|_| at == 0 || weight(narrower) > least)
         {
             part = narrower;
             prefix.push(*byte);
         }
-        let family = part.first()?.0;
-        // The stores of all modules have one prefix, so only those go that are not far below the average.
-        let stores = Vec::from_iter(part.chunk_by(|a, b| store_of(a.1) == store_of(b.1)));
-        let light = weight(&part) / stores.len() / 2;
-        let heavy = stores.iter().filter(|store| weight(store) >= light);
-        let prefixes: Option<Vec<_>> =
-            heavy.map(|store| Some(store_of(store.first()?.1)?.to_vec())).collect();
-        let prefixes = prefixes
-            .filter(|_| (2..=MAX_STORES.saturating_sub(before)).contains(&stores.len()))
-            .unwrap_or(vec![prefix]);
-        let is_shed = |key: &[u8]| {
-            let before = prefixes.partition_point(|prefix| **prefix <= *key).checked_sub(1);
-            before.and_then(|at| prefixes.get(at)).is_some_and(|prefix| key.starts_with(prefix))
-        };
-        self.more.retain(|(kind, key), _| *kind != family || !is_shed(key.as_bytes()));
+        let (family, mut spared) = (part.first()?.0.kind, BTreeSet::new());
+        let removals = Vec::from_iter(part.iter().copied().filter(|(change, _)| change.removed));
+        spare(&removals, prefix.len(), weight(part) / 2, &mut spared);
+        self.more.retain(|(kind, key), _| {
+            *kind != family || !key.as_bytes().starts_with(&prefix) || spared.contains(key)
+        });
         self.bytes = self.more.values().map(|(_, bytes)| bytes).sum();
         self.first = self.more.pop_first().map(|(_, first)| first);
-        let keys = |prefix: Vec<u8>| (family, Range { to: past(&prefix), from: prefix.into(), back: false });
-        Some(prefixes.into_iter().map(keys).collect())
+        Some((family, Range { to: past(&prefix), from: prefix.into(), back: false }))
     }
 
     pub(crate) fn into_list(self) -> Vec<Change> {
@@ -178,11 +162,29 @@ impl Changes {
     }
 }
 
-/// What a key of the system begins with up to its third slash, as in `__nx/kv/<store>/`.
-fn store_of(key: &[u8]) -> Option<&[u8]> {
-    let key = key.starts_with(RESERVED_PREFIX.as_bytes()).then_some(key)?;
-    key.get(..key.split_inclusive(|byte| *byte == b'/').take(3).map(<[u8]>::len).sum())
-        .filter(|it| it.ends_with(b"/"))
+fn weight(changes: &[&Counted]) -> usize {
+    changes.iter().map(|(_, bytes)| bytes).sum()
+}
+
+/// Splits changes, which are in the order of their keys, by the byte behind a common prefix of so many.
+fn branches<'a>(changes: &'a [&'a Counted], at: usize) -> impl Iterator<Item = &'a [&'a Counted]> {
+    changes.chunk_by(move |a, b| a.0.key.as_bytes().get(at) == b.0.key.as_bytes().get(at))
+}
+
+/// Chooses changes that fit into some `room`, and gives what they take. At each byte of the keys the branches share it by max-min fairness.
+fn spare(changes: &[&Counted], at: usize, room: usize, spared: &mut BTreeSet<Key>) -> usize {
+    if weight(changes) <= room {
+        spared.extend(changes.iter().map(|(change, _)| change.key.clone()));
+        return weight(changes);
+    }
+    if changes.len() == 1 || at == MAX_PREFIX {
+        return 0;
+    }
+    let mut all = Vec::from_iter(branches(changes, at));
+    all.sort_by_cached_key(|it| weight(it));
+    let with_the_rest = all.iter().zip((1..=all.len()).rev());
+    with_the_rest
+        .fold(0, |taken, (branch, rest)| taken + spare(branch, at + 1, (room - taken) / rest, spared))
 }
 
 #[cfg(test)]
@@ -190,16 +192,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_heavy_stores_are_shed_without_a_light_one_among_them() {
-        let mut changes = Changes::default();
-        for store in 'a'..='z' {
-            let key = Key::new(format!("__nx/kv/{store}/")).unwrap();
-            let entry = Bytes::from(vec![0; if store == 'm' { 1 } else { 5000 }]);
-            changes.add(Kind::Map, &key, Some(&entry), OpKind::Remove);
+    fn a_few_removals_outlast_floods_under_prefixes_that_begin_like_theirs() {
+        for (beginning, op) in [("s", OpKind::Remove), ("sho", OpKind::Add), ("__nx/kv/s", OpKind::Remove)] {
+            let (mut changes, key) =
+                (Changes::default(), |rest| Key::new(format!("{beginning}{rest}")).unwrap());
+            let few = Vec::from_iter((0..3).map(|n| key(format!("p:{n}"))));
+            few.iter().for_each(|key| changes.add(Kind::Set, key, None, OpKind::Remove));
+            for (n, letter) in ('A'..='Z').cycle().take(5000).enumerate() {
+                changes.add(Kind::Set, &key(format!("{letter}:{n}")), None, op);
+                while changes.shed(100_000).is_some() {}
+            }
+            let listed = BTreeSet::from_iter(changes.into_list().into_iter().map(|change| change.key));
+            assert!(listed.len() < 400 && few.iter().all(|key| listed.contains(key)), "{beginning}");
         }
-        let missed = changes.shed(100_000, 0).unwrap();
-        let is_missed = |key: &[u8; 10]| missed.iter().any(|(_, keys)| keys.contains(key));
-        assert_eq!([b"__nx/kv/l/", b"__nx/kv/m/"].map(is_missed), [true, false]);
-        assert_eq!((changes.shed(1000, 0), changes.into_list().len()), (None, 1));
     }
 }

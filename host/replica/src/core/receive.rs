@@ -132,9 +132,10 @@ impl Incoming {
     }
 
     fn shed_changes(&mut self) {
-        while let Some(mut ranges) = self.changes.shed(MAX_CHANGES, self.missed.len()) {
-            ranges.retain(|range| !self.missed.contains(range));
-            self.missed.extend(ranges);
+        while let Some(range) = self.changes.shed(MAX_CHANGES) {
+            if !self.missed.contains(&range) {
+                self.missed.push(range);
+            }
         }
     }
 

@@ -135,15 +135,15 @@ impl Watches {
         if listeners.iter().all(|listener| applied.writer == Some(listener.own)) {
             return;
         }
-        if applied
-            .missed
-            .iter()
-            .any(|(kind, keys)| listeners.iter().any(|listener| listener.may_want(*kind, keys)))
-        {
-            return mailbox.miss();
+        let has_missed =
+            applied.missed.iter().any(|(kind, keys)| listeners.iter().any(|it| it.may_want(*kind, keys)));
+        if has_missed {
+            mailbox.miss();
         }
-        let wanted =
-            |change: &Change| listeners.iter().any(|listener| listener.wants(change, applied.writer));
+        // Then it is told of all values anyway, but those that are gone are not among them.
+        let wanted = |change: &Change| {
+            (change.removed || !has_missed) && listeners.iter().any(|it| it.wants(change, applied.writer))
+        };
         for change in applied.changes.iter().filter(|change| wanted(change)) {
             let (origin, remote) = (applied.dot.map(|dot| dot.origin.node), applied.remote);
             let put = |change| mailbox.put(Letter { change, writer: applied.writer, origin, remote });
@@ -268,5 +268,22 @@ mod tests {
         };
         assert!(misses(Kind::Map, "b", "c") && misses(Kind::Map, "b:1", "b:2"));
         assert!(!misses(Kind::Map, "a", "b") && !misses(Kind::Set, "b", "c"));
+    }
+
+    #[tokio::test]
+    async fn a_module_that_has_missed_changes_hears_of_the_removals_that_are_listed() {
+        use super::super::mailbox::{Mail, tests::letter};
+        let policy = numax_policy::Policy::parse("[capabilities]\nsets = ['*']", "test").unwrap();
+        let (watches, mailbox) = (Watches::default(), Mailbox::default());
+        watches.registering(&Arc::new(ModuleGrant::new("test".to_owned(), policy, None)), 0);
+        let gone = Change { removed: true, ..letter("gone", numax_crdt::OpKind::Remove).change };
+        let changes = vec![gone.clone(), letter("new", numax_crdt::OpKind::Add).change];
+        let (missed, bytes) = (vec![(Kind::Set, Range::default())], bytes::Bytes::new());
+        watches.pass(
+            &Applied { position: 0, dot: None, bytes, remote: true, writer: None, changes, missed },
+            &mailbox,
+        );
+        assert_eq!((mailbox.take(9).await, mailbox.waiting()), (Mail::Missed, 1));
+        assert!(matches!(mailbox.take(9).await, Mail::Letters(all) if all[0].change == gone));
     }
 }
