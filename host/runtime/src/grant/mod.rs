@@ -103,6 +103,7 @@ struct Lasting {
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
     failed: Seldom,
+    turned_away: Seldom,
     held: Held,
     processors: Arc<Processors>,
     queues: Queues,
@@ -159,6 +160,7 @@ impl ModuleGrant {
             locks: PerKey::new(1),
             counters: Counters::default(),
             failed: Seldom::default(),
+            turned_away: Seldom::default(),
             held: Held::default(),
             processors,
         };
@@ -393,6 +395,11 @@ impl ModuleGrant {
     /// How many commits have failed since the last line about it, if one is due.
     pub(crate) fn commit_failed(&self) -> Option<u64> {
         self.module.failed.due(Instant::now())
+    }
+
+    /// The same for requests that it had no room for.
+    pub(crate) fn turned_away(&self) -> Option<u64> {
+        self.module.turned_away.due(Instant::now())
     }
 
     /// Charges the quotas with one write of that many bytes.

@@ -24,12 +24,11 @@ use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
 use http_body::Body;
 use http_body_util::BodyExt;
-use numax_replica::Seldom;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Poll, ready};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -56,8 +55,6 @@ pub(super) struct Worker {
     pub(super) guests: TaskTracker,
     /// Where this server listens: the host of a request that names none, which HTTP/1.0 allows.
     pub(super) host: HeaderValue,
-    /// Requests for which there was no place or no memory.
-    pub(super) busy: Arc<Seldom>,
     pub(super) buffers: Arc<Buffers>,
     pub(super) rounds: InUse<ClientId, Rounds>,
     pub(super) scheduler: Scheduler,
@@ -211,7 +208,7 @@ impl Worker {
 
     /// Logs a failure and answers it. A 500 has the id of its line in the log.
     fn fail(&self, grant: &ModuleGrant, target: &Uri, error: &RunError) -> Response<WasiBody> {
-        let (id, answer) = (say(grant, target, error, &self.busy), failed(error));
+        let (id, answer) = (say(grant, target, error), failed(error));
         let Some(id) = id.filter(|_| answer.status() == StatusCode::INTERNAL_SERVER_ERROR) else {
             return answer;
         };
@@ -285,7 +282,7 @@ impl Worker {
         let grant = site.module.grant();
         let running = match ended {
             None => {
-                let (grant, busy, over) = (grant.clone(), self.busy.clone(), Arc::new(Notify::new()));
+                let (grant, over) = (grant.clone(), Arc::new(Notify::new()));
                 let (after, displaced, target) =
                     (over.clone(), connection.asker().displaced(grant.clone()), target.clone());
                 let (withdrawn, drain) = (site.withdrawn.clone(), self.config.drain);
@@ -307,7 +304,7 @@ impl Worker {
                         error = late => Err(error),
                     };
                     if let Err(e) = ended {
-                        say(&grant, &target, &e, &busy);
+                        say(&grant, &target, &e);
                     }
                 });
                 Some(Running { guest: task.abort_handle(), over, ended: false })
@@ -416,7 +413,7 @@ pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// One line for a run that failed, unless clients make it fail too often. Gives the id of a line that is its own.
-fn say(grant: &ModuleGrant, target: &Uri, error: &RunError, busy: &Seldom) -> Option<String> {
+fn say(grant: &ModuleGrant, target: &Uri, error: &RunError) -> Option<String> {
     let module = grant.name();
     match error {
         // Said by the session, where it happened.
@@ -424,7 +421,7 @@ fn say(grant: &ModuleGrant, target: &Uri, error: &RunError, busy: &Seldom) -> Op
         // It has files alone, and was asked for another.
         RunError::NoExport { .. } => {}
         RunError::Busy(_) => {
-            if let Some(requests) = busy.due(Instant::now()) {
+            if let Some(requests) = grant.turned_away() {
                 tracing::warn!(module, requests, %error, "requests were turned away with 503");
             }
         }

@@ -134,7 +134,6 @@ impl HttpServer {
         let stop = CancellationToken::new();
         let host = http::HeaderValue::try_from(addr.to_string())
             .map_err(|e| StartError::Engine(format!("{addr} is no host: {e}")))?;
-        let busy = Arc::new(Seldom::default());
         let mut server = HttpServer { addr, routes: routes.clone(), stop: stop.clone(), workers: Vec::new() };
         let heavy = config.heavy_threads.then(Arc::default);
         let mut inboxes = Vec::new();
@@ -145,7 +144,6 @@ impl HttpServer {
                 config: config.clone(),
                 guests: TaskTracker::new(),
                 host: host.clone(),
-                busy: busy.clone(),
                 buffers: buffers.clone(),
                 rounds: Default::default(),
                 scheduler: Scheduler::default(),
