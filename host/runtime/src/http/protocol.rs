@@ -59,6 +59,10 @@ pub(super) async fn serve(
     let _ = stream.set_nodelay(true);
     // Of a large buffer only what is on its way is of use.
     let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
+    let has_had_time = connection.has_had_time(|| numax_os::tcp::age(&stream));
+    if has_had_time && stream.peek(&mut [0]).is_err() {
+        connection.hurry();
+    }
     let Ok(stream) = TcpStream::from_std(stream) else { return };
     let mut socket = Abortive { stream, silence: connection.silence(Side::Answer), last: &last, stop: &stop };
     let serving = async {
@@ -70,6 +74,10 @@ pub(super) async fn serve(
         let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
+        // With TLS its client could not ask before now.
+        if has_had_time && worker.certificate.is_none() {
+            connection.hurry();
+        }
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
         if is_http2 {
             last.is_http_2.store(true, Ordering::Relaxed);

@@ -357,4 +357,20 @@ mod tests {
         drop(lobby.next().await);
         assert_eq!(lobby.next().await.1.waited_long, Some(true));
     }
+
+    #[tokio::test]
+    async fn who_has_had_his_time_outside_soon_gives_way_and_owes_all_of_it() {
+        use super::super::{Duration, HURRIED};
+        let lobby = seated(3, [1, 1, 2]).await;
+        let (_, first) = lobby.next().await;
+        assert_eq!(
+            [NEW, 2 * NEW].map(|age| first.has_had_time(|| Duration::from_millis(age))),
+            [false, true]
+        );
+        first.hurry();
+        sleep(Duration::from_millis(HURRIED + 1)).await;
+        assert!(!first.state.is_new(lobby.all.now(), true));
+        drop(first);
+        assert_eq!(lobby.next().await.0, 2);
+    }
 }

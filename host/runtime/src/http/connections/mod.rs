@@ -59,6 +59,9 @@ const LEAVING: Duration = Duration::from_millis(100);
 /// For how long no other takes the room of a new socket, in milliseconds: its request may still be on its way.
 const NEW: u64 = 250;
 
+/// The same for one that [has had its time](Connection::has_had_time) outside.
+const HURRIED: u64 = 40;
+
 /// Connections among which a search costs little.
 const FEW_OPEN: usize = 256;
 
@@ -463,6 +466,16 @@ impl Connection {
         matters
     }
 
+    /// Whether it has waited so long for its room that a request would be there by now, also after a lost packet.
+    pub(super) fn has_had_time(&self, age: impl FnOnce() -> Duration) -> bool {
+        self.waited_long == Some(true) && age() >= Duration::from_millis(2 * NEW)
+    }
+
+    /// Leaves it little more time to ask. If each of a silent crowd had all of it anew, the queue would grow until the system's is full.
+    pub(super) fn hurry(&self) {
+        self.state.time_to_ask.fetch_min(self.state.own_time(self.all.now()) + HURRIED, Ordering::Relaxed);
+    }
+
     /// A poll of its task begins.
     pub(super) fn polled(&self) {
         self.state.answered.store(false, Ordering::Relaxed);
@@ -505,7 +518,11 @@ impl Drop for Connection {
         if let Some(waited_long) = self.waited_long {
             let (own, all) = (state.own_time(asked.min(now)), asked.min(now).saturating_sub(state.opened));
             // Its wait for the worker counts a little, or a crowd could draw that out for free. All of it counts if nothing came of it.
-            let time = if asked == BUSY { all } else { own.max(all.saturating_mul(NEW) / EXCUSED) };
+            let time = match asked {
+                BUSY if own >= state.time_to_ask.load(Ordering::Relaxed) => NEW,
+                BUSY => all,
+                _ => own.max(all.saturating_mul(NEW) / EXCUSED),
+            };
             let blame = match state.client.has_asked.load(Ordering::Relaxed) {
                 _ if !waited_long => Blame::None,
                 true if self.all.places.unused() >= PLENTY && all < own + NEW => Blame::Little,

@@ -74,6 +74,8 @@ pub(super) struct State {
     heard: AtomicU64,
     /// Since when it does that, or [`BUSY`].
     held_up: AtomicU64,
+    /// How much of its [own time](State::own_time) it has for its first request while room is needed urgently.
+    pub(super) time_to_ask: AtomicU64,
     /// Milliseconds from the server's start to when it became idle, or [`BUSY`].
     pub(super) idle: AtomicU64,
     /// The same for when it began to wait for its client: for more of his request, and for him to take more of his answer.
@@ -138,6 +140,7 @@ impl State {
             opened: now,
             heard: now.into(),
             held_up: BUSY.into(),
+            time_to_ask: NEW.into(),
             idle: now.into(),
             waits: [BUSY.into(), BUSY.into()],
             endless: BUSY.into(),
@@ -243,8 +246,12 @@ impl State {
 
     /// Whether it is a socket whose request may still be on its way. If room is needed `urgently`, only its first one counts.
     pub(super) fn is_new(&self, now: u64, urgently: bool) -> bool {
-        let has_had_its_turn = urgently && self.first_claimed.load(Ordering::Relaxed) != BUSY;
-        self.kind.is_socket() && self.own_time(now) < NEW && !has_had_its_turn
+        let time = match self.first_claimed.load(Ordering::Relaxed) {
+            _ if !urgently => NEW,
+            BUSY => self.time_to_ask.load(Ordering::Relaxed),
+            _ => 0,
+        };
+        self.kind.is_socket() && self.own_time(now) < time
     }
 
     /// Whether it is too new to give way to a smaller client.
