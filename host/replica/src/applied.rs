@@ -3,7 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use numax_crdt::{Dot, Key, Kind, OpKind, Range, family::lists, rows::past};
+use numax_crdt::{
+    Dot, Key, Kind, OpKind, Range,
+    family::lists,
+    rows::{next, past},
+};
 
 use crate::draft::WriterId;
 
@@ -16,6 +20,9 @@ const ENTRY_BYTES: usize = 64;
 
 /// Bytes of keys by which changes are told apart when some are [shed](Changes::shed).
 const MAX_PREFIX: usize = 256;
+
+/// Ranges from which on only whole prefixes are shed: each is compared with the others, and with every watch.
+const MAX_RANGES: usize = 4096;
 
 /// A batch that was applied, or a state transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,9 +129,9 @@ impl Changes {
         }
     }
 
-    /// If they take more than so many bytes, forgets those under the prefix that has most, and gives its keys. Several modules may
-    /// write there, and who looks at all values finds no removal: so removals keep up to half of that room, [in fair shares](spare).
-    pub(crate) fn shed(&mut self, most: usize) -> Option<(Kind, Range)> {
+    /// If they take more than so many bytes, forgets some under the prefix that has most, and gives their keys. So many ranges were given `before`.
+    /// Who looks at all values there finds no removal, so removals keep up to half of the bytes of those ranges, [in fair shares](spare).
+    pub(crate) fn shed(&mut self, most: usize, before: usize) -> Option<Vec<(Kind, Range)>> {
         if self.bytes <= most {
             return None;
         }
@@ -139,15 +146,26 @@ impl Changes {
             part = narrower;
             prefix.push(*byte);
         }
-        let (family, mut spared) = (part.first()?.0.kind, BTreeSet::new());
-        let removals = Vec::from_iter(part.iter().copied().filter(|(change, _)| change.removed));
-        spare(&removals, prefix.len(), weight(part) / 2, &mut spared);
-        self.more.retain(|(kind, key), _| {
-            *kind != family || !key.as_bytes().starts_with(&prefix) || spared.contains(key)
-        });
+        // Several modules may write there, as under the prefix of all stores: so branches stay that are far below the average.
+        let light = weight(part) / branches(part, prefix.len()).count() / 2;
+        let heavy = Vec::from_iter(branches(part, prefix.len()).filter(|it| weight(it) >= light));
+        let ranges = match before < MAX_RANGES {
+            true => heavy.iter().filter_map(|it| span(it)).collect(),
+            false => vec![(
+                part.first()?.0.kind,
+                Range { to: past(&prefix), from: prefix.clone().into(), back: false },
+            )],
+        };
+        let (heavy, mut spared) = (heavy.concat(), BTreeSet::new());
+        let removals = Vec::from_iter(heavy.iter().copied().filter(|(change, _)| change.removed));
+        spare(&removals, prefix.len(), weight(&heavy) / 2, &mut spared);
+        let names = heavy.iter().map(|(change, _)| (change.kind, change.key.clone()));
+        for name in Vec::from_iter(names.filter(|(_, key)| !spared.contains(key))) {
+            self.more.remove(&name);
+        }
         self.bytes = self.more.values().map(|(_, bytes)| bytes).sum();
         self.first = self.more.pop_first().map(|(_, first)| first);
-        Some((family, Range { to: past(&prefix), from: prefix.into(), back: false }))
+        Some(ranges)
     }
 
     pub(crate) fn into_list(self) -> Vec<Change> {
@@ -164,6 +182,15 @@ impl Changes {
 
 fn weight(changes: &[&Counted]) -> usize {
     changes.iter().map(|(_, bytes)| bytes).sum()
+}
+
+/// The keys from the first of some changes to the last.
+fn span(changes: &[&Counted]) -> Option<(Kind, Range)> {
+    let ((first, _), (last, _)) = (changes.first()?, changes.last()?);
+    Some((
+        first.kind,
+        Range { from: first.key.bytes().clone(), to: Some(next(last.key.as_bytes())), back: false },
+    ))
 }
 
 /// Splits changes, which are in the order of their keys, by the byte behind a common prefix of so many.
@@ -191,19 +218,41 @@ fn spare(changes: &[&Counted], at: usize, room: usize, spared: &mut BTreeSet<Key
 mod tests {
     use super::*;
 
+    /// Removes three values under one prefix and floods others. Gives how many of the three are listed, and how many are missed.
+    fn beside_floods(own: &str, others: &[String], op: OpKind, before: usize) -> (usize, usize) {
+        let (mut changes, mut missed) = (Changes::default(), Vec::new());
+        let key = |(n, prefix): (usize, &str)| Key::new(format!("{prefix}/{n}")).unwrap();
+        let few = Vec::from_iter([own; 3].into_iter().enumerate().map(key));
+        let many = Vec::from_iter(others.iter().map(String::as_str).cycle().take(3000).enumerate().map(key));
+        few.iter().for_each(|key| changes.add(Kind::Set, key, None, OpKind::Remove));
+        for key in &many {
+            changes.add(Kind::Set, key, None, op);
+            missed.extend(std::iter::from_fn(|| changes.shed(300_000, before)).flatten());
+        }
+        let listed = BTreeSet::from_iter(changes.into_list().into_iter().map(|change| change.key));
+        let is_missed = |key: &&Key| missed.iter().any(|(_, keys)| keys.contains(key.as_bytes()));
+        assert!(listed.len() < 1200 && many.iter().all(|key| listed.contains(key) || is_missed(&key)));
+        (few.iter().filter(|key| listed.contains(key)).count(), few.iter().filter(is_missed).count())
+    }
+
     #[test]
-    fn a_few_removals_outlast_floods_under_prefixes_that_begin_like_theirs() {
-        for (beginning, op) in [("s", OpKind::Remove), ("sho", OpKind::Add), ("__nx/kv/s", OpKind::Remove)] {
-            let (mut changes, key) =
-                (Changes::default(), |rest| Key::new(format!("{beginning}{rest}")).unwrap());
-            let few = Vec::from_iter((0..3).map(|n| key(format!("p:{n}"))));
-            few.iter().for_each(|key| changes.add(Kind::Set, key, None, OpKind::Remove));
-            for (n, letter) in ('A'..='Z').cycle().take(5000).enumerate() {
-                changes.add(Kind::Set, &key(format!("{letter}:{n}")), None, op);
-                while changes.shed(100_000).is_some() {}
+    fn many_heavy_prefixes_are_shed_without_a_light_one_among_them() {
+        for beginning in ["s", "__nx/kv/"] {
+            let others = Vec::from_iter(('a'..'m').chain('n'..'z').map(|it| format!("{beginning}{it}")));
+            for (before, missed) in [(0, 0), (MAX_RANGES, 3)] {
+                assert_eq!(
+                    beside_floods(&format!("{beginning}m"), &others, OpKind::Remove, before),
+                    (3, missed)
+                );
             }
-            let listed = BTreeSet::from_iter(changes.into_list().into_iter().map(|change| change.key));
-            assert!(listed.len() < 400 && few.iter().all(|key| listed.contains(key)), "{beginning}");
+        }
+    }
+
+    #[test]
+    fn a_few_removals_outlast_a_flood_on_both_sides_of_them() {
+        let others = Vec::from_iter(('a'..='z').flat_map(|it| [format!("s{it}a"), format!("s{it}z")]));
+        for op in [OpKind::Add, OpKind::Remove] {
+            assert_eq!(beside_floods("shop", &others, op, 0), (3, 3));
         }
     }
 }

@@ -132,10 +132,9 @@ impl Incoming {
     }
 
     fn shed_changes(&mut self) {
-        while let Some(range) = self.changes.shed(MAX_CHANGES) {
-            if !self.missed.contains(&range) {
-                self.missed.push(range);
-            }
+        while let Some(mut ranges) = self.changes.shed(MAX_CHANGES, self.missed.len()) {
+            ranges.retain(|range| !self.missed.contains(range));
+            self.missed.extend(ranges);
         }
     }
 
