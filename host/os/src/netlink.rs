@@ -54,6 +54,9 @@ mod tests {
     #[test]
     fn an_address_that_no_interface_has_can_be_routed_here() {
         assert_eq!(is_routed_here([127, 9, 8, 7].into()), Some(true));
+        if let Ok(socket) = std::net::UdpSocket::bind("[::1]:0") {
+            assert_eq!(is_routed_here(socket.local_addr().unwrap().ip()), Some(true));
+        }
         assert_ne!(is_routed_here([203, 0, 113, 77].into()), Some(true));
     }
 }

@@ -73,13 +73,14 @@ pub fn is_own(protocol: Protocol, to: SocketAddr) -> bool {
     )
 }
 
-/// Whether an address is this machine's. When in doubt, it is.
+/// Whether an address is this machine's.
 fn is_local(ip: IpAddr) -> bool {
     // Those of a `local` route of IPv6 cannot be bound.
     #[cfg(target_os = "linux")]
     if crate::netlink::is_routed_here(ip) == Some(true) {
         return true;
     }
+    // When in doubt, it can be bound.
     !UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
 }
 
