@@ -74,7 +74,7 @@ pub(super) async fn serve(
         let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
-        // With TLS its client could not ask before now.
+        // Not before its first bytes were seen, which can take a busy worker long. With TLS its client could not ask before now.
         if has_had_time && worker.certificate.is_none() {
             connection.hurry();
         }

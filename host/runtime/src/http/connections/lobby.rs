@@ -369,8 +369,7 @@ mod tests {
         );
         first.hurry();
         sleep(Duration::from_millis(HURRIED + 1)).await;
-        assert!(!first.state.is_new(lobby.all.now(), true));
-        drop(first);
-        assert_eq!(lobby.next().await.0, 2);
+        assert!(!first.state.is_new(lobby.all.now(), false));
+        assert_eq!(tokio::join!(lobby.next(), async move { first.closed().await }).0.0, 2);
     }
 }

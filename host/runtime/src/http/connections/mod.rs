@@ -59,7 +59,7 @@ const LEAVING: Duration = Duration::from_millis(100);
 /// For how long no other takes the room of a new socket, in milliseconds: its request may still be on its way.
 const NEW: u64 = 250;
 
-/// The same for one that [has had its time](Connection::has_had_time) outside.
+/// The same for one that [has had its time](Connection::has_had_time) outside: enough to read what it has sent.
 const HURRIED: u64 = 40;
 
 /// Connections among which a search costs little.
@@ -519,7 +519,7 @@ impl Drop for Connection {
             let (own, all) = (state.own_time(asked.min(now)), asked.min(now).saturating_sub(state.opened));
             // Its wait for the worker counts a little, or a crowd could draw that out for free. All of it counts if nothing came of it.
             let time = match asked {
-                BUSY if own >= state.time_to_ask.load(Ordering::Relaxed) => NEW,
+                BUSY if state.closing.load(Ordering::Relaxed) && !state.is_new(now, false) => NEW,
                 BUSY => all,
                 _ => own.max(all.saturating_mul(NEW) / EXCUSED),
             };

@@ -74,7 +74,7 @@ pub(super) struct State {
     heard: AtomicU64,
     /// Since when it does that, or [`BUSY`].
     held_up: AtomicU64,
-    /// How much of its [own time](State::own_time) it has for its first request while room is needed urgently.
+    /// How much of its [own time](State::own_time) it has for its first request.
     pub(super) time_to_ask: AtomicU64,
     /// Milliseconds from the server's start to when it became idle, or [`BUSY`].
     pub(super) idle: AtomicU64,
@@ -247,9 +247,9 @@ impl State {
     /// Whether it is a socket whose request may still be on its way. If room is needed `urgently`, only its first one counts.
     pub(super) fn is_new(&self, now: u64, urgently: bool) -> bool {
         let time = match self.first_claimed.load(Ordering::Relaxed) {
-            _ if !urgently => NEW,
             BUSY => self.time_to_ask.load(Ordering::Relaxed),
-            _ => 0,
+            _ if urgently => 0,
+            _ => NEW,
         };
         self.kind.is_socket() && self.own_time(now) < time
     }
