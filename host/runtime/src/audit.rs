@@ -46,6 +46,8 @@ struct Waiting {
     records: Vec<Record>,
     allowed: usize,
     denied: usize,
+    /// Earlier ones whose write has failed.
+    lost: usize,
 }
 
 #[derive(Debug)]
@@ -129,9 +131,13 @@ impl AuditLog {
         if !modules.is_empty()
             && let Err(error) =
                 self.write(&path, modules.iter().flat_map(|(module, waiting)| waiting.lines(module)))
-            && let Some(times) = self.failures.due(Instant::now())
         {
-            tracing::error!(file = %path.display(), %error, times, "records of the audit log were lost");
+            for (module, waiting) in modules {
+                lock(&self.waiting).entry(module).or_default().lost += waiting.calls();
+            }
+            if let Some(times) = self.failures.due(Instant::now()) {
+                tracing::error!(file = %path.display(), %error, times, "cannot write the audit log; its records are lost");
+            }
         }
     }
 
@@ -211,12 +217,16 @@ fn origin(line: &[u8]) -> Option<(String, bool)> {
 }
 
 impl Waiting {
+    fn calls(&self) -> usize {
+        self.allowed + self.denied + self.lost
+    }
+
     fn lines(&self, module: &str) -> impl Iterator<Item = String> {
         let calls = self.records.iter().map(move |Record { unix_ms, capability, subject, allowed }| {
             let grant = capability.to_string();
             json!({ "unix_ms": unix_ms, "module": module, "grant": grant, "subject": subject, "allowed": allowed })
         });
-        let dropped = self.allowed + self.denied - self.records.len();
+        let dropped = self.calls() - self.records.len();
         let gap =
             (dropped > 0).then(|| json!({ "unix_ms": unix_ms(), "module": module, "dropped": dropped }));
         calls.chain(gap).map(|line| format!("{line}\n"))
@@ -259,5 +269,20 @@ mod tests {
         log.flush();
         let kept = fs::read_to_string(folder.path().join("audit.2")).unwrap();
         assert!(kept.len() < 6000 && kept.contains("denied once") && kept.contains("long ago"), "{kept}");
+    }
+
+    #[test]
+    fn records_that_could_not_be_written_are_counted_when_it_works_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("audit");
+        let log = AuditLog::new(path.clone(), 10_000);
+        fs::create_dir(&path).unwrap();
+        for allowed in [true, false] {
+            log.record("app", Capability::Env, "", allowed);
+            log.flush();
+        }
+        fs::remove_dir(&path).unwrap();
+        log.flush();
+        assert_eq!(fs::read_to_string(&path).unwrap().parse::<serde_json::Value>().unwrap()["dropped"], 2);
     }
 }
