@@ -109,6 +109,19 @@ fn an_operators_key_counts_once_it_is_trusted() {
     folder.verdict(0, &[]);
 }
 
+#[test]
+fn a_module_is_signed_with_the_name_and_the_policy_of_its_entry() {
+    let folder = Folder::new();
+    let entry = "[[module]]\npath = 'app.wasm'\n";
+    folder.write("jobs.toml", POLICY);
+    folder.write("numax.toml", format!("{entry}name = 'jobs'\npolicy = 'jobs.toml'"));
+    folder.numax("policy sign ./app.wasm").expect(0, &["signed jobs"]);
+    folder.numax("run --require-signature true").expect(0, &[]);
+    folder.write("numax.toml", format!("{}\n{entry}", folder.read("numax.toml")));
+    folder.numax("policy verify app.wasm").expect(2, &["as jobs and as app"]);
+    folder.numax("policy verify app.wasm --name jobs").expect(0, &[]);
+}
+
 /// The file pins the format. Its signature was made with OpenSSL.
 #[test]
 fn a_signature_of_version_1_stays_valid() {

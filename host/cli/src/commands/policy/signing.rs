@@ -23,10 +23,10 @@ pub(crate) struct SubjectArgs {
     /// The module
     #[arg(value_name = "APP.wasm")]
     module: PathBuf,
-    /// Its policy [default: the one beside it]
+    /// Its policy [default: as in the configuration, else the one beside it]
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// The name under which it runs [default: its file's]
+    /// The name under which it runs [default: as in the configuration, else its file's]
     #[arg(long)]
     name: Option<String>,
     /// The node's configuration [NX_CONFIG; default: numax.toml here, if it is there]
@@ -50,6 +50,33 @@ pub(crate) struct SignArgs {
 }
 
 impl SubjectArgs {
+    /// The module as that node runs it, unless the flags say otherwise.
+    fn config_on(&self, node: &NodeConfig) -> Result<ModuleConfig, Failure> {
+        // A link in the module's place must not choose the name that is signed.
+        let place = |path: &Path| {
+            Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?))
+        };
+        let file = place(&self.module).filter(|file| file.exists()).ok_or_else(|| absent(&self.module))?;
+        let mut entries = node.modules.iter().filter(|entry| {
+            place(&entry.path).is_some_and(|path| path == file)
+                && self.name.as_ref().is_none_or(|name| *name == entry.name())
+        });
+        let entry = match (entries.next(), entries.next()) {
+            (Some(one), Some(other)) => {
+                let (file, one, other) = (self.module.display(), one.name(), other.name());
+                return Err(Failure::usage(format!(
+                    "{file} runs as {one} and as {other}; choose with --name"
+                )));
+            }
+            (entry, _) => entry.cloned().unwrap_or_else(|| ModuleConfig::file(&self.module)),
+        };
+        Ok(ModuleConfig {
+            policy: self.policy.clone().or(entry.policy),
+            name: self.name.clone().or(entry.name),
+            ..entry
+        })
+    }
+
     /// Reads the files as a node does, and hands them to `then`.
     fn read(
         &self,
@@ -58,14 +85,7 @@ impl SubjectArgs {
         let flags =
             BTreeMap::from_iter(self.datastore_path.clone().map(|dir| ("--datastore-path", vec![dir])));
         let node = load(&settings::inputs(self.config.clone(), flags)).map_err(settings::failure)?;
-        let config = ModuleConfig {
-            policy: self.policy.clone(),
-            name: self.name.clone(),
-            ..ModuleConfig::file(&self.module)
-        };
-        if !self.module.exists() {
-            return Err(absent(&self.module));
-        }
+        let config = self.config_on(&node)?;
         let module = fs::read(&self.module)
             .map_err(|error| Failure::failed(format!("cannot read {}: {error}", self.module.display())))?;
         let policy = config.read_policy().map_err(Failure::policy)?;
