@@ -80,7 +80,14 @@ impl DataArgs {
     pub(crate) fn dir(&self) -> Result<PathBuf, Failure> {
         match &self.datastore_path {
             Some(dir) => Ok(dir.clone()),
-            None => Ok(load(&inputs(None, BTreeMap::new())).map_err(failure)?.datastore.value),
+            None => {
+                load(&inputs(None, BTreeMap::new())).map(|config| config.datastore.value).map_err(|error| {
+                    eprintln!(
+                        "the configuration does not tell where the datastore is; mend it, or give --data"
+                    );
+                    failure(error)
+                })
+            }
         }
     }
 }

@@ -124,7 +124,10 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
     let mut text = table(head, modules.iter().map(row).collect());
     for module in modules {
         if let [.., failed @ (1..)] = module.answers {
-            text.push_str(&format!("! {} answered with a status of 5xx: {failed}×\n", module.name));
+            text.push_str(&format!(
+                "! {} answered with a status of 5xx: {failed}× in all its versions\n",
+                module.name
+            ));
         }
         for quota in module.quotas.iter().filter(|quota| quota.exceeded > 0) {
             let what = match (&quota.name, quota.guaranteed, quota.limit) {
@@ -132,7 +135,7 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
                 (name, Some(least), Some(most)) => {
                     format!("was short of {name} (sure of {least}, at most {most})")
                 }
-                (name, _, Some(limit)) => format!("exceeded {name} = {limit}"),
+                (name, _, Some(limit)) => format!("exceeded {name} (now {limit})"),
                 (name, _, None) => format!("exceeded {name}"),
             };
             text.push_str(&format!("! {} {what}: {}×\n", module.name, quota.exceeded));

@@ -55,7 +55,9 @@ pub(crate) fn reload(args: &ReloadArgs) -> Result<(), Failure> {
         })?;
         let reloaded = node.threads.block_on(node.client.reload(module));
         let facts = reloaded.map_err(|error| {
-            let text = format!("{} did not reload {module}: {error}{unasked}", datastore.display());
+            let why = error.to_string();
+            let why = why.trim_start_matches("error: ").trim_start_matches(&format!("{module}: "));
+            let text = format!("{} did not reload {module}: {why}{unasked}", datastore.display());
             Failure::new(code(&error), text)
         })?;
         if let Some(warning) =

@@ -234,7 +234,9 @@ fn a_reload_says_that_it_does_not_take_over_a_changed_entry() {
     fs::write(at.join("numax.toml"), entry).unwrap();
     let mut node = Running::start(at, "node", &["run", "--http", "127.0.0.1:0"]);
     ask(&mut node, "GET /instance");
-    for (more, warns) in [("", false), ("policy = 'strict.toml'", true)] {
+    for (more, warns) in
+        [("", false), ("policy = 'strict.toml'", true), ("[policy]\nrequire_signature = true", true)]
+    {
         fs::write(at.join("numax.toml"), format!("{entry}{more}")).unwrap();
         let said = run(at, &["reload", "web"]).expect(0, &[]).err;
         assert_eq!(said.contains("that needs a restart"), warns, "{said}");

@@ -22,7 +22,10 @@ pub(crate) fn follow(config: &NodeConfig) -> watch::Receiver<NodeConfig> {
             let file = in_force.borrow().file.clone();
             let warnings = match spawn_blocking(|| read(file)).await {
                 Ok(Some(Ok(new))) => take_over(&in_force, &new),
-                Ok(Some(Err(error))) => vec![format!("the settings stay as they are: {error}")],
+                Ok(Some(Err(error))) => {
+                    let file = in_force.borrow().file.display().to_string();
+                    vec![format!("the settings stay as they are while {file} is not valid\n{error}")]
+                }
                 Ok(None) => Vec::new(),
                 Err(_) => continue,
             };
@@ -44,7 +47,7 @@ fn read(file: PathBuf) -> Option<Result<NodeConfig, ConfigError>> {
     file.is_file().then(|| load(&Inputs { file: Some(file), ..Inputs::default() }))
 }
 
-/// What to tell who reloads a module whose entry in the file has changed: he may believe that another policy counts now. Blocking.
+/// What to tell who reloads a module after a change of the file: he may believe that another policy counts now, or that a signature was required. Blocking.
 pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String> {
     let entry = |config: &NodeConfig| config.modules.iter().find(|module| module.name() == name).cloned();
     let file = in_force.file.display();
@@ -53,6 +56,9 @@ pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String>
             "{file} is not valid, and no change in it counts; `numax config validate` says why"
         ));
     };
+    if new.require_signature.value && !in_force.require_signature.value {
+        return Some(format!("`policy.require_signature` of {file} is not in force; that needs a restart"));
+    }
     (entry(in_force) != entry(&new)).then(|| {
         format!(
             "the [[module]] of {name} has changed in {file}; that needs a restart, a reload keeps the old one"
