@@ -59,11 +59,10 @@ pub(super) struct Mailbox {
 #[derive(Debug, Default)]
 struct Inner {
     letters: BTreeMap<(Kind, Key), Letter>,
-    /// Their names, by arrival.
-    order: VecDeque<(Kind, Key)>,
+    /// Their names, by arrival; none where changes were missed.
+    order: VecDeque<Option<(Kind, Key)>>,
     /// Of all letters.
     bytes: usize,
-    missed: bool,
 }
 
 /// What a handler gets next.
@@ -97,9 +96,9 @@ impl Mailbox {
         self.arrived.notify_one();
     }
 
-    /// Changes were lost before they came here.
+    /// Changes were lost before they came here. Those that wait stay, and come first: nothing else would tell of their removals.
     pub(super) fn miss(&self) {
-        self.inner().lose();
+        self.inner().miss();
         self.arrived.notify_one();
     }
 
@@ -119,7 +118,7 @@ impl Inner {
     fn put(&mut self, letter: Letter) {
         self.bytes += match self.letters.entry((letter.change.kind, letter.change.key.clone())) {
             Entry::Vacant(free) => {
-                self.order.push_back(free.key().clone());
+                self.order.push_back(Some(free.key().clone()));
                 free.insert(letter).bytes()
             }
             Entry::Occupied(mut earlier) => {
@@ -130,21 +129,25 @@ impl Inner {
             }
         };
         if self.letters.len() > MAX_WAITING || self.bytes > MAX_BYTES {
-            self.lose();
+            *self = Inner::default();
+            self.miss();
         }
     }
 
-    fn lose(&mut self) {
-        *self = Inner { missed: true, ..Inner::default() };
+    fn miss(&mut self) {
+        if self.order.back() != Some(&None) {
+            self.order.push_back(None);
+        }
     }
 
     fn take(&mut self, max: usize) -> Option<Mail> {
-        if std::mem::take(&mut self.missed) {
+        if self.order.pop_front_if(|name| name.is_none()).is_some() {
             return Some(Mail::Missed);
         }
         let mut taken = Vec::new();
         while taken.len() < max
-            && let Some(letter) = self.order.pop_front().and_then(|name| self.letters.remove(&name))
+            && let Some(letter) =
+                self.order.pop_front_if(|name| name.is_some()).and_then(|name| self.letters.remove(&name?))
         {
             self.bytes -= letter.bytes();
             taken.push(letter);
@@ -217,5 +220,17 @@ pub(super) mod tests {
             m.put(letter);
         }
         assert_eq!(m.inner().letters.pop_first().unwrap().1.change.entries.capacity(), 0);
+    }
+
+    #[tokio::test]
+    async fn what_waits_comes_before_what_was_missed_later() {
+        let m = Mailbox::default();
+        m.put(letter("gone", OpKind::Remove));
+        m.miss();
+        m.miss();
+        m.put(letter("later", OpKind::Add));
+        assert_eq!(keys(m.take(10).await), [("gone".to_owned(), OpKind::Remove)]);
+        assert_eq!(m.take(10).await, Mail::Missed);
+        assert_eq!(keys(m.take(10).await).len(), 1);
     }
 }
