@@ -74,8 +74,9 @@ pub(super) async fn serve(
         let opening = Box::pin(timeout(worker.config.slow_timeout, opening));
         let Some(opened) = stop.run_until_cancelled(opening).await else { return Ok(()) };
         let (transport, is_http2) = opened??;
-        // Not before its first bytes were seen, which can take a busy worker long. With TLS its client could not ask before now.
-        if has_had_time && worker.certificate.is_none() {
+        // Not before its first bytes were seen, which can take a busy worker long. A client of TLS could not ask before now,
+        // and one of HTTP/2 may wait for the settings.
+        if has_had_time && worker.certificate.is_none() && !is_http2 {
             connection.hurry();
         }
         let stream = TimedStream::new(transport, &worker.config, connection.silence(Side::Answer));
