@@ -132,7 +132,12 @@ impl Worker {
             Err(error) => return refused(&error),
         };
         let missing = match named {
-            Some(named) => !batch::arrives(&**site.runtime.backend(), named).await,
+            Some(named) => tokio::select! {
+                biased;
+                has_come = batch::arrives(&**site.runtime.backend(), named) => !has_come,
+                // Without an answer a proxy would take the node for dead, and anybody can name a batch.
+                () = connection.loses_its_socket(), if reserved.is_none() => return self.full(grant),
+            },
             None => false,
         };
         if !self.claim(grant, connection, reserved).await {

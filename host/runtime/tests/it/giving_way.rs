@@ -486,19 +486,22 @@ async fn an_upload_cuts_none_that_moves_and_waits_for_none_that_is_silent() {
 }
 
 #[tokio::test]
-async fn a_request_that_waits_for_a_place_is_answered_before_its_socket_gives_way() {
-    let (node, engine) = (Node::new(), new_engine(10));
-    let module = load_with(&engine, Guest::Web, "limits-dismissed", OPEN, ModuleOptions::default());
-    let server = serve_on(engine, &node, vec![module], |config| config.max_connections = 5).await;
-    let mut clients = Vec::new();
-    for has_place in [true, true, true, true, false] {
-        let mut client = Client::connect(server.addr()).await;
-        client.request("GET", "/stall").await;
-        if has_place {
+async fn a_request_that_waits_for_a_place_or_a_batch_is_answered_before_its_socket_gives_way() {
+    let node = Node::new();
+    for header in [String::new(), format!("numax-batch: {}.1.9\r\n", node.replica.node())] {
+        let engine = new_engine(10);
+        let module = load_with(&engine, Guest::Web, "limits-dismissed", OPEN, ModuleOptions::default());
+        let server = serve_on(engine, &node, vec![module], |config| config.max_connections = 5).await;
+        let mut clients = Vec::new();
+        for _ in 0..4 {
+            let mut client = Client::connect(server.addr()).await;
+            client.request("GET", "/stall").await;
             assert_eq!(client.head().await.unwrap().status, 200);
+            clients.push(client);
         }
-        clients.push(client);
+        let mut last = Client::connect(server.addr()).await;
+        last.send(format!("GET /stall HTTP/1.1\r\nhost: test\r\n{header}\r\n")).await;
+        let _next = Client::connect(server.addr()).await;
+        assert_eq!(last.head().await.unwrap().status, 503);
     }
-    let _next = Client::connect(server.addr()).await;
-    assert_eq!(clients[4].head().await.unwrap().status, 503);
 }
