@@ -104,6 +104,8 @@ pub(crate) struct Asked {
 pub(crate) struct Serving {
     /// The number of the last request: one that comes twice is answered once.
     pub(crate) last: u64,
+    /// When that came.
+    pub(crate) asked: Option<Millis>,
     /// What the peer asked for last, with its number for that, until it is read.
     pub(crate) waiting: Option<(u64, Wanted)>,
     /// The answer that is on its way, the peer's number for it, and how much has gone.
