@@ -74,12 +74,12 @@ impl Cluster {
         fx.push(Effect::Deliver { node: publisher.node, topic, payload });
     }
 
-    /// Fleeting messages are dropped where too many of their own kind wait, and sooner before an answer. Otherwise only after the peer
+    /// Fleeting messages are dropped where too many of their own kind wait, and sooner before an answer or between two pages. Otherwise only after the peer
     /// [lags](Cluster::lagging_peer), which slows a flood before anybody's messages are lost.
     fn pass_on(&mut self, message: &Fleeting, from: Option<LinkId>, fx: &mut Vec<Effect>) {
         for (&link, state) in &mut self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
-            if state.ready() && !has_it && takes(state, message, self.config.backlog_bytes) {
+            if state.ready() && !has_it && takes(state, message, self.config.backlog_bytes, self.now) {
                 fx.push(Effect::Send { link, message: Message::Fleeting(message.clone()) });
             }
         }
@@ -88,8 +88,8 @@ impl Cluster {
 
 /// Counts a message for a link, if that has room. Beyond its limit each kind of topic has a little more: nothing slows a flood that is
 /// only relayed here, and it must not push out the messages of other modules.
-fn takes(link: &mut Link, message: &Fleeting, backlog_bytes: u64) -> bool {
-    let limit = backlog_bytes / if link.serving.sending.is_some() { 16 } else { 2 };
+fn takes(link: &mut Link, message: &Fleeting, backlog_bytes: u64, now: Millis) -> bool {
+    let limit = backlog_bytes / if link.serving.sending.is_some() || link.lags_until > now { 16 } else { 2 };
     let bytes = (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
     // Not by the backlog as last reported: a burst since then would fill the room of the other kinds too.
     let waiting = link.fleeting;

@@ -78,3 +78,14 @@ fn a_burst_between_two_reports_of_the_backlog_leaves_that_room_too() {
     node.step(Event::Backlog(vec![(LinkId(2), waiting)]));
     assert_eq!(sent(&node.step(Event::Publish { topic: "chat".into(), payload: "x".into() })).len(), 3);
 }
+
+#[test]
+fn little_of_a_flood_gets_before_the_next_page_of_a_peer_that_catches_up() {
+    let mut node = among(1, &[2, 3, 4]);
+    node.frame(2, Message::PullState { id: 1, from: "k".into(), vectors: None, abridged: false });
+    let mut copies = |topic: &str| {
+        sent(&node.step(Event::Publish { topic: topic.into(), payload: vec![0; 60_000].into() })).len()
+    };
+    assert!((0..20).any(|_| copies("flood") == 2));
+    assert_eq!(copies("chat"), 3);
+}
