@@ -50,6 +50,8 @@ struct Touched {
     hasher: RandomState,
     /// Bytes of the committed rows among them.
     read: usize,
+    /// Bytes that the group has written and then replaced.
+    replaced: usize,
 }
 
 #[derive(Debug)]
@@ -70,7 +72,7 @@ impl Row {
 impl Touched {
     /// Where a row is; `committed` reads it if it was not touched yet.
     fn touch<E>(&mut self, name: &[u8], committed: impl FnOnce() -> Result<Cell, E>) -> Result<usize, E> {
-        let Self { rows, names, index, hasher, read } = self;
+        let Self { rows, names, index, hasher, read, .. } = self;
         let name_at = |at: &usize| rows.get(*at).map_or(&[][..], |row| row.name(names));
         let hash = hasher.hash_one(name);
         if let Some(at) = index.find(hash, |at| name_at(at) == name) {
@@ -97,7 +99,7 @@ impl Touched {
         self.rows.clear();
         self.names.clear();
         self.index.clear();
-        self.read = 0;
+        (self.read, self.replaced) = (0, 0);
     }
 }
 
@@ -108,6 +110,7 @@ impl Staging {
         if row.committed.is_none() {
             row.committed = before.take();
         }
+        self.rows.get_mut().replaced += before.iter().flatten().map(Bytes::len).sum::<usize>();
         self.undo.push((at, before));
     }
 
@@ -137,8 +140,10 @@ impl Staging {
     }
 
     /// The same with the names of all that it has touched. Those can take hundreds of times what they take in a batch.
+    /// Each small write copies a large concurrent value in its row; that is cheaper than reading it, and counts a quarter.
     pub(crate) fn touched_bytes(&self) -> usize {
-        self.read_bytes() + self.rows.borrow().names.len()
+        let touched = self.rows.borrow();
+        touched.read + touched.names.len() + touched.replaced / 4
     }
 
     /// The [`footprint`] of the rows that the group has written.

@@ -173,3 +173,12 @@ fn long_names_count_as_they_are_stored_and_not_as_they_travel() {
     let taken = peer.one(Request::Peer(Ask::Ingest((0..10).map(write).collect())));
     assert!(matches!(taken, Ok(Response::Partly(..))), "all were taken at once");
 }
+
+#[test]
+fn a_group_takes_few_small_writes_that_meet_a_large_concurrent_value() {
+    let (mut node, mut peer) = (Node::new(1), Node::new(2));
+    peer.commit(|draft| draft.register_set(&key("r"), vec![0; 1_000_000].into()).unwrap());
+    let write = |n| node.commit(|draft| draft.register_set(&key("r"), vec![n].into()).unwrap()).bytes.clone();
+    let answer = peer.one(Request::Peer(Ask::Ingest((0..100).map(write).collect())));
+    assert!(matches!(answer, Ok(Response::Partly(..))), "all were taken at once");
+}
