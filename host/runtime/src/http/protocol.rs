@@ -130,7 +130,8 @@ async fn open<'a>(
     stream: &'a mut TcpStream,
     pace: &'a Pace,
 ) -> io::Result<(Transport<'a>, bool)> {
-    let mut first = [0; 4];
+    // With the star, since a proxy passes on a request of HTTP/1 whose method is `PRI`.
+    let mut first = [0; 5];
     if worker.certificate.is_none() {
         stream.peek(&mut first).await?;
     } else if stream.ready(Interest::READABLE).await?.is_read_closed() {
@@ -140,7 +141,7 @@ async fn open<'a>(
     let (input, output) = stream.split();
     let (input, output) = (Paced { input, pace }, PacedOutput { output, pace });
     let Some(certificate) = &worker.certificate else {
-        return Ok((Either::Left(join(input, output)), &first == b"PRI "));
+        return Ok((Either::Left(join(input, output)), &first == b"PRI *"));
     };
     let stream = certificate.acceptor().accept(join(Sips::of(input), output)).await?;
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");

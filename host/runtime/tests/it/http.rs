@@ -701,3 +701,10 @@ async fn a_request_that_waits_for_its_body_does_not_outlast_the_loss_of_a_grant(
     server.idle().await;
     assert_eq!(node.counter("visits"), 0);
 }
+
+#[tokio::test]
+async fn the_method_pri_is_no_preface() {
+    let node = Node::new();
+    let server = web(&node, "http-pri").await;
+    assert_eq!(ask(server.addr(), "PRI", "/instance", "").await.text(), "1");
+}
