@@ -60,6 +60,7 @@ pub(super) async fn serve(
     // Of a large buffer only what is on its way is of use.
     let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
     let has_had_time = connection.has_had_time(|| numax_os::tcp::age(&stream));
+    // Whatever it is going to speak, it could have begun.
     if has_had_time && stream.peek(&mut [0]).is_err() {
         connection.hurry();
     }

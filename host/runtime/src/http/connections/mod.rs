@@ -519,7 +519,11 @@ impl Drop for Connection {
             let (own, all) = (state.own_time(asked.min(now)), asked.min(now).saturating_sub(state.opened));
             // Its wait for the worker counts a little, or a crowd could draw that out for free. All of it counts if nothing came of it.
             let time = match asked {
-                BUSY if state.closing.load(Ordering::Relaxed) && !state.is_new(now, false) => NEW,
+                BUSY if state.closing.load(Ordering::Relaxed)
+                    && own >= state.time_to_ask.load(Ordering::Relaxed) =>
+                {
+                    NEW
+                }
                 BUSY => all,
                 _ => own.max(all.saturating_mul(NEW) / EXCUSED),
             };
