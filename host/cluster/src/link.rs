@@ -106,6 +106,8 @@ pub(crate) struct Serving {
     pub(crate) last: u64,
     /// When that came.
     pub(crate) asked: Option<Millis>,
+    /// Until when it is expected to ask for a further page.
+    pub(crate) pages_until: Millis,
     /// What the peer asked for last, with its number for that, until it is read.
     pub(crate) waiting: Option<(u64, Wanted)>,
     /// The answer that is on its way, the peer's number for it, and how much has gone.
@@ -117,6 +119,11 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
+    /// Whether a page waits for room on the link, or soon will.
+    pub(crate) fn needs_the_link(&self, now: Millis) -> bool {
+        self.sending.is_some() || self.pages_until > now
+    }
+
     /// Whether the peer is being served, or is in the middle of our log.
     pub(crate) fn has_more(&self) -> bool {
         self.is_busy() || self.cursor.is_some()

@@ -89,7 +89,7 @@ impl Cluster {
 /// Counts a message for a link, if that has room. Beyond its limit each kind of topic has a little more: nothing slows a flood that is
 /// only relayed here, and it must not push out the messages of other modules.
 fn takes(link: &mut Link, message: &Fleeting, backlog_bytes: u64, now: Millis) -> bool {
-    let limit = backlog_bytes / if link.serving.sending.is_some() || link.lags_until > now { 16 } else { 2 };
+    let limit = backlog_bytes / if link.serving.needs_the_link(now) { 16 } else { 2 };
     let bytes = (OVERHEAD + message.topic.len() + message.payload.len()) as u64;
     // Not by the backlog as last reported: a burst since then would fill the room of the other kinds too.
     let waiting = link.fleeting;

@@ -112,7 +112,7 @@ impl Cluster {
         let lags = |link: &&Link| {
             let is_full = link.backlog > self.config.backlog_bytes / 4;
             // A page waits for room, and pushes would keep the link as full as it is.
-            let page_waits = link.serving.sending.is_some();
+            let page_waits = link.serving.needs_the_link(self.now);
             is_full || page_waits || link.lags_until > self.now
         };
         let is_there = |link: &&Link| {

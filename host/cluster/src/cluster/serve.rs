@@ -22,7 +22,7 @@ impl Cluster {
         {
             // Until it can have asked again, by the last page's time. A flood that went on meanwhile would stand before each page.
             let travel = self.now.since(before).saturating_mul(2).min(PAGE_MS);
-            state.lags_until = self.now.plus(self.config.sync_interval_ms.max(travel));
+            state.serving.pages_until = self.now.plus(self.config.sync_interval_ms.max(travel));
         }
         state.serving.waiting = Some((id, wanted));
         self.serve(link, fx);
@@ -72,7 +72,7 @@ impl Cluster {
         if let Some(state) = self.links.get_mut(&link) {
             state.serving.cursor = next;
             if next.is_none() {
-                state.lags_until = self.now;
+                (state.lags_until, state.serving.pages_until) = (self.now, self.now);
             }
             if batches.is_empty() && end == End::More {
                 // A long stretch of log that the peer has. It waits for batches, so read on.
