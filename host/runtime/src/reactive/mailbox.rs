@@ -142,6 +142,12 @@ impl Inner {
 
     fn take(&mut self, max: usize) -> Option<Mail> {
         if self.order.pop_front_if(|name| name.is_none()).is_some() {
+            // One more replay, behind the last of the others, stands for all of them.
+            let mut others = self.order.iter().filter(|name| name.is_none()).count();
+            self.order.retain(|name| {
+                others -= usize::from(name.is_none());
+                name.is_some() || others == 0
+            });
             return Some(Mail::Missed);
         }
         let mut taken = Vec::new();
@@ -232,5 +238,17 @@ pub(super) mod tests {
         assert_eq!(keys(m.take(10).await), [("gone".to_owned(), OpKind::Remove)]);
         assert_eq!(m.take(10).await, Mail::Missed);
         assert_eq!(keys(m.take(10).await).len(), 1);
+    }
+
+    #[tokio::test]
+    async fn many_misses_between_changes_are_said_twice() {
+        let m = Mailbox::default();
+        for n in 0..5 {
+            m.put(letter(n.to_string(), OpKind::Add));
+            m.miss();
+        }
+        for changes in [1, 4] {
+            assert_eq!((keys(m.take(10).await).len(), m.take(10).await), (changes, Mail::Missed));
+        }
     }
 }
