@@ -56,14 +56,15 @@ pub(crate) fn entry_warning(in_force: &NodeConfig, name: &str) -> Option<String>
             "{file} is not valid, and no change in it counts; `numax config validate` says why"
         ));
     };
-    if new.require_signature.value && !in_force.require_signature.value {
-        return Some(format!("`policy.require_signature` of {file} is not in force; that needs a restart"));
-    }
-    (entry(in_force) != entry(&new)).then(|| {
-        format!(
-            "the [[module]] of {name} has changed in {file}; that needs a restart, a reload keeps the old one"
-        )
-    })
+    let required = &in_force.require_signature;
+    let is_overridden = matches!(required.source, Source::Flag(_) | Source::Variable(_));
+    let changed = [
+        (entry(in_force) != entry(&new)).then(|| format!("the [[module]] of {name}")),
+        (new.require_signature.value && !required.value && !is_overridden)
+            .then(|| "`policy.require_signature`".to_owned()),
+    ];
+    let what = changed.into_iter().flatten().reduce(|one, other| format!("{one}, as well as {other},"))?;
+    Some(format!("{what} has changed in {file}; that needs a restart, a reload keeps the old one"))
 }
 
 /// Puts in force what can be, and answers what to say of the other changes.
