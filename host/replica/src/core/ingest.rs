@@ -137,13 +137,24 @@ impl Core {
             return Err(CoreError::Oversized);
         }
         self.now.limit_reads(Some(self.config.max_read_bytes));
-        let applied = self.apply_remote(group, bytes, now_ms);
+        self.now.wasted = 0;
+        let applied = self.apply_remote(group, bytes, now_ms).and_then(|()| self.count_copies(now_ms));
         self.now.limit_reads(None);
         if let Err(error @ CoreError::Oversized) = &applied {
             tracing::warn!(batch = %dot, "a batch of a peer has to come by a state transfer: {error}");
             self.oversized.set(dot.origin, dot.seq);
         }
         applied
+    }
+
+    /// Fails if the batch that was just applied is one too many of those that [copy large values](super::copies).
+    fn count_copies(&mut self, now_ms: u64) -> Result<(), CoreError> {
+        let (wasted, least) = (self.now.wasted, 8 * self.config.max_read_bytes as u64);
+        let stored = || self.now.shared.engine().disk_bytes();
+        match wasted > 0 && self.copies.overflow(wasted, now_ms, least, stored) {
+            true => Err(CoreError::Oversized),
+            false => Ok(()),
+        }
     }
 
     /// Applies a batch whose dependencies have all been applied.

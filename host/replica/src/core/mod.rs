@@ -15,6 +15,7 @@
 
 mod abridge;
 mod clocks;
+mod copies;
 mod durable;
 mod flush;
 mod fold;
@@ -125,8 +126,9 @@ pub struct Core {
     low: low::LowSpace,
     /// Origins under which two processes have written.
     doubled: BTreeSet<Origin>,
-    /// Of each origin the last batch that has met more than [`CoreConfig::max_read_bytes`].
+    /// Of each origin the last batch that has met more than [`CoreConfig::max_read_bytes`], or made `copies` overflow.
     oversized: VersionVector,
+    copies: copies::Copies,
     giving: give::Giving,
     saved: tidy::Saved,
     /// The text whose fold was begun last.
