@@ -67,8 +67,10 @@ pub(crate) fn message_seeds() -> Vec<Bytes> {
         Message::Pull { id: 1, from: Some(vector) },
         Message::PullState { id: 2, from: Bytes::new(), vectors: Some(Vectors::default()), abridged: true },
         Message::Rows(numax_wire::RowsDigest { vector: 1, rows: [2; 32] }),
+        Message::FleetingAck(1),
         Message::Fleeting(Fleeting {
             publisher: origin,
+            module: 1,
             number: 1,
             relay: true,
             topic: "a".into(),

@@ -71,8 +71,6 @@ pub enum Event {
     },
     /// How many bytes wait to be sent by each link. Reported regularly while any do, so that large answers continue.
     Backlog(Vec<(LinkId, u64)>),
-    /// How many of those are of the class in which fleeting messages travel. These pass the batches that wait.
-    BulkBacklog(Vec<(LinkId, u64)>),
     /// Peers are to acknowledge this node's batches up to this one, see [`slowest_peer`](crate::Cluster::slowest_peer).
     WantAck(Dot),
     /// Batches were applied here for the first time, in this order, and may be sent. For those of an [`Ask::Ingest`] this
@@ -89,6 +87,8 @@ pub enum Event {
     Timer,
     /// Send this to all nodes that are reachable now. What is beyond the limits of [`numax_wire::Fleeting`] is dropped.
     Publish {
+        /// A hash of the name of the module that has published it.
+        module: u64,
         /// What it is about.
         topic: String,
         /// What it says.
@@ -147,6 +147,8 @@ pub enum Effect {
     },
     /// Another node has published this.
     Deliver {
+        /// As in [`Event::Publish`].
+        module: u64,
         /// Which node.
         node: NodeId,
         /// What it is about.

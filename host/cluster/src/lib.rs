@@ -35,6 +35,7 @@ mod cluster;
 mod config;
 mod digest;
 mod event;
+mod fair_queue;
 mod link;
 mod meter;
 mod routes;

@@ -1,6 +1,7 @@
 //! What is known about one connection.
 
 use crate::event::{LinkId, Millis, PeerView};
+use crate::fair_queue::FairQueue;
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_swim::Swim;
@@ -52,10 +53,10 @@ pub(crate) struct Link {
     pub(crate) no_state_until: Millis,
     /// Bytes that wait in the transport.
     pub(crate) backlog: u64,
-    /// How many of those may be fleeting messages.
-    pub(crate) fleeting: u64,
-    /// Those that were sent beyond their limit.
-    pub(crate) overflow: Overflow,
+    /// Fleeting messages that wait to be given to it.
+    pub(crate) fleeting: FairQueue,
+    /// Bytes of those that have come from the peer.
+    pub(crate) fleeting_received: u64,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
     /// When its last frame came.
@@ -67,9 +68,6 @@ pub(crate) struct Link {
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
 }
-
-/// Bytes of fleeting messages, by their publisher and the first segment of their topic.
-type Overflow = BTreeMap<(NodeId, String), u64>;
 
 /// The batch of an origin up to which a peer wants acknowledgements.
 #[derive(Debug, Default)]
@@ -104,10 +102,6 @@ pub(crate) struct Asked {
 pub(crate) struct Serving {
     /// The number of the last request: one that comes twice is answered once.
     pub(crate) last: u64,
-    /// When that came.
-    pub(crate) asked: Option<Millis>,
-    /// Until when it is expected to ask for a further page.
-    pub(crate) pages_until: Millis,
     /// What the peer asked for last, with its number for that, until it is read.
     pub(crate) waiting: Option<(u64, Wanted)>,
     /// The answer that is on its way, the peer's number for it, and how much has gone.
@@ -119,11 +113,6 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Whether a page waits for room on the link, or soon will.
-    pub(crate) fn needs_the_link(&self, now: Millis) -> bool {
-        self.sending.is_some() || self.pages_until > now
-    }
-
     /// Whether the peer is being served, or is in the middle of our log.
     pub(crate) fn has_more(&self) -> bool {
         self.is_busy() || self.cursor.is_some()
@@ -174,8 +163,8 @@ impl Link {
             incoming: Assembly::default(),
             no_state_until: Millis(0),
             backlog: 0,
-            fleeting: 0,
-            overflow: Overflow::new(),
+            fleeting: FairQueue::default(),
+            fleeting_received: 0,
             dropped: false,
             heard: Millis(0),
             lags_until: Millis(0),
@@ -204,9 +193,9 @@ impl Link {
         swim.member(self.peer).is_some_and(|member| !member.profile().listens())
     }
 
-    /// Whether batches and pages take more than a quarter of the bytes that may wait.
-    pub(crate) fn is_full_of_data(&self, backlog_bytes: u64) -> bool {
-        self.backlog.saturating_sub(self.fleeting) > backlog_bytes / 4
+    /// Whether the transport holds more than a quarter of the bytes that may wait there.
+    pub(crate) fn is_full(&self, backlog_bytes: u64) -> bool {
+        self.backlog > backlog_bytes / 4
     }
 
     /// Whether the peer can be asked for something now.

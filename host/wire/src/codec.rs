@@ -78,6 +78,7 @@ pub fn encode(message: &Message) -> Bytes {
             writers.iter().for_each(|writer| out.extend_from_slice(&writer.0));
         }
         Message::Fleeting(message) => put_fleeting(&mut out, message),
+        Message::FleetingAck(bytes) => put_varint(&mut out, *bytes),
         Message::WantAck(batch) => put_dot(&mut out, batch),
         Message::Ack { last, intake } => {
             put_dot(&mut out, last);
@@ -145,6 +146,7 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::ACK => Message::Ack { last: dot(&mut body)?, intake: intake(&mut body)? },
         message::GRAFT => Message::Graft(writers(&mut body)?),
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
+        message::FLEETING_ACK => Message::FleetingAck(body.varint("bytes of fleeting messages")?),
         _ => return Err(DecodeError::UnknownType(kind)),
     };
     if message.class() as u8 != class {
@@ -273,6 +275,7 @@ fn writers(body: &mut Reader) -> Result<Vec<NodeId>, CodecError> {
 
 fn put_fleeting(out: &mut Vec<u8>, message: &Fleeting) {
     put_origin(out, &message.publisher);
+    out.extend_from_slice(&message.module.to_be_bytes());
     put_varint(out, message.number);
     out.push(message.relay.into());
     put_text(out, &message.topic);
@@ -283,6 +286,7 @@ fn fleeting(body: &mut Reader) -> Result<Fleeting, CodecError> {
     const WHAT: &str = "fleeting message";
     Ok(Fleeting {
         publisher: body.origin()?,
+        module: u64::from_be_bytes(body.array(WHAT)?),
         number: body.varint(WHAT)?,
         relay: flag(body)?,
         topic: text(body)?,

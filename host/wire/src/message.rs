@@ -13,8 +13,10 @@ pub enum Class {
     Control = 0,
     /// New operations, pushed as they happen.
     Ops = 1,
-    /// Answers to requests, and fleeting messages.
+    /// Answers to requests.
     Bulk = 2,
+    /// What modules publish.
+    Fleeting = 3,
 }
 
 impl Class {
@@ -25,6 +27,7 @@ impl Class {
             0 => Some(Self::Control),
             1 => Some(Self::Ops),
             2 => Some(Self::Bulk),
+            3 => Some(Self::Fleeting),
             _ => None,
         }
     }
@@ -88,7 +91,9 @@ pub const MAX_PAYLOAD: usize = 64 * 1024;
 pub struct Fleeting {
     /// The node that published it, with a number that its process drew.
     pub publisher: Origin,
-    /// Counts the publisher's messages, from 1.
+    /// A hash of the name of the module there.
+    pub module: u64,
+    /// Counts the node's messages, from 1. Those of different modules may overtake each other.
     pub number: u64,
     /// Whether receivers pass it on, because the publisher has no link with some members.
     pub relay: bool,
@@ -96,6 +101,15 @@ pub struct Fleeting {
     pub topic: String,
     /// At most [`MAX_PAYLOAD`] bytes.
     pub payload: Bytes,
+}
+
+impl Fleeting {
+    /// The bytes as which it counts in [`Message::FleetingAck`].
+    #[must_use]
+    pub fn cost(&self) -> u64 {
+        const OVERHEAD: usize = 128;
+        (OVERHEAD + self.topic.len() + self.payload.len()) as u64
+    }
 }
 
 /// How a node takes batches. The further down, the less its lag is the doing of those who write now.
@@ -182,6 +196,8 @@ pub enum Message {
     },
     /// Something that a module has published.
     Fleeting(Fleeting),
+    /// How many bytes of those have come by this link since it began. Makes room for more.
+    FleetingAck(u64),
     /// Why the sender ends the link.
     Error(WireError),
     /// An optional message that this build does not know. To be ignored.
@@ -209,6 +225,7 @@ pub(crate) const FLEETING: u16 = 15;
 pub(crate) const ROWS: u16 = 16;
 pub(crate) const WANT_ACK: u16 = 17;
 pub(crate) const ACK: u16 = 18;
+pub(crate) const FLEETING_ACK: u16 = 19;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
 
@@ -218,8 +235,8 @@ impl Message {
     pub fn class(&self) -> Class {
         match self {
             Self::Push(_) => Class::Ops,
-            // In one line, or a flood of messages would keep a peer from catching up.
-            Self::Piece { .. } | Self::Fleeting(_) => Class::Bulk,
+            Self::Piece { .. } => Class::Bulk,
+            Self::Fleeting(_) => Class::Fleeting,
             _ => Class::Control,
         }
     }
@@ -246,6 +263,7 @@ impl Message {
             Self::WantAck(_) => WANT_ACK,
             Self::Ack { .. } => ACK,
             Self::Fleeting(_) => FLEETING,
+            Self::FleetingAck(_) => FLEETING_ACK,
             Self::Skipped { kind } => *kind,
         }
     }

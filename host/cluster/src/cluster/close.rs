@@ -55,6 +55,7 @@ impl Cluster {
 
     /// Says goodbye to all.
     pub(super) fn stop(&mut self, why: &WireError, fx: &mut Vec<Effect>) {
+        self.flush_fleeting(fx);
         self.tell_members(numax_swim::Event::Leave, fx);
         std::mem::take(&mut self.links).into_keys().for_each(|link| close(link, why.clone(), fx));
     }

@@ -110,9 +110,9 @@ impl Cluster {
     #[must_use]
     pub fn lagging_peer(&self) -> Option<NodeId> {
         let lags = |link: &&Link| {
-            let is_full = link.backlog > self.config.backlog_bytes / 4;
+            let is_full = link.is_full(self.config.backlog_bytes) || link.fleeting.is_behind();
             // A page waits for room, and pushes would keep the link as full as it is.
-            let page_waits = link.serving.needs_the_link(self.now);
+            let page_waits = link.serving.sending.is_some();
             is_full || page_waits || link.lags_until > self.now
         };
         let is_there = |link: &&Link| {

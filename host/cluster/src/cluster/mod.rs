@@ -151,17 +151,12 @@ impl Cluster {
             Event::Backlog(links) => {
                 for (link, bytes) in links {
                     if let Some(state) = self.links.get_mut(&link) {
-                        (state.backlog, state.fleeting) = (bytes, state.fleeting.min(bytes));
+                        state.backlog = bytes;
                         self.send_pieces(link, fx);
                     }
                 }
             }
             Event::WantAck(batch) => self.want_ack(batch, fx),
-            Event::BulkBacklog(links) => {
-                for (link, bytes) in links {
-                    self.links.entry(link).and_modify(|state| state.fleeting = state.fleeting.min(bytes));
-                }
-            }
             Event::Applied(batches) => {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 let lasts = runs.filter_map(<[_]>::last);
@@ -174,7 +169,7 @@ impl Cluster {
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),
-            Event::Publish { topic, payload } => self.publish(topic, payload, fx),
+            Event::Publish { module, topic, payload } => self.publish(module, topic, payload, fx),
             Event::Stop(why) => self.stop(&why, fx),
         }
     }
@@ -268,7 +263,8 @@ impl Cluster {
             Message::Error(error) => self.peer_error(link, error, fx),
             Message::Skipped { .. } => {}
             // These have streams of their own, so they may overtake the hello. Anti-entropy brings batches again.
-            Message::Push(_) | Message::Piece { .. } | Message::Fleeting(_) if !state.ready() => {}
+            Message::Push(_) | Message::Piece { .. } if !state.ready() => {}
+            Message::Fleeting(message) => self.fleeting(link, message, fx),
             _ if !state.ready() => self.refuse(link, WireError::NoHello, fx),
             Message::Hello(hello) => {
                 if state.hello.as_ref() != Some(&hello) {
@@ -288,7 +284,7 @@ impl Cluster {
             Message::WantAck(batch) => self.peer_wants_ack(link, batch, fx),
             Message::Ack { last, intake } => self.peer_ack(link, last, intake, fx),
             Message::Graft(writers) => self.set_child(link, &writers, true),
-            Message::Fleeting(message) => self.fleeting(link, message, fx),
+            Message::FleetingAck(bytes) => self.fleeting_ack(link, bytes, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
             Message::Pull { id, from } => self.asked(link, id, Wanted::Log(from), fx),
             Message::PullState { id, from, vectors, abridged } => {

@@ -89,8 +89,7 @@ impl Cluster {
         let Some(state) = self.links.get_mut(&link) else { return };
         // Behind a gap pushes cannot be applied, and on a slow line they would crowd out the pages that fill it.
         let mending = state.backlog > self.config.backlog_bytes / 8 || state.serving.has_more();
-        let starves_page =
-            state.serving.sending.is_some() && state.is_full_of_data(self.config.backlog_bytes);
+        let starves_page = state.serving.sending.is_some() && state.is_full(self.config.backlog_bytes);
         state.dropped =
             state.backlog > self.config.backlog_bytes || starves_page || (state.dropped && mending);
         if state.dropped {

@@ -8,21 +8,15 @@ use numax_crdt::{LogPage, PageRequest, Read};
 use numax_wire::{Answer, End, Vectors};
 use rand::seq::SliceRandom;
 
-/// The longest that a page is expected to travel, in milliseconds: a peer that asks for no more slows this node's modules that long.
-const PAGE_MS: u64 = 15_000;
-
 impl Cluster {
     /// A peer asks for a page.
     pub(super) fn asked(&mut self, link: LinkId, id: u64, wanted: Wanted, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link).filter(|link| link.serving.last < id) else { return };
         state.serving.last = id;
-        let before = state.serving.asked.replace(self.now).unwrap_or(self.now);
         if matches!(wanted, Wanted::Log(None))
             || matches!(&wanted, Wanted::State { from, .. } if !from.is_empty())
         {
-            // Until it can have asked again, by the last page's time. A flood that went on meanwhile would stand before each page.
-            let travel = self.now.since(before).saturating_mul(2).min(PAGE_MS);
-            state.serving.pages_until = self.now.plus(self.config.sync_interval_ms.max(travel));
+            state.lags_until = self.now.plus(self.config.sync_interval_ms);
         }
         state.serving.waiting = Some((id, wanted));
         self.serve(link, fx);
@@ -72,7 +66,7 @@ impl Cluster {
         if let Some(state) = self.links.get_mut(&link) {
             state.serving.cursor = next;
             if next.is_none() {
-                (state.lags_until, state.serving.pages_until) = (self.now, self.now);
+                state.lags_until = self.now;
             }
             if batches.is_empty() && end == End::More {
                 // A long stretch of log that the peer has. It waits for batches, so read on.

@@ -3,7 +3,11 @@
 use crate::node::{Node, origin, sent};
 use numax_cluster::{Config, Effect, Event, LinkId};
 use numax_swim::{Claim, Life, Says};
-use numax_wire::{Fleeting, Message};
+use numax_wire::{Fleeting, Message, WireError};
+use std::collections::VecDeque;
+
+const FLOOD: u64 = 1;
+const CHAT: u64 = 2;
 
 /// A node with links 2, 3 and 4 that knows of these members.
 fn among(own: u8, members: &[u8]) -> Node {
@@ -19,13 +23,13 @@ fn among(own: u8, members: &[u8]) -> Node {
 }
 
 fn publish(node: &mut Node) -> Message {
-    let effects = node.step(Event::Publish { topic: "a.b".into(), payload: "x".into() });
+    let effects = node.step(Event::Publish { module: CHAT, topic: "a.b".into(), payload: "x".into() });
     assert_eq!(sent(&effects).len(), 3);
     sent(&effects)[0].1.clone()
 }
 
 fn delivery() -> Effect {
-    Effect::Deliver { node: origin(1).node, topic: "a.b".into(), payload: "x".into() }
+    Effect::Deliver { node: origin(1).node, module: CHAT, topic: "a.b".into(), payload: "x".into() }
 }
 
 #[test]
@@ -35,57 +39,72 @@ fn who_reaches_everybody_needs_no_relay() {
 }
 
 #[test]
-fn a_message_is_delivered_and_passed_on_once_and_not_into_a_full_link() {
+fn a_message_is_delivered_and_passed_on_once() {
     let (mut publisher, mut relay) = (among(1, &[2, 3, 4, 5]), among(5, &[]));
     let message = publish(&mut publisher);
     assert!(matches!(message, Message::Fleeting(Fleeting { relay: true, .. })));
-    // Messages wait for one link, and batches for the other.
-    for kind in 0..120 {
-        relay.step(Event::Publish { topic: format!("flood{kind}"), payload: vec![0; 60_000].into() });
-    }
-    relay.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 7 << 20)]));
-    relay.step(Event::Backlog(vec![(LinkId(3), 9 << 20)]));
-    let passed = Effect::Send { link: LinkId(3), message: message.clone() };
-    assert_eq!(relay.frame(2, message.clone()), [passed, delivery()]);
+    let passed = |link| Effect::Send { link: LinkId(link), message: message.clone() };
+    assert_eq!(relay.frame(2, message.clone()), [passed(3), passed(4), delivery()]);
     assert_eq!(relay.frame(3, message.clone()), []);
     assert_eq!(publisher.frame(3, message), []);
     assert!(relay.frame(3, publish(&mut publisher)).contains(&delivery()));
 }
 
-#[test]
-fn a_flood_leaves_room_for_the_messages_of_others() {
-    let mut node = among(1, &[2, 3, 4]);
-    node.step(Event::Backlog(vec![(LinkId(2), 100 << 20)]));
-    let mut copies = |topic: &str| {
-        node.step(Event::Backlog(vec![(LinkId(3), 0), (LinkId(4), 0)]));
-        sent(&node.step(Event::Publish { topic: topic.into(), payload: vec![0; 60_000].into() })).len()
-    };
-    assert!((0..100).any(|n| copies(&format!("flood.{n}")) == 2));
-    assert_eq!(["flood.on", "chat.room"].map(copies), [2, 3]);
-    // They have left, and only batches wait.
-    node.step(Event::BulkBacklog(vec![(LinkId(2), 0)]));
-    assert_eq!(sent(&node.step(Event::Publish { topic: "flood".into(), payload: "x".into() })).len(), 3);
+/// A message of node 9 that is to be passed on, with a topic of its own.
+fn relayed(module: u64, number: u64, bytes: usize) -> Message {
+    let (topic, payload) = (format!("t{number}"), vec![0; bytes].into());
+    Message::Fleeting(Fleeting { publisher: origin(9), module, number, relay: true, topic, payload })
+}
+
+fn sent_on(link: u64, effects: &[Effect]) -> Vec<Message> {
+    sent(effects).into_iter().filter(|(on, _)| *on == link).map(|(_, message)| message.clone()).collect()
 }
 
 #[test]
-fn a_burst_between_two_reports_of_the_backlog_leaves_that_room_too() {
-    let mut node = among(1, &[2, 3, 4]);
-    let mut waiting = 0;
-    for _ in 0..120 {
-        let effects = node.step(Event::Publish { topic: "flood".into(), payload: vec![0; 60_000].into() });
-        waiting += 60_000 * u64::from(!sent(&effects).is_empty());
+fn a_flood_on_a_slow_link_costs_a_neighbour_no_message_and_one_window_of_time() {
+    let (mut relay, mut far) = (among(1, &[]), among(5, &[]));
+    let (mut line, mut chat, mut flood) = (VecDeque::new(), Vec::new(), 0);
+    // In each step ten messages come, and three cross the link.
+    for step in 0..500 {
+        for n in 1..=10 {
+            let module = if n == 10 { CHAT } else { FLOOD };
+            line.extend(sent_on(3, &relay.frame(2, relayed(module, step * 10 + n, 30_000))));
+        }
+        for _ in 0..3 {
+            let effects = far.frame(2, line.pop_front().unwrap());
+            match effects.last().unwrap() {
+                Effect::Deliver { module: CHAT, topic, .. } => chat.push(topic.clone()),
+                Effect::Deliver { .. } => flood += 1,
+                other => panic!("a message was taken for a copy: {other:?}"),
+            }
+            sent_on(2, &effects).into_iter().for_each(|ack| line.extend(sent_on(3, &relay.frame(3, ack))));
+        }
     }
-    node.step(Event::Backlog(vec![(LinkId(2), waiting)]));
-    assert_eq!(sent(&node.step(Event::Publish { topic: "chat".into(), payload: "x".into() })).len(), 3);
+    assert!(chat.len() > 490 && flood > 990, "{} and {flood}", chat.len());
+    assert!(chat.iter().zip(1..).all(|(topic, n)| *topic == format!("t{n}0")));
+    assert_eq!(relay.core.lagging_peer(), None, "its own modules have done nothing");
+    let rest = sent_on(3, &relay.step(Event::Stop(WireError::Shutdown))).len();
+    assert!((200..220).contains(&rest), "6 MiB wait, not {rest} messages");
 }
 
 #[test]
-fn little_of_a_flood_gets_before_the_next_page_of_a_peer_that_catches_up() {
-    let mut node = among(1, &[2, 3, 4]);
-    node.frame(2, Message::PullState { id: 1, from: "k".into(), vectors: None, abridged: false });
-    let mut copies = |topic: &str| {
-        sent(&node.step(Event::Publish { topic: topic.into(), payload: vec![0; 60_000].into() })).len()
-    };
-    assert!((0..20).any(|_| copies("flood") == 2));
-    assert_eq!(copies("chat"), 3);
+fn publishers_are_slowed_before_they_lose_a_message() {
+    let (mut node, mut left) = (among(1, &[2, 3, 4]), 0);
+    for _ in 0..60 {
+        let (topic, payload) = ("a".into(), vec![0; 60_000].into());
+        left += sent(&node.step(Event::Publish { module: FLOOD, topic, payload })).len();
+    }
+    assert!(node.core.lagging_peer().is_some());
+    for link in [2, 3, 4].repeat(10) {
+        left += sent(&node.frame(link, Message::FleetingAck(u64::MAX))).len();
+    }
+    assert_eq!((left, node.core.lagging_peer()), (3 * 60, None));
+}
+
+#[test]
+fn a_message_that_overtakes_the_hello_is_only_acknowledged() {
+    let mut node = among(1, &[]);
+    node.step(Event::LinkUp { link: LinkId(7), peer: origin(7).node, dialed: false });
+    let ack = Effect::Send { link: LinkId(7), message: Message::FleetingAck(60_130) };
+    assert_eq!(node.frame(7, relayed(FLOOD, 1, 60_000)), [ack]);
 }

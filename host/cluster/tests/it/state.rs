@@ -335,18 +335,3 @@ fn a_peer_lags_from_its_second_page_of_state_on() {
         assert_eq!(node.core.lagging_peer().is_some(), lags);
     }
 }
-
-#[test]
-fn a_peer_on_a_slow_link_lags_between_its_pages() {
-    let mut node = Node::new(1, Config::default());
-    node.ready(2, 2, &[]);
-    for (id, from) in [(1, ""), (2, "k")] {
-        node.frame(2, Message::PullState { id, from: from.into(), vectors: None, abridged: false });
-        node.pass(1_500);
-    }
-    for lags in [true, false] {
-        node.step(Event::Backlog(vec![(LinkId(2), 0)]));
-        assert_eq!(node.core.lagging_peer().is_some(), lags);
-        node.pass(1_500);
-    }
-}

@@ -31,5 +31,5 @@ pub use outbox::SendError;
 pub use report::{Direction, Problem, Report, Troubles};
 
 /// How many classes of frames there are; each has a stream and a queue of its own per link, so that a long answer in one
-/// does not hold up another. A lower class is sent first.
-pub const CLASSES: u8 = 3;
+/// does not hold up another. Class 0 is sent first, and the others take turns.
+pub const CLASSES: u8 = 4;

@@ -111,7 +111,7 @@ mod tests {
         assert_eq!(outbox.push(1, frame.clone()), Ok(()));
         assert_eq!(outbox.push(1, frame.clone()), Err(SendError::Full));
         assert_eq!(outbox.push(0, frame.clone()), Ok(()));
-        assert_eq!(outbox.push(3, frame.clone()), Err(SendError::NotAFrame));
+        assert_eq!(outbox.push(CLASSES, frame.clone()), Err(SendError::NotAFrame));
         assert_eq!(outbox.push(0, Bytes::new()), Err(SendError::NotAFrame));
         assert_eq!(outbox.queued().iter().sum::<usize>(), 3 * (4_000 + FRAME_COST));
 

@@ -11,7 +11,7 @@ use numax_crdt::{Dot, Told};
 use numax_net::{NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
 use numax_runtime::{Bus, Message as Published};
-use numax_wire::{Class, Message, WireError};
+use numax_wire::{Message, WireError};
 use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -120,8 +120,8 @@ impl Driver {
             }
             tokio::select! {
                 _ = &mut stopped => break WireError::Shutdown,
-                Some(Published { topic, payload, .. }) = self.published.recv() => {
-                    self.step(Event::Publish { topic, payload });
+                Some(Published { module, topic, payload, .. }) = self.published.recv() => {
+                    self.step(Event::Publish { module, topic, payload });
                 }
                 Ok(()) = awaited.changed() => {
                     let batch = *awaited.borrow_and_update();
@@ -161,8 +161,8 @@ impl Driver {
         // What modules did last still leaves.
         self.applied(None, &mut feed);
         self.published.close();
-        while let Ok(Published { topic, payload, .. }) = self.published.try_recv() {
-            self.step(Event::Publish { topic, payload });
+        while let Ok(Published { module, topic, payload, .. }) = self.published.try_recv() {
+            self.step(Event::Publish { module, topic, payload });
         }
         self.step(Event::Stop(why));
         self.net.shutdown().await;
@@ -184,14 +184,9 @@ impl Driver {
             return;
         }
         (self.backlog_told, self.sent) = (Instant::now(), 0);
-        let (mut waiting, mut bulk) = (Vec::new(), Vec::new());
-        for link in self.net.links() {
-            waiting.push((LinkId(link.link), link.queued_bytes.iter().sum::<usize>() as u64));
-            bulk.extend(
-                link.queued_bytes.get(Class::Bulk as usize).map(|bytes| (LinkId(link.link), *bytes as u64)),
-            );
-        }
-        self.step(Event::BulkBacklog(bulk));
+        let links = self.net.links().into_iter();
+        let waiting: Vec<_> =
+            links.map(|link| (LinkId(link.link), link.queued_bytes.iter().sum::<usize>() as u64)).collect();
         self.waits = waiting.iter().any(|(_, bytes)| *bytes > 0);
         self.step(Event::Backlog(waiting));
     }
@@ -301,7 +296,9 @@ impl Driver {
                 tracing::info!(peer = %hello.node.short(), name = hello.name, "connected");
                 self.members.linked(link, hello.node);
             }
-            Effect::Deliver { node, topic, payload } => self.bus.deliver(&Published { node, topic, payload }),
+            Effect::Deliver { node, module, topic, payload } => {
+                self.bus.deliver(&Published { node, module, topic, payload })
+            }
             Effect::CaughtUp => drop(self.caught_up.send_replace(true)),
             Effect::Report(report) => self.report(&report),
         }

@@ -98,7 +98,12 @@ async fn timers_messages_and_members_reach_a_module_that_runs_on_two_of_five_nod
     };
     next_minute(2).await;
 
-    b.node.bus().deliver(&Message { node: id_b, topic: "do.publish".into(), payload: "news.today".into() });
+    b.node.bus().deliver(&Message {
+        node: id_b,
+        module: 0,
+        topic: "do.publish".into(),
+        payload: "news.today".into(),
+    });
     a.reaches(&format!("news.today hello {id_b}"), 2).await;
 
     on_b.abort();

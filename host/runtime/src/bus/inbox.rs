@@ -102,7 +102,12 @@ mod tests {
     use super::*;
 
     fn message(topic: &str, bytes: usize) -> Message {
-        Message { node: Default::default(), topic: topic.to_owned(), payload: vec![0; bytes].into() }
+        Message {
+            node: Default::default(),
+            module: 0,
+            topic: topic.to_owned(),
+            payload: vec![0; bytes].into(),
+        }
     }
 
     #[tokio::test]

@@ -30,6 +30,8 @@ const OUTGOING: usize = 256;
 pub struct Message {
     /// On which node.
     pub node: NodeId,
+    /// A hash of the module's name, by which links are shared. Too long for anybody to find a name with a neighbour's.
+    pub module: u64,
     /// Segments between dots.
     pub topic: String,
     /// What it says.
@@ -37,10 +39,17 @@ pub struct Message {
 }
 
 impl Message {
+    /// Bytes that it takes beside its topic and payload.
+    pub(crate) const OVERHEAD: usize = 128;
+
+    pub(crate) fn new(node: NodeId, module: &str, topic: String, payload: Bytes) -> Self {
+        let hash = blake3::hash(module.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default();
+        Self { node, module: u64::from_be_bytes(hash), topic, payload }
+    }
+
     /// Bytes that it takes in memory and on a link.
     pub(crate) fn cost(&self) -> usize {
-        const OVERHEAD: usize = 128;
-        OVERHEAD + self.topic.len() + self.payload.len()
+        Self::OVERHEAD + self.topic.len() + self.payload.len()
     }
 }
 

@@ -169,7 +169,7 @@ impl Instance {
 
     pub(super) async fn on_message(
         &mut self,
-        Message { node, topic, payload }: Message,
+        Message { node, topic, payload, .. }: Message,
     ) -> Result<(), RunError> {
         let Some(export) = &self.message else { return Ok(()) };
         let message = messaging::Message { topic, payload: payload.into(), node: node.to_string() };

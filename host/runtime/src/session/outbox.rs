@@ -32,10 +32,14 @@ impl Session {
         }
         // A denial is said first, and what cannot be sent costs nothing.
         let valid = self.check_message(&topic, &payload).and_then(|()| self.count_memory());
-        let cost = if valid.is_ok() { Cost::Write(topic.len() + payload.len()) } else { Cost::Free };
+        let cost = if valid.is_ok() {
+            Cost::Write(Message::OVERHEAD + topic.len() + payload.len())
+        } else {
+            Cost::Free
+        };
         self.authorise(Capability::Publish, &topic, cost).and(valid)?;
         let node = self.backend.node_id().await.map_err(SessionError::Unavailable)?;
-        self.outbox.push(Message { node, topic, payload });
+        self.outbox.push(Message::new(node, self.grant.name(), topic, payload));
         Ok(())
     }
 

@@ -19,6 +19,7 @@ fn module(name: &str, cluster: bool, cron: Option<&str>) -> Module {
 
 fn order(node: &Node, what: &str, topic: &str) {
     node.bus.deliver(&Message {
+        module: 0,
         node: NodeId([9; 32]),
         topic: format!("do.{what}"),
         payload: topic.to_owned().into(),

@@ -87,9 +87,16 @@ fn version_1_keeps_its_bytes() {
         check(Message::Ack { last, intake }, &format!("00 0012 {spelled} c801 {bytes}"));
     }
     check(Message::Graft(vec![origin.node]), &format!("00 000e 01 {n11}"));
-    let fleeting =
-        Fleeting { publisher: origin, number: 7, relay: true, topic: "a".into(), payload: "bc".into() };
-    check(Message::Fleeting(fleeting), &format!("02 000f {spelled} 07 01 0161 026263"));
+    let fleeting = Fleeting {
+        publisher: origin,
+        module: 9,
+        number: 7,
+        relay: true,
+        topic: "a".into(),
+        payload: "bc".into(),
+    };
+    check(Message::Fleeting(fleeting), &format!("03 000f {spelled} 0000000000000009 07 01 0161 026263"));
+    check(Message::FleetingAck(5), "00 0013 05");
     check(Message::Skipped { kind: 0x8001 }, "00 8001");
 }
 
@@ -160,7 +167,7 @@ fn a_newer_hello_and_error_can_be_read_and_others_cannot() {
 fn unknown_types_are_errors_unless_they_are_optional() {
     assert_eq!(decode(bytes("00 0063")), Err(DecodeError::UnknownType(99)));
     assert_eq!(decode(bytes("01 8063 01 02")), Ok(Message::Skipped { kind: 0x8063 }));
-    assert!(matches!(decode(bytes("03 8063")), Err(DecodeError::WrongClass { .. })));
+    assert!(matches!(decode(bytes("04 8063")), Err(DecodeError::WrongClass { .. })));
 }
 
 #[test]

@@ -85,7 +85,7 @@ proptest! {
 
     /// Reaches the bodies, which arbitrary bytes seldom do.
     #[test]
-    fn arbitrary_bodies_never_panic(class in 0..4_u8, kind in 0..16_u8, body in vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bodies_never_panic(class in 0..5_u8, kind in 0..20_u8, body in vec(any::<u8>(), 0..400)) {
         let mut bytes = vec![class, 0, kind];
         bytes.extend(body);
         let _ = decode(Bytes::from(bytes));
@@ -105,8 +105,8 @@ proptest! {
 
     /// What one frame decodes to, no other frame does: nothing can be said in two ways.
     #[test]
-    fn what_decodes_encodes_to_the_same_bytes(kind in 3..16_u8, body in vec(0..4_u8, 0..120)) {
-        let class = match kind { 5 | 15 => 1, 8 => 2, _ => 0 };
+    fn what_decodes_encodes_to_the_same_bytes(kind in 3..20_u8, body in vec(0..4_u8, 0..120)) {
+        let class = match kind { 5 => 1, 8 => 2, 15 => 3, _ => 0 };
         let mut bytes = vec![class, 0, kind];
         bytes.extend(body);
         let bytes = Bytes::from(bytes);
