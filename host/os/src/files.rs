@@ -3,7 +3,7 @@
 use std::{
     fs::{File, Metadata},
     io::{self, ErrorKind, Read},
-    path::Path,
+    path::{Path, PathBuf},
     time::SystemTime,
 };
 
@@ -13,6 +13,12 @@ use rustix::fs::{Mode, OFlags};
 /// Opening a pipe would wait for its writer, and a terminal could become this process's.
 #[cfg(unix)]
 const READ: OFlags = OFlags::RDONLY.union(OFlags::NONBLOCK).union(OFlags::NOCTTY).union(OFlags::CLOEXEC);
+
+/// A path with all links resolved, except one in its last place.
+#[must_use]
+pub fn with_real_parent(path: &Path) -> Option<PathBuf> {
+    Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?))
+}
 
 /// Reads a file that somebody else may have put there. What is judged is the open file, not its name.
 ///

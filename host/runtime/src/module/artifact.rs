@@ -7,6 +7,7 @@ use crate::engine::source::{self, Gone, Source};
 use crate::error::{ImportReport, LoadError};
 use crate::grant::ModuleGrant;
 use crate::legacy::{Program, Settings};
+use numax_os::files::with_real_parent;
 use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion, init};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -254,11 +255,6 @@ impl Artifact {
         };
         Ok(Module { inner: Arc::new(inner) })
     }
-}
-
-/// A path with all links resolved, except one in its last place.
-fn with_real_parent(path: &Path) -> Option<PathBuf> {
-    Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?))
 }
 
 /// What wasmtime says of a component that is valid and does not fit into the slots of its instances. It has no type of

@@ -1,5 +1,6 @@
 //! `numax policy sign` and `verify`.
 
+use numax_os::files::with_real_parent;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
@@ -53,12 +54,11 @@ impl SubjectArgs {
     /// The module as that node runs it, unless the flags say otherwise.
     fn config_on(&self, node: &NodeConfig) -> Result<ModuleConfig, Failure> {
         // A link in the module's place must not choose the name that is signed.
-        let place = |path: &Path| {
-            Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?))
-        };
-        let file = place(&self.module).filter(|file| file.exists()).ok_or_else(|| absent(&self.module))?;
+        let file = with_real_parent(&self.module)
+            .filter(|file| file.exists())
+            .ok_or_else(|| absent(&self.module))?;
         let mut entries = node.modules.iter().filter(|entry| {
-            place(&entry.path).is_some_and(|path| path == file)
+            with_real_parent(&entry.path).is_some_and(|path| path == file)
                 && self.name.as_ref().is_none_or(|name| *name == entry.name())
         });
         let entry = match (entries.next(), entries.next()) {
