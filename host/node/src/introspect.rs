@@ -95,6 +95,10 @@ impl RuntimeIntrospection for Modules {
             what: what.lines().next().unwrap_or_default().to_owned(),
             next: "run `numax config validate`, then start the node again".to_owned(),
         }));
+        troubles.extend(self.audit_failure().map(|why| Trouble {
+            what: format!("its audit log loses records: {why}"),
+            next: "make that file writable, and it goes on by itself".to_owned(),
+        }));
         let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
         if dead > 0 {
             troubles.push(Trouble {

@@ -36,6 +36,8 @@ pub struct AuditLog {
     max_bytes: u64,
     waiting: Mutex<BTreeMap<String, Waiting>>,
     failures: Seldom,
+    /// Why the last write has failed.
+    failure: Mutex<Option<String>>,
     /// The thread that runs [`keep_latest`], which takes longer than new records can wait.
     keeper: Mutex<Option<JoinHandle<()>>>,
 }
@@ -103,6 +105,7 @@ impl AuditLog {
             max_bytes,
             waiting: Mutex::default(),
             failures: Seldom::default(),
+            failure: Mutex::default(),
             keeper: Mutex::default(),
         }
     }
@@ -125,13 +128,20 @@ impl AuditLog {
         self.wait_for_keeper();
     }
 
+    /// The file and the system's error, for as long as records cannot be written.
+    pub fn failure(&self) -> Option<String> {
+        lock(&self.failure).clone()
+    }
+
     fn write_waiting(&self) {
         let path = lock(&self.path);
         let modules = std::mem::take(&mut *lock(&self.waiting));
-        if !modules.is_empty()
-            && let Err(error) =
-                self.write(&path, modules.iter().flat_map(|(module, waiting)| waiting.lines(module)))
-        {
+        if modules.is_empty() {
+            return;
+        }
+        let written = self.write(&path, modules.iter().flat_map(|(module, waiting)| waiting.lines(module)));
+        *lock(&self.failure) = written.as_ref().err().map(|error| format!("{}: {error}", path.display()));
+        if let Err(error) = written {
             for (module, waiting) in modules {
                 lock(&self.waiting).entry(module).or_default().lost += waiting.calls();
             }
@@ -281,8 +291,10 @@ mod tests {
             log.record("app", Capability::Env, "", allowed);
             log.flush();
         }
+        assert!(log.failure().unwrap().contains("audit: "));
         fs::remove_dir(&path).unwrap();
         log.flush();
+        assert_eq!(log.failure(), None);
         assert_eq!(fs::read_to_string(&path).unwrap().parse::<serde_json::Value>().unwrap()["dropped"], 2);
     }
 }

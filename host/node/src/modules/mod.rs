@@ -159,6 +159,11 @@ impl Modules {
         self.0.kept().iter().map(|(name, kept)| (name.clone(), kept.status())).collect()
     }
 
+    /// Why the audit log cannot be written.
+    pub(crate) fn audit_failure(&self) -> Option<String> {
+        self.0.loader.engine()?.audit()?.failure()
+    }
+
     /// How one of them is.
     #[must_use]
     pub fn status(&self, name: &str) -> Option<Status> {
