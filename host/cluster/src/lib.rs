@@ -35,7 +35,7 @@ mod cluster;
 mod config;
 mod digest;
 mod event;
-mod fair_queue;
+mod fleeting_queue;
 mod link;
 mod meter;
 mod routes;

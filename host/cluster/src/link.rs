@@ -1,7 +1,7 @@
 //! What is known about one connection.
 
 use crate::event::{LinkId, Millis, PeerView};
-use crate::fair_queue::FairQueue;
+use crate::fleeting_queue::FleetingQueue;
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_swim::Swim;
@@ -54,7 +54,7 @@ pub(crate) struct Link {
     /// Bytes that wait in the transport.
     pub(crate) backlog: u64,
     /// Fleeting messages that wait to be given to it.
-    pub(crate) fleeting: FairQueue,
+    pub(crate) fleeting: FleetingQueue,
     /// Bytes of those that have come from the peer.
     pub(crate) fleeting_received: u64,
     /// A push was dropped, and the peer may still be catching up.
@@ -163,7 +163,7 @@ impl Link {
             incoming: Assembly::default(),
             no_state_until: Millis(0),
             backlog: 0,
-            fleeting: FairQueue::default(),
+            fleeting: FleetingQueue::default(),
             fleeting_received: 0,
             dropped: false,
             heard: Millis(0),

@@ -6,7 +6,7 @@
 
 use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
-use crate::fair_queue::ACK_EVERY;
+use crate::fleeting_queue::ACK_EVERY;
 use bytes::Bytes;
 use numax_crdt::Origin;
 use numax_swim::MAX_MEMBERS;
@@ -86,13 +86,21 @@ impl Cluster {
     pub(super) fn fleeting_ack(&mut self, link: LinkId, bytes: u64, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         state.fleeting.acknowledge(bytes);
-        send(link, || state.fleeting.pop(), fx);
+        send(link, from_fn(|| state.fleeting.pop()), fx);
     }
 
-    /// Gives the transport all that waits: a node that stops hears no more acknowledgements.
+    /// Once a round, since a full link loses frames, and a peer whose window is full sends nothing that would be acknowledged.
+    pub(super) fn repeat_fleeting_acks(&self, fx: &mut Vec<Effect>) {
+        for (&link, state) in self.links.iter().filter(|(_, state)| state.fleeting_received >= ACK_EVERY) {
+            fx.push(Effect::Send { link, message: Message::FleetingAck(state.fleeting_received) });
+        }
+    }
+
+    /// Gives the transport all that was published here: a node that stops hears no more acknowledgements.
     pub(super) fn flush_fleeting(&mut self, fx: &mut Vec<Effect>) {
         for (&link, state) in &mut self.links {
-            send(link, || state.fleeting.pop_beyond_window(), fx);
+            let all = from_fn(|| state.fleeting.pop_beyond_window());
+            send(link, all.filter(|message| message.publisher == self.publishers.own), fx);
         }
     }
 
@@ -100,13 +108,13 @@ impl Cluster {
         for (&link, state) in &mut self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
             if state.ready() && !has_it {
-                state.fleeting.push(message.clone(), from.is_none());
-                send(link, || state.fleeting.pop(), fx);
+                state.fleeting.push(message.clone());
+                send(link, from_fn(|| state.fleeting.pop()), fx);
             }
         }
     }
 }
 
-fn send(link: LinkId, next: impl FnMut() -> Option<Fleeting>, fx: &mut Vec<Effect>) {
-    fx.extend(from_fn(next).map(|message| Effect::Send { link, message: Message::Fleeting(message) }));
+fn send(link: LinkId, messages: impl Iterator<Item = Fleeting>, fx: &mut Vec<Effect>) {
+    fx.extend(messages.map(|message| Effect::Send { link, message: Message::Fleeting(message) }));
 }

@@ -9,7 +9,7 @@ use crate::link::Link;
 use numax_crdt::{Dot, NodeId, Origin};
 use numax_swim::State;
 use numax_wire::{Intake, Message};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A peer is there for so long after it was last heard, whatever probes say: on a full link their answers are late.
 const HEARD_MS: u64 = 5_000;
@@ -110,17 +110,27 @@ impl Cluster {
     #[must_use]
     pub fn lagging_peer(&self) -> Option<NodeId> {
         let lags = |link: &&Link| {
-            let is_full = link.is_full(self.config.backlog_bytes) || link.fleeting.is_behind();
+            let is_full = link.is_full(self.config.backlog_bytes);
             // A page waits for room, and pushes would keep the link as full as it is.
             let page_waits = link.serving.sending.is_some();
             is_full || page_waits || link.lags_until > self.now
         };
+        self.pacing_links().find(lags).map(|link| link.peer)
+    }
+
+    /// The modules, as in [`Publish`](crate::Event::Publish), of whose messages too many wait for a peer that is there.
+    #[must_use]
+    pub fn backed_up_modules(&self) -> BTreeSet<u64> {
+        self.pacing_links().flat_map(|link| link.fleeting.backed_up()).collect()
+    }
+
+    /// The links that may slow this node's modules.
+    fn pacing_links(&self) -> impl Iterator<Item = &Link> {
         let is_there = |link: &&Link| {
             self.now.since(link.heard) < HEARD_MS
                 || self.swim.member(link.peer).is_none_or(|it| it.state() == State::Alive)
         };
-        let links = self.links.values().filter(|_| self.config.flow_control);
-        links.filter(lags).find(is_there).map(|link| link.peer)
+        self.links.values().filter(|_| self.config.flow_control).filter(is_there)
     }
 
     /// This node has taken a page, and more follow. Each would wait behind a flood of its own modules.

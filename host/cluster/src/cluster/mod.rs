@@ -338,6 +338,7 @@ impl Cluster {
         ready.collect::<Vec<_>>().into_iter().for_each(|link| self.tell_aliases(link, fx));
         self.forget_acks();
         self.remind_of_acks(fx);
+        self.repeat_fleeting_acks(fx);
         self.missing.adapt();
         self.publishers.forget_silent(self.now);
         self.ask_somebody(fx);

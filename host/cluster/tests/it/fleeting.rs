@@ -82,23 +82,25 @@ fn a_flood_on_a_slow_link_costs_a_neighbour_no_message_and_one_window_of_time() 
     }
     assert!(chat.len() > 490 && flood > 990, "{} and {flood}", chat.len());
     assert!(chat.iter().zip(1..).all(|(topic, n)| *topic == format!("t{n}0")));
-    assert_eq!(relay.core.lagging_peer(), None, "its own modules have done nothing");
-    let rest = sent_on(3, &relay.step(Event::Stop(WireError::Shutdown))).len();
+    let next = |_| sent_on(3, &relay.frame(3, Message::FleetingAck(u64::MAX))).len();
+    let rest: usize = (0..100).map(next).sum();
     assert!((200..220).contains(&rest), "6 MiB wait, not {rest} messages");
+    // In case that the last acknowledgements were lost.
+    assert!(sent_on(2, &far.pass(1_500)).iter().any(|message| matches!(message, Message::FleetingAck(_))));
 }
 
 #[test]
-fn publishers_are_slowed_before_they_lose_a_message() {
+fn only_the_flood_is_slowed_and_all_of_it_leaves_before_a_stop() {
     let (mut node, mut left) = (among(1, &[2, 3, 4]), 0);
     for _ in 0..60 {
         let (topic, payload) = ("a".into(), vec![0; 60_000].into());
         left += sent(&node.step(Event::Publish { module: FLOOD, topic, payload })).len();
     }
-    assert!(node.core.lagging_peer().is_some());
-    for link in [2, 3, 4].repeat(10) {
-        left += sent(&node.frame(link, Message::FleetingAck(u64::MAX))).len();
-    }
-    assert_eq!((left, node.core.lagging_peer()), (3 * 60, None));
+    node.step(Event::Publish { module: CHAT, topic: "a".into(), payload: "x".into() });
+    assert_eq!((node.core.backed_up_modules(), node.core.lagging_peer()), ([FLOOD].into(), None));
+    let last = node.step(Event::Stop(WireError::Shutdown));
+    left += sent(&last).iter().filter(|(_, message)| matches!(message, Message::Fleeting(_))).count();
+    assert_eq!(left, 3 * 61);
 }
 
 #[test]

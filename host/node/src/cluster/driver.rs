@@ -157,6 +157,7 @@ impl Driver {
             }
         };
         self.bus.set_lagging(false);
+        self.bus.set_backed_up(Default::default());
         self.bus.flow().without_peers();
         // What modules did last still leaves.
         self.applied(None, &mut feed);
@@ -195,6 +196,7 @@ impl Driver {
     fn tell_lag(&mut self) {
         let peer = self.cluster.lagging_peer();
         self.bus.set_lagging(peer.is_some());
+        self.bus.set_backed_up(self.cluster.backed_up_modules());
         let (slowest, flow) = (self.cluster.slowest_peer(), self.bus.flow());
         if self.slowest != slowest {
             self.slowest.clone_from(&slowest);

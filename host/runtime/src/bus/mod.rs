@@ -16,7 +16,7 @@ pub(crate) use inbox::{INBOX_BYTES, Inbox};
 use crate::backend::PeerView;
 use bytes::Bytes;
 use numax_crdt::NodeId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
@@ -69,6 +69,7 @@ struct Shared {
     candidates: Mutex<election::Candidates>,
     facts: watch::Sender<Bytes>,
     is_lagging: AtomicBool,
+    backed_up: Mutex<BTreeSet<u64>>,
     flow: Arc<Flow>,
 }
 
@@ -105,6 +106,16 @@ impl Bus {
     /// Notes whether a link is full, or a peer catches up. Modules that write or publish much are slowed then.
     pub fn set_lagging(&self, is_lagging: bool) {
         self.0.is_lagging.store(is_lagging, Ordering::Relaxed);
+    }
+
+    /// Notes the [modules](Message::module) of whose messages too many wait for a link. They publish slowly then.
+    pub fn set_backed_up(&self, modules: BTreeSet<u64>) {
+        *self.0.backed_up.lock().unwrap_or_else(PoisonError::into_inner) = modules;
+    }
+
+    /// Whether a module has to publish slowly.
+    pub(crate) fn holds_back(&self, module: u64) -> bool {
+        self.is_lagging() || self.0.backed_up.lock().unwrap_or_else(PoisonError::into_inner).contains(&module)
     }
 
     /// How far modules are ahead of the peers.

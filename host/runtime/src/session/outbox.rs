@@ -83,7 +83,9 @@ impl Session {
             for message in messages {
                 if self.backend.bus().is_clustered() {
                     let bus = self.backend.bus();
-                    self.grant.pace_message(self.cpu.client(), message.cost(), || bus.is_lagging()).await;
+                    self.grant
+                        .pace_message(self.cpu.client(), message.cost(), || bus.holds_back(message.module))
+                        .await;
                 }
                 self.backend.bus().publish(message).await;
                 // Each is compared with all subscriptions of the node.

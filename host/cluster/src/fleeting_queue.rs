@@ -7,6 +7,7 @@ use numax_wire::Fleeting;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Bytes that may be under way: 0.4 s of 10 Mbit/s, and all that a module may publish in a round trip of 0.1 s.
+/// The transport must have room for them: what it drops would never be acknowledged.
 const WINDOW: u64 = 512 << 10;
 
 /// Bytes after which a receiver acknowledges.
@@ -19,12 +20,11 @@ const CAPACITY: u64 = 6 << 20;
 const MAX_MODULES: usize = 1024;
 
 #[derive(Debug, Default)]
-pub(crate) struct FairQueue {
+pub(crate) struct FleetingQueue {
     /// By module, from whichever nodes. None is empty.
     lanes: BTreeMap<u64, Lane>,
-    /// Bytes that wait, and those of them that were published on this node.
+    /// Bytes that wait.
     bytes: u64,
-    own_bytes: u64,
     /// The [`Lane::finish`] of the last message that has left.
     clock: u64,
     /// Bytes since the link began.
@@ -34,8 +34,7 @@ pub(crate) struct FairQueue {
 
 #[derive(Debug, Default)]
 struct Lane {
-    /// Each with whether it was published on this node.
-    messages: VecDeque<(Fleeting, bool)>,
+    messages: VecDeque<Fleeting>,
     bytes: u64,
     /// The clock when its last message left, or it began to wait.
     start: u64,
@@ -43,20 +42,19 @@ struct Lane {
 
 impl Lane {
     fn finish(&self) -> u64 {
-        self.start + self.messages.front().map_or(0, |(message, _)| message.cost())
+        self.start + self.messages.front().map_or(0, Fleeting::cost)
     }
 }
 
-impl FairQueue {
-    pub(crate) fn push(&mut self, message: Fleeting, is_own: bool) {
+impl FleetingQueue {
+    pub(crate) fn push(&mut self, message: Fleeting) {
         if self.lanes.len() >= MAX_MODULES && !self.lanes.contains_key(&message.module) {
             return;
         }
         let lane = self.lanes.entry(message.module).or_insert(Lane { start: self.clock, ..Lane::default() });
         lane.bytes += message.cost();
         self.bytes += message.cost();
-        self.own_bytes += message.cost() * u64::from(is_own);
-        lane.messages.push_back((message, is_own));
+        lane.messages.push_back(message);
         while self.bytes > CAPACITY
             && let Some((&longest, _)) = self.lanes.iter().max_by_key(|(_, lane)| lane.bytes)
         {
@@ -81,17 +79,17 @@ impl FairQueue {
         self.acknowledged = bytes.clamp(self.acknowledged, self.sent);
     }
 
-    /// Whether this node's modules are to be slowed before they lose messages. Not for a flood that is only passed on.
-    pub(crate) fn is_behind(&self) -> bool {
-        self.own_bytes > CAPACITY / 3
+    /// The modules that have used a third of their room: they are to be slowed before they lose messages.
+    pub(crate) fn backed_up(&self) -> impl Iterator<Item = u64> {
+        let long = self.lanes.iter().filter(|(_, lane)| lane.bytes * self.lanes.len() as u64 > CAPACITY / 3);
+        long.map(|(module, _)| *module)
     }
 
     fn remove_oldest(&mut self, module: u64) -> Option<Fleeting> {
         let lane = self.lanes.get_mut(&module)?;
-        let (message, is_own) = lane.messages.pop_front()?;
+        let message = lane.messages.pop_front()?;
         lane.bytes -= message.cost();
         self.bytes -= message.cost();
-        self.own_bytes -= message.cost() * u64::from(is_own);
         if lane.messages.is_empty() {
             self.lanes.remove(&module);
         }
