@@ -3,11 +3,22 @@
 //! A small write copies the large concurrent value that stays in its row. Behind a partition thousands can follow each other, and all
 //! later batches wait for them. A state transfer merges each row once.
 
+use numax_crdt::Dot;
+
 /// Bytes a millisecond that may be copied for good: about an eighth of the committer's time.
 const BYTES_PER_MS: u64 = 128 << 10;
 
-/// How many bytes are copied in the time that a transfer takes for one of the engine's files, at least.
-const TRANSFER_COST: u64 = 8;
+/// How many bytes are copied in the time that a transfer takes for each byte of the engine's files, at some 100 Mbit/s.
+const TRANSFER_COST: u64 = 64;
+
+/// However little is stored, so many of the largest batches are copied first.
+const LEAST_BATCHES: u64 = 8;
+
+/// For how long a batch is refused. There may be no room for a transfer, and slow is better than never.
+const PATIENCE_MS: u64 = 15_000;
+
+/// For how long no other is refused then: on a slow link a transfer is the dearer way.
+const REST_MS: u64 = 600_000;
 
 /// Bytes of a row that an operation has copied, if they are far more than the value that it has brought.
 pub(super) fn wasted(row: usize, value: usize) -> u64 {
@@ -21,26 +32,35 @@ pub(super) struct Copies {
     at_ms: u64,
     /// The size of the engine's files, once it was needed: asking walks their folder.
     stored: Option<u64>,
+    /// The batch that made it overflow last, and when.
+    refused: Option<(Dot, u64)>,
 }
 
 impl Copies {
-    /// Counts more. True once they are beyond `least` and the cost of transferring what is `stored`; the count then starts again.
-    pub(super) fn overflow(
+    /// Counts what a batch has wasted. One batch may meet `max_read` bytes of rows, and the engine's files have `stored`.
+    pub(super) fn add(
         &mut self,
-        bytes: u64,
+        (dot, bytes): (Dot, u64),
         now_ms: u64,
-        least: u64,
+        max_read: u64,
         stored: impl FnOnce() -> u64,
-    ) -> bool {
-        let leaked = now_ms.saturating_sub(self.at_ms).saturating_mul(BYTES_PER_MS);
-        let left = self.bytes.saturating_sub(leaked);
-        *self = Self { bytes: left + bytes, at_ms: now_ms, stored: self.stored.filter(|_| left > 0) };
-        let is_over =
-            self.bytes > least && self.bytes / TRANSFER_COST > *self.stored.get_or_insert_with(stored);
-        if is_over {
-            self.bytes = 0;
+    ) {
+        if bytes == 0 || self.refused.is_some_and(|(_, at)| now_ms.abs_diff(at) < REST_MS) {
+            return;
         }
-        is_over
+        let left = self.bytes.saturating_sub(now_ms.abs_diff(self.at_ms).saturating_mul(BYTES_PER_MS));
+        (self.bytes, self.at_ms, self.stored) = (left + bytes, now_ms, self.stored.filter(|_| left > 0));
+        if self.bytes / LEAST_BATCHES > max_read
+            && self.bytes / TRANSFER_COST > *self.stored.get_or_insert_with(stored)
+        {
+            tracing::warn!(batch = %dot, "small writes of a peer keep copying large concurrent values; a state transfer is faster");
+            *self = Self { refused: Some((dot, now_ms)), ..Self::default() };
+        }
+    }
+
+    /// Whether a batch is to come by a state transfer.
+    pub(super) fn refuses(&self, dot: Dot, now_ms: u64) -> bool {
+        self.refused.is_some_and(|(refused, at)| refused == dot && now_ms.abs_diff(at) < PATIENCE_MS)
     }
 }
 
@@ -49,14 +69,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_run_that_is_dearer_than_a_transfer_overflows() {
-        let overflows = |pause_ms: u64, stored: u64| {
+    fn a_run_that_is_dearer_than_a_transfer_is_refused_once_and_for_a_while() {
+        let refusals = |pause_ms: u64, stored: u64| {
             let mut copies = Copies::default();
-            (0..3000).any(|n| copies.overflow(1 << 20, n * pause_ms, 1 << 30, || stored))
+            let is_refused = |&seq: &u64| {
+                let (dot, now) = (Dot { origin: Default::default(), seq }, seq * pause_ms);
+                copies.add((dot, 1 << 20), now, 96 << 20, || stored);
+                assert!(!copies.refuses(dot, now + PATIENCE_MS));
+                copies.refuses(dot, now)
+            };
+            (0..5000).filter(is_refused).count()
         };
-        assert_eq!(
-            [overflows(1, 1 << 20), overflows(10, 1 << 20), overflows(1, 1 << 30)],
-            [true, false, false]
-        );
+        assert_eq!([refusals(1, 1 << 20), refusals(10, 1 << 20), refusals(1, 1 << 30)], [1, 0, 0]);
     }
 }

@@ -133,28 +133,21 @@ impl Core {
         if self.incoming.as_ref().is_some_and(|incoming| incoming.has_begun()) {
             return self.apply_remote(group, bytes, now_ms);
         }
-        if self.oversized.get(&dot.origin) == dot.seq {
+        if self.oversized.get(&dot.origin) == dot.seq || self.copies.refuses(dot, now_ms) {
             return Err(CoreError::Oversized);
         }
         self.now.limit_reads(Some(self.config.max_read_bytes));
         self.now.wasted = 0;
-        let applied = self.apply_remote(group, bytes, now_ms).and_then(|()| self.count_copies(now_ms));
+        let applied = self.apply_remote(group, bytes, now_ms);
         self.now.limit_reads(None);
         if let Err(error @ CoreError::Oversized) = &applied {
             tracing::warn!(batch = %dot, "a batch of a peer has to come by a state transfer: {error}");
             self.oversized.set(dot.origin, dot.seq);
         }
-        applied
-    }
-
-    /// Fails if the batch that was just applied is one too many of those that [copy large values](super::copies).
-    fn count_copies(&mut self, now_ms: u64) -> Result<(), CoreError> {
-        let (wasted, least) = (self.now.wasted, 8 * self.config.max_read_bytes as u64);
+        applied?;
         let stored = || self.now.shared.engine().disk_bytes();
-        match wasted > 0 && self.copies.overflow(wasted, now_ms, least, stored) {
-            true => Err(CoreError::Oversized),
-            false => Ok(()),
-        }
+        self.copies.add((dot, self.now.wasted), now_ms, self.config.max_read_bytes as u64, stored);
+        if self.copies.refuses(dot, now_ms) { Err(CoreError::Oversized) } else { Ok(()) }
     }
 
     /// Applies a batch whose dependencies have all been applied.

@@ -126,7 +126,7 @@ pub struct Core {
     low: low::LowSpace,
     /// Origins under which two processes have written.
     doubled: BTreeSet<Origin>,
-    /// Of each origin the last batch that has met more than [`CoreConfig::max_read_bytes`], or made `copies` overflow.
+    /// Of each origin the last batch that has met more than [`CoreConfig::max_read_bytes`].
     oversized: VersionVector,
     copies: copies::Copies,
     giving: give::Giving,
