@@ -71,8 +71,7 @@ pub fn without_links<T>(base: &Path, path: &Path, open: impl FnOnce(&Path) -> T)
     let path = Path::new(".").join(base).canonicalize()?.join(path);
     let folder = open_canonical(&path)?;
     #[cfg(target_os = "linux")]
-    let path =
-        std::path::PathBuf::from(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&folder)));
+    let path = PathBuf::from(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&folder)));
     let opened = open(&path);
     drop(folder);
     Ok(opened)

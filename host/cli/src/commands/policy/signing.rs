@@ -1,6 +1,5 @@
 //! `numax policy sign` and `verify`.
 
-use numax_os::files::with_real_parent;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
@@ -11,6 +10,7 @@ use clap::{Args, value_parser};
 use numax_net::{IdentityError, NodeKey};
 use numax_node::config::{ModuleConfig, NodeConfig, load};
 use numax_node::signing::{Subject, Verifier};
+use numax_os::files::with_real_parent;
 use numax_policy::signature::{MAX_SERIAL, path_for};
 
 use crate::commands::print;
