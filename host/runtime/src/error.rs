@@ -85,6 +85,18 @@ pub enum LoadError {
         /// What that may write.
         folder: PathBuf,
     },
+    /// No instance of it fits into its quota.
+    #[error(
+        "{module} needs {needs} MiB of memory to start, and may have {limit}; raise memory_max_mb under [quotas] in its policy"
+    )]
+    Memory {
+        /// The module's name.
+        module: String,
+        /// In MiB, at least.
+        needs: u64,
+        /// In MiB.
+        limit: u64,
+    },
     /// The bytes are no valid component.
     #[error("{module} is not a valid WebAssembly component: {detail}")]
     Corrupt {

@@ -189,6 +189,11 @@ impl Artifact {
     fn link(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
         let (compiled, loaded) = engine.component(source).map_err(|e| not_loaded(name.clone(), e))?;
+        // A reload would put it in the place of one that works, and only the next request would show that.
+        let needs = compiled.initial_memory().div_ceil(1 << 20);
+        if let Some(limit) = self.policy.quotas().memory_max_mb.filter(|limit| *limit < needs) {
+            return Err(LoadError::Memory { module: name.clone(), needs, limit });
+        }
         if let Some(profiles) = engine.profiles() {
             profiles.begin(&self.options.name, &compiled);
         }

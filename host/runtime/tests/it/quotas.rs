@@ -211,6 +211,13 @@ async fn open_batches_count_as_stored() {
     assert!(get(server.addr(), "/write?100000").await.text().contains("storage_max_mb"));
 }
 
+#[test]
+fn a_module_of_which_no_instance_fits_its_quota_is_not_loaded() {
+    let policy = policy("[quotas]\nmemory_max_mb = 1");
+    let error = Module::load(&engine(), Guest::Web.path(), policy, ModuleOptions::default()).unwrap_err();
+    assert!(error.to_string().contains("needs 2 MiB of memory to start"), "{error}");
+}
+
 /// A command with so many instances of a core module.
 fn command(engine: &Engine, core: &str, instances: usize) -> Module {
     let text = format!(
