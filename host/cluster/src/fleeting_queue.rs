@@ -7,11 +7,15 @@ use numax_wire::Fleeting;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Bytes that may be under way: 0.4 s of 10 Mbit/s, and all that a module may publish in a round trip of 0.1 s.
-/// The transport must have room for them: what it drops would never be acknowledged.
+/// The transport's `send_queue_bytes` must have room for them: what it drops would never be acknowledged.
 const WINDOW: u64 = 512 << 10;
 
 /// Bytes after which a receiver acknowledges.
-pub(crate) const ACK_EVERY: u64 = WINDOW / 16;
+const ACK_EVERY: u64 = WINDOW / 16;
+
+/// Rounds in which it repeats that. A link that is full of control frames drops some, and a sender whose window is full sends
+/// nothing that would be acknowledged.
+const ACK_REPEATS: u8 = 60;
 
 /// Bytes that may wait.
 const CAPACITY: u64 = 6 << 20;
@@ -94,5 +98,30 @@ impl FleetingQueue {
             self.lanes.remove(&module);
         }
         Some(message)
+    }
+}
+
+/// The other end of the window: what has come by a link.
+#[derive(Debug, Default)]
+pub(crate) struct Received {
+    bytes: u64,
+    repeats: u8,
+}
+
+impl Received {
+    /// Counts a message, and gives the bytes to acknowledge if that is due.
+    pub(crate) fn count(&mut self, message: &Fleeting) -> Option<u64> {
+        let before = self.bytes;
+        self.bytes += message.cost();
+        (before / ACK_EVERY < self.bytes / ACK_EVERY).then(|| {
+            self.repeats = ACK_REPEATS;
+            self.bytes
+        })
+    }
+
+    /// The bytes to acknowledge once more in this round.
+    pub(crate) fn repeat(&mut self) -> Option<u64> {
+        self.repeats = self.repeats.checked_sub(1)?;
+        Some(self.bytes)
     }
 }

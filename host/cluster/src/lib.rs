@@ -26,7 +26,8 @@
 //! A node asks for the next page when the last one is applied. It reads at most one page for a link and a few at once.
 //! Pushes to a peer whose transport is behind, and pushes from a peer whose batches we cannot apply fast enough, are
 //! dropped. A frame costs as much in a large cluster as in a small one; whole vectors are gone through once a second, when
-//! a link begins, and when something is missing.
+//! a link begins, and when something is missing. Fleeting messages are never stored: 6 MiB of them wait for a link at most
+//! (`fleeting_queue`).
 
 #![forbid(unsafe_code)]
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]

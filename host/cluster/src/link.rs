@@ -1,7 +1,7 @@
 //! What is known about one connection.
 
 use crate::event::{LinkId, Millis, PeerView};
-use crate::fleeting_queue::FleetingQueue;
+use crate::fleeting_queue::{FleetingQueue, Received};
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_swim::Swim;
@@ -41,7 +41,7 @@ pub(crate) struct Link {
     pub(crate) pulling_until: Millis,
     /// What the peer has and is to be pulled.
     pub(crate) ahead: VersionVector,
-    /// The peer's log does not reach back to that.
+    /// The peer's log does not reach back to that, or the replica wants state in place of its next batch.
     pub(crate) behind: bool,
     /// The peer's log has more behind the last page that it sent.
     pub(crate) more: bool,
@@ -55,8 +55,8 @@ pub(crate) struct Link {
     pub(crate) backlog: u64,
     /// Fleeting messages that wait to be given to it.
     pub(crate) fleeting: FleetingQueue,
-    /// Bytes of those that have come from the peer.
-    pub(crate) fleeting_received: u64,
+    /// Those that have come from the peer.
+    pub(crate) fleeting_received: Received,
     /// A push was dropped, and the peer may still be catching up.
     pub(crate) dropped: bool,
     /// When its last frame came.
@@ -164,7 +164,7 @@ impl Link {
             no_state_until: Millis(0),
             backlog: 0,
             fleeting: FleetingQueue::default(),
-            fleeting_received: 0,
+            fleeting_received: Received::default(),
             dropped: false,
             heard: Millis(0),
             lags_until: Millis(0),

@@ -6,7 +6,6 @@
 
 use super::Cluster;
 use crate::event::{Effect, LinkId, Millis};
-use crate::fleeting_queue::ACK_EVERY;
 use bytes::Bytes;
 use numax_crdt::Origin;
 use numax_swim::MAX_MEMBERS;
@@ -28,7 +27,7 @@ type Publisher = (Origin, u64);
 pub(super) struct Publishers {
     own: Origin,
     published: u64,
-    /// The last number of each, and when it came. Links keep their order, so a smaller one is a copy, or too late.
+    /// The last number of each, and when it came. Links keep a module's order, so a smaller one is a copy, or too late.
     heard: BTreeMap<Publisher, (u64, Millis)>,
 }
 
@@ -68,11 +67,7 @@ impl Cluster {
     pub(super) fn fleeting(&mut self, link: LinkId, message: Fleeting, fx: &mut Vec<Effect>) {
         let Some(state) = self.links.get_mut(&link) else { return };
         // One that has overtaken the hello counts too, or the peer's window would never get it back.
-        let before = state.fleeting_received;
-        state.fleeting_received += message.cost();
-        if before / ACK_EVERY < state.fleeting_received / ACK_EVERY {
-            fx.push(Effect::Send { link, message: Message::FleetingAck(state.fleeting_received) });
-        }
+        fx.extend(state.fleeting_received.count(&message).map(|bytes| ack(link, bytes)));
         if !state.ready() || !self.publishers.is_new(&message, self.now) {
             return;
         }
@@ -89,10 +84,10 @@ impl Cluster {
         send(link, from_fn(|| state.fleeting.pop()), fx);
     }
 
-    /// Once a round, since a full link loses frames, and a peer whose window is full sends nothing that would be acknowledged.
-    pub(super) fn repeat_fleeting_acks(&self, fx: &mut Vec<Effect>) {
-        for (&link, state) in self.links.iter().filter(|(_, state)| state.fleeting_received >= ACK_EVERY) {
-            fx.push(Effect::Send { link, message: Message::FleetingAck(state.fleeting_received) });
+    /// Once a round.
+    pub(super) fn repeat_fleeting_acks(&mut self, fx: &mut Vec<Effect>) {
+        for (&link, state) in &mut self.links {
+            fx.extend(state.fleeting_received.repeat().map(|bytes| ack(link, bytes)));
         }
     }
 
@@ -113,6 +108,10 @@ impl Cluster {
             }
         }
     }
+}
+
+fn ack(link: LinkId, bytes: u64) -> Effect {
+    Effect::Send { link, message: Message::FleetingAck(bytes) }
 }
 
 fn send(link: LinkId, messages: impl Iterator<Item = Fleeting>, fx: &mut Vec<Effect>) {

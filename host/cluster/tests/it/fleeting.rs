@@ -85,8 +85,15 @@ fn a_flood_on_a_slow_link_costs_a_neighbour_no_message_and_one_window_of_time() 
     let next = |_| sent_on(3, &relay.frame(3, Message::FleetingAck(u64::MAX))).len();
     let rest: usize = (0..100).map(next).sum();
     assert!((200..220).contains(&rest), "6 MiB wait, not {rest} messages");
-    // In case that the last acknowledgements were lost.
-    assert!(sent_on(2, &far.pass(1_500)).iter().any(|message| matches!(message, Message::FleetingAck(_))));
+}
+
+#[test]
+fn the_last_acknowledgement_is_repeated_but_not_for_ever() {
+    let mut node = among(1, &[]);
+    node.frame(2, relayed(FLOOD, 1, 60_000));
+    let repeats = |_: &u32| sent_on(2, &node.round()).contains(&Message::FleetingAck(60_130));
+    let rounds = (0..100).take_while(repeats).count();
+    assert!((10..100).contains(&rounds), "{rounds}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The task that owns the protocol's state.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -52,8 +53,9 @@ pub(super) struct Driver {
     /// Bytes that were sent since the protocol heard that.
     sent: usize,
     backlog_told: Instant,
-    /// As modules have last heard of it.
+    /// As modules have last heard of them.
     slowest: Option<SlowestPeer>,
+    backed_up: BTreeSet<u64>,
     said: Said,
 }
 
@@ -89,6 +91,7 @@ impl Driver {
             sent: 0,
             backlog_told: now,
             slowest: None,
+            backed_up: BTreeSet::new(),
             said: Said::default(),
         }
     }
@@ -196,7 +199,11 @@ impl Driver {
     fn tell_lag(&mut self) {
         let peer = self.cluster.lagging_peer();
         self.bus.set_lagging(peer.is_some());
-        self.bus.set_backed_up(self.cluster.backed_up_modules());
+        let backed_up = self.cluster.backed_up_modules();
+        if self.backed_up != backed_up {
+            self.backed_up.clone_from(&backed_up);
+            self.bus.set_backed_up(backed_up);
+        }
         let (slowest, flow) = (self.cluster.slowest_peer(), self.bus.flow());
         if self.slowest != slowest {
             self.slowest.clone_from(&slowest);

@@ -5,10 +5,10 @@
 
 use numax_crdt::Dot;
 
-/// Bytes a millisecond that may be copied for good: about an eighth of the committer's time.
+/// Bytes a millisecond that may be copied without end: about an eighth of the committer's time.
 const BYTES_PER_MS: u64 = 128 << 10;
 
-/// How many bytes are copied in the time that a transfer takes for each byte of the engine's files, at some 100 Mbit/s.
+/// How many times faster bytes are copied than transferred, at some 100 Mbit/s.
 const TRANSFER_COST: u64 = 64;
 
 /// However little is stored, so many of the largest batches are copied first.
@@ -20,9 +20,13 @@ const PATIENCE_MS: u64 = 15_000;
 /// For how long no other is refused then: on a slow link a transfer is the dearer way.
 const REST_MS: u64 = 600_000;
 
+/// How many concurrent values of an operation's own size its row may well have, and the bytes that any operation costs anyway.
+const USUAL_VALUES: usize = 16;
+const OPERATION_BYTES: usize = 1024;
+
 /// Bytes of a row that an operation has copied, if they are far more than the value that it has brought.
 pub(super) fn wasted(row: usize, value: usize) -> u64 {
-    row.saturating_sub(16 * (value + 1024)) as u64
+    row.saturating_sub(USUAL_VALUES * (value + OPERATION_BYTES)) as u64
 }
 
 /// A leaky bucket of such bytes.
@@ -37,7 +41,7 @@ pub(super) struct Copies {
 }
 
 impl Copies {
-    /// Counts what a batch has wasted. One batch may meet `max_read` bytes of rows, and the engine's files have `stored`.
+    /// Counts what a batch has wasted. One batch may meet `max_read` bytes of rows, and `stored` tells the size of the engine's files.
     pub(super) fn add(
         &mut self,
         (dot, bytes): (Dot, u64),

@@ -15,12 +15,11 @@ const COMMITTING: u32 = 256 << 10;
 /// What a batch counts of that at least: the committer may find megabytes of rows where its turn saw none.
 const LEAST_WEIGHT: u32 = 4 << 10;
 
-/// Bytes of messages that one module sends to other nodes in a second. More would push those of its neighbours out of the
-/// links' queues.
+/// Bytes of messages that one module sends to other nodes in a second: each passes the one task that also replicates.
 const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
 
-/// The same while a peer lags.
-const LAGGING_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
+/// The same while the bus holds it back.
+const HELD_BACK_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 
 /// Bytes that a module without `bytes_sent_per_sec` sends in a second whatever else is on the line. Datagrams know no congestion, and get no more.
 pub(crate) const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
@@ -31,7 +30,7 @@ const CONNECTS_PER_SECOND: u64 = 2000;
 #[derive(Debug)]
 pub(super) struct Paces {
     messages: Rate,
-    lagging_messages: Rate,
+    held_back_messages: Rate,
     connects: Rate,
     crowded: Rate,
     committing: FairQueue,
@@ -41,7 +40,7 @@ impl Paces {
     pub(super) fn new(now: Instant) -> Paces {
         Paces {
             messages: Rate::new(MESSAGE_BYTES_PER_SECOND, now),
-            lagging_messages: Rate::new(LAGGING_MESSAGE_BYTES_PER_SECOND, now),
+            held_back_messages: Rate::new(HELD_BACK_MESSAGE_BYTES_PER_SECOND, now),
             connects: Rate::new(CONNECTS_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
             committing: FairQueue::new(COMMITTING as usize),
@@ -74,10 +73,14 @@ impl ModuleGrant {
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
-    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize, is_lagging: impl Fn() -> bool) {
+    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize, is_held_back: impl Fn() -> bool) {
         self.module.paces.messages.wait(client, bytes, || 1).await;
-        if is_lagging() {
-            self.module.paces.lagging_messages.wait(client, bytes, || is_lagging().into()).await;
+        if is_held_back() {
+            let rate = &self.module.paces.held_back_messages;
+            if !rate.bucket().has(bytes as u64, Instant::now()) {
+                self.exceeded(Quota::Window);
+            }
+            rate.wait(client, bytes, || is_held_back().into()).await;
         }
     }
 
@@ -152,6 +155,7 @@ mod tests {
         }
         let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
         assert!(tokio::time::timeout(moment, lagging).await.is_err());
+        assert_eq!([&flooding, &neighbour].map(|grant| grant.times_exceeded(Quota::Window)), [0, 1]);
         assert!(tokio::time::timeout(moment, flooding.pace_sending(ClientId(0), 1 << 30)).await.is_err());
     }
 }

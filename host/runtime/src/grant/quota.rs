@@ -43,7 +43,7 @@ pub enum Quota {
     Connections,
     /// Its share of the disks of its folders, down to their reserve.
     Disk,
-    /// Its [window](crate::Flow). Exceeded by each commit that has to wait because a peer gets its batches late.
+    /// Its [window](crate::Flow). Exceeded by each commit or message that has to wait because a peer gets them late.
     Window,
     /// Bytes a second through its sockets and requests. Exceeded by writes that wait.
     Sent,
@@ -107,7 +107,7 @@ impl Quota {
                 "writes were refused: the module stores its storage_max_mb, or its share of the datastore's disk",
             ),
             Quota::Window => Some(
-                "the module writes more than a peer or its link takes, so its commits wait; see network.flow_control",
+                "the module writes more than a peer or its link takes, so its commits or messages wait; see network.flow_control",
             ),
             Quota::Sent => Some(
                 "the module's requests and sockets wait to send; if the line has room, set or raise bytes_sent_per_sec under [quotas] in its policy",

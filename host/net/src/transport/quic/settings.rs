@@ -8,7 +8,8 @@ use crate::TransportSettings;
 
 /// What one stream may have under way: 2 MiB is a gigabit at 16 ms, and fills a frame of the usual size in one round trip.
 const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
-/// What one peer can make us hold in undelivered stream data: three classes at their windows, and room for the small streams.
+/// What one peer can make us hold in undelivered stream data: three classes at their windows, and room for fleeting messages,
+/// which the protocol holds to 512 KiB, and for the small streams.
 const CONNECTION_WINDOW: u32 = 4 * STREAM_WINDOW;
 /// One stream of each class and the one that begins the link; more are a protocol error anyway.
 const STREAMS: u32 = 16;
