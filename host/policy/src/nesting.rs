@@ -7,7 +7,7 @@ use wasmparser::{
     ComponentType, ComponentTypeDeclaration, ElementItems, Instance, Parser, Payload,
 };
 
-use crate::surface::NotWasm;
+use crate::surface::{NotWasm, Surface};
 
 /// Bytes of a component written out, without its core modules.
 const MAX_BYTES: usize = 4 << 20;
@@ -35,7 +35,10 @@ const PARAMETER: u64 = 80;
 const NAMED: u64 = 3;
 const ENTRY: u64 = 4;
 
-/// The most [`overhead`] of all instances of a component. Nothing interrupts the engine while it writes them.
+/// Bytes of a page of memory.
+const PAGE: u64 = 64 << 10;
+
+/// The most [overhead](Surface::overhead) of all instances of a component. Nothing interrupts the engine while it writes them.
 const MAX_OVERHEAD: u64 = 8 << 20;
 
 /// Bytes of a nested component's table of handles once it has had all that an instance may have. It does not shrink.
@@ -47,8 +50,10 @@ const MAX_DESCRIBED: u64 = 24 << 20;
 /// What the file has defined so far.
 #[derive(Default)]
 struct Defined {
-    /// The greatest [`overhead`].
+    /// The greatest [overhead](Surface::overhead).
     heaviest: u64,
+    /// Bytes with which the largest memory begins.
+    memory: u64,
     described: u64,
     /// Of components at all levels, instantiated or not. Reading them takes several times as much.
     bytes: usize,
@@ -77,12 +82,13 @@ struct Size {
     handle_tables: u64,
 }
 
-/// Refuses a component that is too large to be written out. Gives the most that an instance of it holds beside its memories and tables.
-pub(crate) fn check(component: &[u8]) -> Result<u64, NotWasm> {
+/// Refuses a component that is too large to be written out. Gives a surface with nothing but what an instance of it holds.
+pub(crate) fn check(component: &[u8]) -> Result<Surface, NotWasm> {
     let mut defined = Defined::default();
     let size = written_out(component, 0, &mut defined)?;
     let overhead = bounded(size.overhead.saturating_add(size.unknown.saturating_mul(defined.heaviest)))?;
-    Ok(overhead.saturating_add(size.handle_tables.saturating_mul(HANDLES)))
+    let overhead = overhead.saturating_add(size.handle_tables.saturating_mul(HANDLES));
+    Ok(Surface { overhead, memory: defined.memory, ..Surface::default() })
 }
 
 fn bounded(overhead: u64) -> Result<u64, NotWasm> {
@@ -90,12 +96,14 @@ fn bounded(overhead: u64) -> Result<u64, NotWasm> {
     if overhead > MAX_OVERHEAD { Err(NotWasm::TooLarge(why.into())) } else { Ok(overhead) }
 }
 
-/// Bytes that an instance of a core module holds beside its memories and tables.
-pub(crate) fn overhead(module: &[u8]) -> Result<u64, NotWasm> {
-    define(module, &mut Defined::default())
+/// The same for a core module.
+pub(crate) fn check_core(module: &[u8]) -> Result<Surface, NotWasm> {
+    let mut defined = Defined::default();
+    let overhead = define(module, &mut defined)?;
+    Ok(Surface { core: true, overhead, memory: defined.memory, ..Surface::default() })
 }
 
-/// The same for one of several.
+/// Adds a core module, and gives the bytes that an instance of it holds beside its memories and tables.
 fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
     if !module.starts_with(&crate::legacy::HEADER) {
         return Err(NotWasm::Corrupt("something else stands in the place of a core module".into()));
@@ -112,6 +120,12 @@ fn define(module: &[u8], all: &mut Defined) -> Result<u64, NotWasm> {
                 all.describe(
                     section.range().len() as u64 * PARAMETER + u64::from(section.count()) * SIGNATURE,
                 )?;
+            }
+            Payload::MemorySection(section) => {
+                all.describe(section.range().len() as u64 * NAMED)?;
+                for memory in section {
+                    all.memory = all.memory.max(memory?.initial.saturating_mul(PAGE));
+                }
             }
             Payload::GlobalSection(section) => slots += u64::from(section.count()),
             Payload::ExportSection(section) => {
@@ -281,7 +295,13 @@ mod tests {
     use super::*;
 
     fn checked(parts: &str) -> Result<u64, NotWasm> {
-        check(&wat::parse_str(format!("(component {parts})")).unwrap())
+        Ok(check(&wat::parse_str(format!("(component {parts})")).unwrap())?.overhead)
+    }
+
+    #[test]
+    fn the_largest_memory_is_found_at_any_depth() {
+        let text = "(component (core module (memory 2)) (component (core module (memory 1) (memory 3))))";
+        assert_eq!(check(&wat::parse_str(text).unwrap()).unwrap().memory, 3 * PAGE);
     }
 
     #[test]

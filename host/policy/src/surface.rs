@@ -20,6 +20,8 @@ pub struct Surface {
     pub exports: Vec<String>,
     /// The most bytes that an instance holds beside its memories and tables: imports, exports, globals and segments.
     pub overhead: u64,
+    /// Bytes with which its largest memory begins.
+    pub memory: u64,
 }
 
 /// Why bytes are neither a component nor a core module.
@@ -88,10 +90,9 @@ impl Surface {
         if bytes.starts_with(&legacy::HEADER) {
             return Self::of_core(bytes);
         }
-        let overhead = crate::nesting::check(bytes)?;
         let cut = NotWasm::cut;
         let (mut surface, mut parser, mut rest, mut names) =
-            (Self { overhead, ..Self::default() }, Parser::new(0), bytes, 0);
+            (crate::nesting::check(bytes)?, Parser::new(0), bytes, 0);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
         loop {
@@ -155,8 +156,7 @@ impl Surface {
     }
 
     fn of_core(bytes: &[u8]) -> Result<Self, NotWasm> {
-        let (mut surface, mut names) =
-            (Self { core: true, overhead: crate::nesting::overhead(bytes)?, ..Self::default() }, 0);
+        let (mut surface, mut names) = (crate::nesting::check_core(bytes)?, 0);
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
                 Payload::ImportSection(section) => {

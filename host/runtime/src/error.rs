@@ -87,7 +87,7 @@ pub enum LoadError {
     },
     /// No instance of it fits into its quota.
     #[error(
-        "{module} needs {needs} MiB of memory to start, and may have {limit}; raise memory_max_mb under [quotas] in its policy"
+        "{module} needs at least {needs} MiB of memory to start, and may have {limit}; raise memory_max_mb under [quotas] in its policy"
     )]
     Memory {
         /// The module's name.

@@ -46,7 +46,7 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
         imports.iter().for_each(|import| print(&format!("imports {import}")));
     }
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
-    match module.check() {
+    match module.check().and_then(|()| module.check_memory()) {
         // They are listed above.
         Err(LoadError::Imports { .. }) => {
             let missing = imports.iter().filter(|import| !import.links()).count();

@@ -352,13 +352,6 @@ impl Compiled {
         self.engines.iter().fold(self.component.bytes(), |all, (_, engine)| all + engine.bytes())
     }
 
-    /// Bytes that an instance begins with, at least.
-    pub(crate) fn initial_memory(&self) -> u64 {
-        let engines = self.engines.iter().map(|(_, engine)| engine.resources_required());
-        let parts = engines.chain(self.component.resources_required());
-        parts.filter_map(|part| part.max_initial_memory_size).max().unwrap_or(0).saturating_mul(64 << 10)
-    }
-
     /// The component with everything that it imports.
     pub(crate) fn link(&self, linker: &Linker<Data>) -> wasmtime::Result<InstancePre<Data>> {
         if self.engines.is_empty() {

@@ -6,6 +6,7 @@ use crate::engine::Engine;
 use crate::engine::source::{self, Gone, Source};
 use crate::error::{ImportReport, LoadError};
 use crate::grant::ModuleGrant;
+use crate::instance::DEFAULT_MEMORY;
 use crate::legacy::{Program, Settings};
 use numax_os::files::with_real_parent;
 use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion, init};
@@ -157,6 +158,21 @@ impl Artifact {
         }
     }
 
+    /// Whether its memory is within its quota. Or a reload would put it in the place of a version that works, and only the next
+    /// request would show that.
+    ///
+    /// # Errors
+    /// If no instance of it could start.
+    pub fn check_memory(&self) -> Result<(), LoadError> {
+        let limit = self.policy.quotas().memory_max_mb.unwrap_or(DEFAULT_MEMORY >> 20);
+        // Every instance has something beside its memory.
+        let needs = (self.surface.memory >> 20) + 1;
+        match needs <= limit {
+            true => Ok(()),
+            false => Err(LoadError::Memory { module: self.options.name.clone(), needs, limit }),
+        }
+    }
+
     fn check_legacy(&self, imports: &[ImportReport]) -> Result<(), String> {
         if let Some(import) = imports.iter().find(|import| !import.links()) {
             return Err(format!("it imports {import}"));
@@ -189,11 +205,6 @@ impl Artifact {
     fn link(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
         let (compiled, loaded) = engine.component(source).map_err(|e| not_loaded(name.clone(), e))?;
-        // A reload would put it in the place of one that works, and only the next request would show that.
-        let needs = compiled.initial_memory().div_ceil(1 << 20);
-        if let Some(limit) = self.policy.quotas().memory_max_mb.filter(|limit| *limit < needs) {
-            return Err(LoadError::Memory { module: name.clone(), needs, limit });
-        }
         if let Some(profiles) = engine.profiles() {
             profiles.begin(&self.options.name, &compiled);
         }
@@ -215,9 +226,10 @@ impl Artifact {
     /// Compiles it, unless the cache has it. Blocking, and seconds long for a large component that is new.
     ///
     /// # Errors
-    /// As [`Artifact::check`], and if it is invalid inside. Nothing of the module has run.
+    /// As [`Artifact::check`] and [`Artifact::check_memory`], and if it is invalid inside. Nothing of the module has run.
     pub fn load(mut self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
+        self.check_memory()?;
         let _paths = engine.borders().admit(&self.options.name, &self.policy, &self.options.guarded)?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.options.name, &self.policy);

@@ -213,9 +213,14 @@ async fn open_batches_count_as_stored() {
 
 #[test]
 fn a_module_of_which_no_instance_fits_its_quota_is_not_loaded() {
-    let policy = policy("[quotas]\nmemory_max_mb = 1");
-    let error = Module::load(&engine(), Guest::Web.path(), policy, ModuleOptions::default()).unwrap_err();
-    assert!(error.to_string().contains("needs 2 MiB of memory to start"), "{error}");
+    let tight = policy("[quotas]\nmemory_max_mb = 1");
+    let error = Module::load(&engine(), Guest::Web.path(), tight, ModuleOptions::default()).unwrap_err();
+    assert!(error.to_string().contains("needs at least 2 MiB of memory to start"), "{error}");
+    for (pages, fits) in [(4095, true), (4096, false)] {
+        let text = format!(r#"(module (memory (export "memory") {pages}) (func (export "run")))"#);
+        let artifact = Artifact::new(wat::parse_str(text).unwrap(), policy(""), ModuleOptions::default());
+        assert_eq!(artifact.unwrap().load(&engine()).is_ok(), fits, "without a quota");
+    }
 }
 
 /// A command with so many instances of a core module.
