@@ -97,7 +97,7 @@ impl RuntimeIntrospection for Modules {
         }));
         troubles.extend(self.audit_failure().map(|why| Trouble {
             what: format!("its audit log loses records: {why}"),
-            next: "make that file writable, and it goes on by itself".to_owned(),
+            next: "mend that file or its reader, and it goes on by itself".to_owned(),
         }));
         let dead = node.peers().iter().filter(|peer| peer.state == PeerState::Dead).count();
         if dead > 0 {
@@ -124,7 +124,7 @@ impl RuntimeIntrospection for Modules {
             if let (State::Restarting | State::Failing, Some(trouble)) = (status.state, &status.trouble) {
                 let next = "it is tried again by itself; `numax modules` says how it is".to_owned();
                 let trouble = trouble.strip_prefix(&format!("{name}: ")).unwrap_or(trouble);
-                troubles.push(Trouble { what: format!("{name} does not run: {trouble}"), next });
+                troubles.push(Trouble { what: format!("{name} has failed: {trouble}"), next });
             }
         }
         let cluster = node.cluster_address().and_then(|address| address.listen);

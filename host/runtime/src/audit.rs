@@ -19,6 +19,9 @@ use std::time::{Duration, Instant, SystemTime};
 /// How often records are written, and so how many a crash can lose.
 const INTERVAL: Duration = Duration::from_millis(100);
 
+/// A write that takes so long is reported: a pipe may have lost its reader.
+const HUNG: Duration = Duration::from_secs(2);
+
 /// Allowed calls of one module that can wait, and as many denied ones: 10,000 a second.
 const MAX_WAITING: usize = 1000;
 
@@ -38,6 +41,8 @@ pub struct AuditLog {
     failures: Seldom,
     /// Why the last write has failed.
     failure: Mutex<Option<String>>,
+    /// When the write began that is under way.
+    writing: Mutex<Option<Instant>>,
     /// The thread that runs [`keep_latest`], which takes longer than new records can wait.
     keeper: Mutex<Option<JoinHandle<()>>>,
 }
@@ -106,6 +111,7 @@ impl AuditLog {
             waiting: Mutex::default(),
             failures: Seldom::default(),
             failure: Mutex::default(),
+            writing: Mutex::default(),
             keeper: Mutex::default(),
         }
     }
@@ -128,9 +134,12 @@ impl AuditLog {
         self.wait_for_keeper();
     }
 
-    /// The file and the system's error, for as long as records cannot be written.
+    /// Why records cannot be written, for as long as that is so.
     pub fn failure(&self) -> Option<String> {
-        lock(&self.failure).clone()
+        match lock(&self.writing).map(|since| since.elapsed()) {
+            Some(time) if time >= HUNG => Some(format!("a write has not ended for {} s", time.as_secs())),
+            _ => lock(&self.failure).clone(),
+        }
     }
 
     fn write_waiting(&self) {
@@ -139,7 +148,9 @@ impl AuditLog {
         if modules.is_empty() {
             return;
         }
+        *lock(&self.writing) = Some(Instant::now());
         let written = self.write(&path, modules.iter().flat_map(|(module, waiting)| waiting.lines(module)));
+        *lock(&self.writing) = None;
         *lock(&self.failure) = written.as_ref().err().map(|error| format!("{}: {error}", path.display()));
         if let Err(error) = written {
             for (module, waiting) in modules {
@@ -279,6 +290,24 @@ mod tests {
         log.flush();
         let kept = fs::read_to_string(folder.path().join("audit.2")).unwrap();
         assert!(kept.len() < 6000 && kept.contains("denied once") && kept.contains("long ago"), "{kept}");
+    }
+
+    #[test]
+    fn a_pipe_without_a_reader_is_a_failure_until_it_has_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("audit");
+        assert!(std::process::Command::new("mkfifo").arg(&path).status().unwrap().success());
+        let log = Arc::new(AuditLog::new(path.clone(), 10_000));
+        log.record("app", Capability::Env, "", true);
+        let writer = log.clone();
+        let writer = std::thread::spawn(move || writer.flush());
+        assert!((0..600).any(|_| {
+            std::thread::sleep(INTERVAL);
+            log.failure().is_some()
+        }));
+        assert!(fs::read_to_string(&path).unwrap().contains("app"));
+        writer.join().unwrap();
+        assert_eq!(log.failure(), None);
     }
 
     #[test]

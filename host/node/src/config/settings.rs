@@ -282,7 +282,7 @@ settings! {
     trusted_keys: Vec<NodeId>, ["policy", "trusted_keys", "NX_TRUSTED_KEYS", "--trusted-keys", "IDS"], live;
     /// File that records allowed and denied host calls as JSON lines; without it none
     audit_log: Option<PathBuf>, ["policy", "audit_log", "NX_AUDIT_LOG", "--audit-log", "FILE"];
-    /// Size at which the audit log begins a new file; one old file is kept
+    /// Size at which the audit log begins a new file; the last one is kept, and a part of those before
     audit_log_size: ByteSize = "64MiB", ["policy", "audit_log_size", "NX_AUDIT_LOG_SIZE", "--audit-log-size", "SIZE"];
 
     /// Address for /health, /ready and /metrics; without it none

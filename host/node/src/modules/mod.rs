@@ -222,8 +222,11 @@ impl Modules {
         }
         let Some(engine) = self.0.loader.engine() else { return };
         if let Some(audit) = engine.audit().cloned() {
-            // It reports its own failures.
-            let _ = tokio::time::timeout(limit, tokio::task::spawn_blocking(move || audit.flush())).await;
+            // It reports its other failures itself.
+            if tokio::time::timeout(limit, tokio::task::spawn_blocking(move || audit.flush())).await.is_err()
+            {
+                tracing::error!("the audit log was not written within {limit:?}; its last records are lost");
+            }
         }
         engine.write_profiles();
     }
