@@ -140,11 +140,13 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
             };
             text.push_str(&format!("! {} {what}: {}×\n", module.name, quota.exceeded));
         }
+        let name = format!("{}: ", module.name);
         if let Some(why) = &module.refused {
+            let why = why.strip_prefix(&name).unwrap_or(why);
             text.push_str(&format!("! {} was not reloaded: {why}\n", module.name));
         }
         if let Some(trouble) = &module.trouble {
-            let trouble = trouble.strip_prefix(&format!("{}: ", module.name)).unwrap_or(trouble);
+            let trouble = trouble.strip_prefix(&name).unwrap_or(trouble);
             text.push_str(&format!("! {} failed last: {trouble}\n", module.name));
         }
     }

@@ -72,6 +72,14 @@ pub enum ModuleError {
         /// What became of its `init`.
         why: String,
     },
+    /// Other code did not start under such a policy, so the old version goes on under its own.
+    #[error(
+        "{why}; the old version still has what the new policy takes away, until a reload succeeds or its own code gets that policy"
+    )]
+    NotRevoked {
+        /// What became of its `init`.
+        why: String,
+    },
     /// It was stopped before it ran.
     #[error("{name} was stopped before it ran")]
     Stopped {

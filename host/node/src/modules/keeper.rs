@@ -378,17 +378,15 @@ impl Keeper {
                 Err(self.revoke(&config, &module, error.to_string()).await)
             }
             Err(error @ ModuleError::Run { .. }) if restricts => {
-                let trouble = format!(
-                    "{error}; the old version still has what the new policy takes away, until a reload succeeds or its own code gets that policy"
-                );
-                tracing::error!(module = name, "{trouble}");
-                self.status.send_modify(|status| status.trouble = Some(trouble));
+                let error = ModuleError::NotRevoked { why: error.to_string() };
+                tracing::error!(module = name, "{error}");
                 Err(error)
             }
             other => other,
         };
         if entered.is_ok() {
-            self.config = *config;
+            // The failures of the version before say nothing of this one.
+            (self.config, self.backoff) = (*config, Backoff::new());
             self.status.send_modify(|status| {
                 let reloads = status.reloads + 1;
                 let (module, config) = (Some(module.clone()), Some(self.config.clone()));

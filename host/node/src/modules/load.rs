@@ -177,7 +177,7 @@ pub async fn load(
     match tokio::time::timeout(SOON, &mut loading).await {
         Ok(loaded) => loaded?,
         Err(_) => {
-            tracing::info!("loading {name}; the first time it is compiled, which takes a while");
+            tracing::info!("loading {name}; new code is compiled first, which takes a while");
             loading.await?
         }
     }

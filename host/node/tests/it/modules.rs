@@ -357,6 +357,23 @@ async fn a_reload_whose_init_never_ends_gives_way_to_the_next() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_grant_that_stays_because_other_code_has_failed_is_told() {
+    let site = Site::new().await;
+    let reactor = site.own("reactor", "reactor", "/none");
+    site.modules.start(reactor.clone()).await.unwrap();
+    let policy = std::fs::read_to_string(reactor.policy_path()).unwrap();
+    std::fs::write(reactor.policy_path(), policy.replace("network.serve = true", "")).unwrap();
+    // A custom section.
+    let other = [&std::fs::read(&reactor.path).unwrap()[..], b"\0\x02\x01x"].concat();
+    std::fs::write(&reactor.path, other).unwrap();
+    let failing = ModuleConfig { env: env("TRAP_INIT", "1"), ..reactor };
+    let error = site.modules.replace(failing).await.unwrap_err().to_string();
+    assert!(error.contains("the old version still has"), "{error}");
+    assert_eq!(site.modules.status("reactor").unwrap().refused, Some(error));
+    site.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_module_does_not_keep_a_grant_by_failing_without_it() {
     let site = Site::new().await;
     let reactor = site.own("reactor", "reactor", "/own/*");
