@@ -63,6 +63,8 @@ impl Cluster {
         fx: &mut Vec<Effect>,
     ) {
         let own_intake = self.meter.intake(self.now);
+        // Batches are only kept then. Acknowledged at once they would never be late, and a flood would take the link from the pages.
+        let takes_state = self.transfer.is_some() && matches!(own_intake, Intake::CatchingUp { .. });
         for (&link, state) in &mut self.links {
             for (&origin, wanted) in
                 state.wanted_acks.range_mut(origins.clone()).filter(|(_, wanted)| wanted.is_open())
@@ -71,7 +73,7 @@ impl Cluster {
                     .awaited
                     .get(&origin)
                     .filter(|it| it.asker == Some(link) || state.peer == origin.node);
-                let own = self.own.get(&origin);
+                let own = if takes_state { wanted.told } else { self.own.get(&origin) };
                 let (seq, intake) = match children.and_then(|children| children.behind(self.now).min()) {
                     Some((seq, intake, _)) if seq < own => (seq, through(own_intake, intake)),
                     _ => (own, own_intake),

@@ -1,10 +1,10 @@
 //! State transfers.
 
-use crate::node::{Node, answer, answers, page, pulled, sent, vector};
+use crate::node::{Node, answer, answers, origin, page, pulled, sent, vector};
 use bytes::Bytes;
 use numax_cluster::{Config, Effect, Event, LinkId, Millis, Report};
-use numax_crdt::{Ask, Ingested, Read, Told, TransferState};
-use numax_wire::{Answer, End, Message, RowsDigest, Vectors};
+use numax_crdt::{Ask, Dot, Ingested, Read, Told, TransferState};
+use numax_wire::{Answer, End, Intake, Message, RowsDigest, Vectors};
 
 /// The request for a page of state among effects: link, number, where it begins, and whether it tells vectors.
 fn asked(effects: &[Effect]) -> Option<(u64, u64, Bytes, Option<Vectors>)> {
@@ -86,6 +86,24 @@ fn pages_are_asked_for_one_by_one_and_batches_meanwhile() {
 }
 
 #[test]
+fn batches_are_not_acknowledged_while_pages_come_so_that_writers_keep_to_their_allowance() {
+    let (mut node, _) = begun();
+    node.round();
+    let acknowledged = |node: &mut Node| {
+        let effects =
+            [node.frame(1, Message::WantAck(Dot { origin: origin(2), seq: 5 })), node.pass(200)].concat();
+        sent(&effects).into_iter().find_map(|(_, message)| match message {
+            Message::Ack { last, intake } => Some((last.seq, *intake)),
+            _ => None,
+        })
+    };
+    let first = acknowledged(&mut node);
+    assert!(matches!(first, Some((0, Intake::CatchingUp { .. }))), "{first:?}");
+    let later = (0..60).map(|_| acknowledged(&mut node)).last();
+    assert_eq!(later, Some(Some((5, Intake::Steady))), "a transfer that stands slows nobody");
+}
+
+#[test]
 fn in_the_end_nobody_is_needed() {
     let (mut node, id) = begun();
     let request = taking(&node.frame(1, state(id, Some("page")))).unwrap();
@@ -144,8 +162,7 @@ fn who_cannot_give_state_is_left_alone_for_a_while_and_others_are_asked() {
     let (_, id, _) = pulled(&node.frame(1, state(id, None))).unwrap();
     assert_eq!(asked(&node.frame(1, page(id, vec![], End::Behind))), None);
     assert_eq!(asked(&node.ready(2, 3, &[])), None, "it has nothing");
-    let (_, id, _) = pulled(&node.ready(3, 4, &[(2, 5)])).unwrap();
-    let (link, id, ..) = asked(&node.frame(3, page(id, vec![], End::Behind))).unwrap();
+    let (link, id, ..) = asked(&node.ready(3, 4, &[(2, 5)])).unwrap();
     assert_eq!(link, 3);
     // A page that cannot be taken is the same.
     let request = taking(&node.frame(3, state(id, Some("page")))).unwrap();
