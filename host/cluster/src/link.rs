@@ -41,7 +41,7 @@ pub(crate) struct Link {
     pub(crate) pulling_until: Millis,
     /// What the peer has and is to be pulled.
     pub(crate) ahead: VersionVector,
-    /// The peer's log does not reach back to that, or the replica wants state in place of its next batch.
+    /// The peer's log does not reach back to that, or its next batch is oversized.
     pub(crate) behind: bool,
     /// The peer's log has more behind the last page that it sent.
     pub(crate) more: bool,

@@ -62,7 +62,7 @@ pub struct CoreConfig {
     /// Bytes of remote batches that wait in memory for batches before them.
     pub pending_bytes: usize,
     /// Bytes of rows that one remote batch may meet: more than a turn may change where it is written. Only concurrent writes, as
-    /// behind a partition, make it meet more; it then has to come by a state transfer. So may a run of batches that copies eight times as much.
+    /// behind a partition, make it meet more; it then has to come by a state transfer.
     pub max_read_bytes: usize,
     /// Bytes of log, or of rows, that the engine may lag behind. Beyond, commits wait: it bounds memory and the time to open.
     pub max_lag_bytes: u64,

@@ -212,7 +212,7 @@ pub(crate) enum CoreError {
     RowsLost(String),
     #[error("a batch in the log cannot be read: {0}")]
     Batch(#[from] CodecError),
-    #[error("the rows that it changes are too large to be held at once, or to be changed so often")]
+    #[error("the rows that it changes are too large to be held at once")]
     Oversized,
     #[error(transparent)]
     Refused(CommitError),

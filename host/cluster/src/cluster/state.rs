@@ -196,13 +196,11 @@ impl Cluster {
 
     /// Leaves a peer alone for a while that could not give state, or not such that it could be taken.
     fn no_state_from(&mut self, link: LinkId, fx: &mut Vec<Effect>) {
-        let patience = self.config.transfer_patience_ms;
-        let Some(transfer) = &mut self.transfer else { return };
         if let Some(state) = self.links.get_mut(&link) {
             state.no_state_until = self.now.plus(5 * self.config.sync_interval_ms);
-            // The replica may have refused a batch only because state seemed faster, and take it now.
-            state.behind &= transfer.has_begun;
         }
+        let patience = self.config.transfer_patience_ms;
+        let Some(transfer) = &mut self.transfer else { return };
         (transfer.sender, transfer.informed) = (None, None);
         if transfer.has_begun && transfer.failing_since.get_or_insert(self.now).plus(patience) <= self.now {
             self.abandon(fx);

@@ -159,10 +159,10 @@ fn a_transfer_goes_on_with_another_sender_and_after_a_restart() {
 #[test]
 fn who_cannot_give_state_is_left_alone_for_a_while_and_others_are_asked() {
     let (mut node, id) = behind();
-    let (_, id, _) = pulled(&node.frame(1, state(id, None))).unwrap();
-    assert_eq!(asked(&node.frame(1, page(id, vec![], End::Behind))), None);
+    assert_eq!(asked(&node.frame(1, state(id, None))), None);
     assert_eq!(asked(&node.ready(2, 3, &[])), None, "it has nothing");
-    let (link, id, ..) = asked(&node.ready(3, 4, &[(2, 5)])).unwrap();
+    let (_, id, _) = pulled(&node.ready(3, 4, &[(2, 5)])).unwrap();
+    let (link, id, ..) = asked(&node.frame(3, page(id, vec![], End::Behind))).unwrap();
     assert_eq!(link, 3);
     // A page that cannot be taken is the same.
     let request = taking(&node.frame(3, state(id, Some("page")))).unwrap();
@@ -196,21 +196,6 @@ fn a_batch_that_is_too_large_to_apply_begins_a_transfer() {
     let [Effect::Ask { request, .. }] = effects[..] else { panic!("{effects:?}") };
     let outcome = Ingested { rejected: 1, oversized: 1, ..Ingested::default() };
     assert!(asked(&node.told(request, Told::Ingested(outcome))).is_some());
-}
-
-#[test]
-fn the_log_is_tried_again_when_no_transfer_comes_about() {
-    for has_page in [false, true] {
-        let (mut node, id) = behind();
-        let mut effects = node.frame(1, state(id, has_page.then_some("page")));
-        if let Some(request) = taking(&effects) {
-            effects = node.failed(request, "no room");
-        }
-        effects.extend(node.round());
-        let (_, id, _) = pulled(&effects).expect("a batch that was refused may be taken by now");
-        let again = node.frame(1, page(id, vec![], End::Behind));
-        assert!(pulled(&again).is_none() && asked(&again).is_none(), "not without a pause: {again:?}");
-    }
 }
 
 #[test]

@@ -12,7 +12,6 @@ use numax_crdt::{
 };
 use numax_store::KvBackend;
 
-use super::copies;
 use crate::{
     applied::Changes,
     config::CoreConfig,
@@ -47,8 +46,6 @@ pub(crate) struct Generation {
     request: usize,
     /// The group's [`Staging::read_bytes`] beyond which no operation is applied.
     read_limit: Option<usize>,
-    /// Bytes that operations have [wasted](copies::wasted).
-    pub wasted: u64,
 }
 
 enum Undo {
@@ -82,7 +79,6 @@ impl Generation {
             undo: Vec::new(),
             request: 0,
             read_limit: None,
-            wasted: 0,
         };
         Ok((generation, notes))
     }
@@ -140,9 +136,6 @@ impl Generation {
             if let Some(change) = apply(&mut rows, dot, op)? {
                 let row = if let RowName::Named(name) = &op.row { Some(name) } else { None };
                 changes.add(op.kind, &op.key, row, change);
-            }
-            if op.kind != Kind::Doc {
-                self.wasted += copies::wasted(rows.written, op.put.as_ref().map_or(0, |put| put.value.len()));
             }
         }
         Ok(())

@@ -133,21 +133,17 @@ impl Core {
         if self.incoming.as_ref().is_some_and(|incoming| incoming.has_begun()) {
             return self.apply_remote(group, bytes, now_ms);
         }
-        if self.oversized.get(&dot.origin) == dot.seq || self.copies.refuses(dot, now_ms) {
+        if self.oversized.get(&dot.origin) == dot.seq {
             return Err(CoreError::Oversized);
         }
         self.now.limit_reads(Some(self.config.max_read_bytes));
-        self.now.wasted = 0;
         let applied = self.apply_remote(group, bytes, now_ms);
         self.now.limit_reads(None);
         if let Err(error @ CoreError::Oversized) = &applied {
             tracing::warn!(batch = %dot, "a batch of a peer has to come by a state transfer: {error}");
             self.oversized.set(dot.origin, dot.seq);
         }
-        applied?;
-        let stored = || self.now.shared.engine().disk_bytes();
-        self.copies.add((dot, self.now.wasted), now_ms, self.config.max_read_bytes as u64, stored);
-        if self.copies.refuses(dot, now_ms) { Err(CoreError::Oversized) } else { Ok(()) }
+        applied
     }
 
     /// Applies a batch whose dependencies have all been applied.

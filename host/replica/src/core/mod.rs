@@ -15,7 +15,6 @@
 
 mod abridge;
 mod clocks;
-mod copies;
 mod durable;
 mod flush;
 mod fold;
@@ -128,7 +127,6 @@ pub struct Core {
     doubled: BTreeSet<Origin>,
     /// Of each origin the last batch that has met more than [`CoreConfig::max_read_bytes`].
     oversized: VersionVector,
-    copies: copies::Copies,
     giving: give::Giving,
     saved: tidy::Saved,
     /// The text whose fold was begun last.

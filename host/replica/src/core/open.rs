@@ -106,7 +106,6 @@ impl Core {
             low: LowSpace::default(),
             doubled: BTreeSet::new(),
             oversized: Default::default(),
-            copies: Default::default(),
             giving: Giving::default(),
             saved: Saved::default(),
             folded_last: numax_crdt::Key::EMPTY,

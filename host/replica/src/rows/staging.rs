@@ -237,14 +237,12 @@ pub(crate) struct StagedRows<'a> {
     shared: &'a Shared,
     staging: &'a mut Staging,
     name: NameBuffer,
-    /// Bytes of the rows that were put.
-    pub(crate) written: usize,
 }
 
 impl<'a> StagedRows<'a> {
     pub(crate) fn new(shared: &'a Shared, staging: &'a mut Staging, kind: Kind, key: &Key) -> Self {
         let name = NameBuffer::within(std::mem::take(&mut staging.scratch), kind, key);
-        Self { shared, staging, name, written: 0 }
+        Self { shared, staging, name }
     }
 
     /// Takes a row for one that is not there and was not read: so nobody need look.
@@ -276,7 +274,6 @@ impl Rows for StagedRows<'_> {
 
 impl RowsMut for StagedRows<'_> {
     fn put(&mut self, sub: &[u8], value: Bytes) -> Result<(), RowError> {
-        self.written += value.len();
         self.write(sub, Some(value))
     }
 

@@ -129,20 +129,6 @@ fn a_transfer_copies_no_more_than_its_engine_takes() {
 }
 
 #[test]
-fn a_run_of_small_writes_to_a_large_concurrent_value_comes_by_state() {
-    for (name, oversized) in [("other", 0), ("large", 1)] {
-        let mut one = Node::new(1);
-        let mut two = Node::with(CoreConfig { max_read_bytes: 100_000, ..config(2, Durability::Fsync) });
-        two.commit(|draft| draft.register_set(&key("large"), bytes(&"x".repeat(60_000))).unwrap());
-        let set = |_| one.commit(|draft| draft.register_set(&key(name), bytes("y")).unwrap()).bytes.clone();
-        assert_eq!(two.ingest((0..50).map(set).collect()).oversized, oversized);
-        while oversized > 0 && two.take_page(&mut one, 300).is_some() {}
-        one.pull(&mut two).unwrap();
-        assert_eq!(one.hash(), two.hash());
-    }
-}
-
-#[test]
 fn a_batch_that_meets_too_many_concurrent_writes_comes_by_state() {
     let mut one = Node::new(1);
     let mut two = Node::with(CoreConfig { max_read_bytes: 100_000, ..config(2, Durability::Fsync) });
