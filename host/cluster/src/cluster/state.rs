@@ -236,7 +236,8 @@ impl Cluster {
                 if moved { self.go_on(fx) } else { self.pull(fx) }
             }
             Ok(None) => {
-                let ends = !transfer.abandoned;
+                // The replica gives one up by itself when its disk is full.
+                let ends = !transfer.abandoned && self.own.covers_vector(&transfer.state.needs);
                 self.transfer = None;
                 self.nobody_is_behind();
                 fx.extend(ends.then_some(Effect::Report(Report::TransferEnds)));

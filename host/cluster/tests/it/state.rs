@@ -129,6 +129,14 @@ fn in_the_end_nobody_is_needed() {
 }
 
 #[test]
+fn a_transfer_that_the_replica_has_given_up_is_not_reported_as_done() {
+    let (mut node, id) = begun();
+    let request = taking(&node.frame(1, state(id, Some("page")))).unwrap();
+    let effects = node.told(request, Told::Progress { vector: vector(&[]), transfer: None });
+    assert!(!effects.contains(&Effect::Report(Report::TransferEnds)), "{effects:?}");
+}
+
+#[test]
 fn another_log_is_tried_before_state_is_transferred() {
     let mut node = Node::new(1, Config::default());
     let (_, id, _) = pulled(&node.ready(1, 2, &[(2, 5)])).unwrap();
