@@ -37,7 +37,7 @@ async fn frames_of_every_class_and_size_arrive_whole_and_in_order(cluster: Clust
     }
     server.net.send(to_client, 0, Bytes::from_static(b"back")).unwrap();
     let mut got = BTreeMap::<u8, Vec<Bytes>>::new();
-    while got.values().map(Vec::len).sum::<usize>() < 3 * sizes.len() {
+    while got.values().map(Vec::len).sum::<usize>() < usize::from(numax_net::CLASSES) * sizes.len() {
         let (class, bytes) = server.frame().await;
         got.entry(class).or_default().push(bytes);
     }
@@ -48,7 +48,10 @@ async fn frames_of_every_class_and_size_arrive_whole_and_in_order(cluster: Clust
         }
     }
     assert_eq!(client.frame().await.1, "back");
-    assert_eq!(client.net.send(to_server, 3, Bytes::from_static(b"x")), Err(SendError::NotAFrame));
+    assert_eq!(
+        client.net.send(to_server, numax_net::CLASSES, Bytes::from_static(b"x")),
+        Err(SendError::NotAFrame)
+    );
     assert_eq!(client.net.send(99, 0, Bytes::from_static(b"x")), Err(SendError::NoLink));
 }
 
