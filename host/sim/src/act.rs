@@ -261,6 +261,8 @@ impl World<'_> {
         }
         life.awake = false;
         let (askers, requests): (Vec<_>, Vec<_>) = std::mem::take(&mut life.queue).into_iter().unzip();
+        // First: a group in which the node crashes may be in its log all the same.
+        self.oracle.wall(node, unix_ms);
         let Some(mut effects) = self.store(node, number, store::Event::Requests { requests, unix_ms }) else {
             return;
         };
@@ -275,7 +277,6 @@ impl World<'_> {
             // Some of what failed may be in the log all the same, so the process may go on as somebody new.
             life.origin = None;
         }
-        self.oracle.wall(node, unix_ms);
         self.inspect_group(node, &effects.applied);
         let mut answers = Vec::new();
         for (asker, result) in askers.into_iter().zip(results) {
