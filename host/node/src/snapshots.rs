@@ -1,12 +1,14 @@
-//! Snapshots that a running node makes: when it is asked, and by itself at an interval.
+//! Snapshots of a running node: on demand, and at an interval.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use numax_crdt::NodeId;
 use numax_net::{ClusterName, Credentials, TlsFiles};
-use numax_snapshots::{CreateOptions, Location, Manifest, Repository, SnapshotError, quiet};
+use numax_replica::at_rest::now_ms;
+use numax_snapshots::{CreateOptions, Found, Location, Manifest, Repository, Snapshot, SnapshotError, quiet};
+use numax_store::Engine;
 
 use crate::NodeError;
 use crate::config::NodeConfig;
@@ -14,17 +16,32 @@ use crate::datastore::Datastore;
 
 /// The folder's name in a datastore, when nobody names another.
 const FOLDER: &str = "snapshots";
+/// How long to wait before listing the earlier snapshots again, if the folder or bucket cannot be read at start.
+const LIST_RETRY: Duration = Duration::from_secs(60);
 
-/// Makes snapshots of the node's datastore.
-pub(crate) struct Snapshots {
+/// Creates and lists the snapshots of a running node.
+pub struct Snapshots {
     datastore: Arc<Datastore>,
     repository: Repository,
     keep: usize,
     cluster: Option<String>,
-    /// Held while one is made: two wishes at once are done one after the other.
-    turn: tokio::sync::Mutex<()>,
-    /// The task that makes them at an interval.
-    task: std::sync::OnceLock<tokio::task::AbortHandle>,
+    /// Serialises creating and pruning.
+    writing: tokio::sync::Mutex<()>,
+    stats: Mutex<SnapshotStats>,
+    /// The background task: it finds the last snapshot and runs the schedule.
+    task: OnceLock<tokio::task::AbortHandle>,
+}
+
+/// The outcome of a node's snapshots, for monitoring. Times are Unix milliseconds, and 0 means never.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct SnapshotStats {
+    /// When this node's newest complete snapshot began. After a restart it is read from the folder or bucket, once the
+    /// datastore is open.
+    pub last_success_ms: u64,
+    /// When a snapshot last failed in this process.
+    pub last_failure_ms: u64,
+    /// How many snapshots have failed in this process.
+    pub failures: u64,
 }
 
 impl NodeConfig {
@@ -76,75 +93,148 @@ pub fn cluster_of(config: &NodeConfig) -> Option<String> {
 }
 
 impl Snapshots {
-    /// Begins to make them at the interval, if one is set. Within a tokio runtime.
+    /// Starts the background task. Needs a tokio runtime.
     ///
     /// # Errors
-    /// When the place of snapshots cannot be one. Whether it can be reached shows when one is made.
+    /// The snapshot location is invalid. An unreachable one is reported by the first snapshot.
     pub(crate) fn start(config: &NodeConfig, datastore: Arc<Datastore>) -> Result<Arc<Self>, SnapshotError> {
         let this = Arc::new(Self {
             datastore,
             repository: config.snapshots()?,
             keep: config.snapshot_keep.value.max(1),
             cluster: cluster_of(config),
-            turn: tokio::sync::Mutex::default(),
-            task: std::sync::OnceLock::new(),
+            writing: tokio::sync::Mutex::default(),
+            stats: Mutex::default(),
+            task: OnceLock::new(),
         });
-        if let Some(interval) = config.snapshot_interval.value {
-            let task = tokio::spawn(this.clone().at_interval(interval.max(Duration::from_secs(1))));
-            let _ = this.task.set(task.abort_handle());
-        }
+        let (background, interval) = (this.clone(), config.snapshot_interval.value);
+        let task = tokio::spawn(async move {
+            tokio::join!(background.find_last_success(), background.run_schedule(interval));
+        });
+        let _ = this.task.set(task.abort_handle());
         Ok(this)
     }
 
-    async fn at_interval(self: Arc<Self>, interval: Duration) {
-        let mut ticks = tokio::time::interval(interval);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        // The first tick is at once.
-        ticks.tick().await;
-        loop {
-            ticks.tick().await;
-            // A datastore that nobody has opened has nothing new.
-            if self.datastore.opened().is_none() {
-                continue;
-            }
-            match self.create().await {
-                Ok(made) => self.prune(&made.node).await,
-                Err(error) => tracing::error!("no snapshot was made: {error}"),
-            }
-        }
+    /// Creates a snapshot in the datastore's own engine and returns its manifest.
+    ///
+    /// # Errors
+    /// See [`create_with`](Self::create_with).
+    pub async fn create(self: &Arc<Self>) -> Result<Manifest, NodeError> {
+        Ok(self.create_with(None).await?.manifest().clone())
     }
 
-    /// Makes one, when the one that is being made is done.
-    pub(crate) async fn create(&self) -> Result<Manifest, NodeError> {
-        let _turn = self.turn.lock().await;
-        let replica = self.datastore.open().await?.replica.clone();
-        let repository = self.repository.clone();
-        let options = CreateOptions { cluster: self.cluster.clone(), ..CreateOptions::default() };
-        let made = tokio::task::spawn_blocking(move || repository.create(&replica, &options, &quiet));
-        match made.await {
-            Ok(made) => Ok(made?.manifest().clone()),
-            Err(error) => Err(NodeError::Internal(format!("the snapshot did not end: {error}"))),
-        }
-    }
-
-    /// Removes this node's oldest: the place may be shared, and what was imported was not made by it.
-    async fn prune(&self, node: &str) {
-        // One that is asked for meanwhile waits: the folder takes one writer at a time.
-        let _turn = self.turn.lock().await;
-        let (repository, keep, node) = (self.repository.clone(), self.keep, node.to_owned());
-        match tokio::task::spawn_blocking(move || repository.prune(keep, Some(&node))).await {
-            Ok(Ok(removed)) => {
-                removed.iter().for_each(|id| tracing::info!(id, "an old snapshot was removed"))
+    /// Creates a snapshot, after any that is in progress. It completes even if the caller stops waiting.
+    ///
+    /// # Errors
+    /// The datastore cannot be read, or the folder or bucket cannot be written.
+    pub async fn create_with(self: &Arc<Self>, engine: Option<Engine>) -> Result<Snapshot, NodeError> {
+        let this = self.clone();
+        let task = tokio::spawn(async move {
+            let result = this.write(engine).await;
+            let mut stats = this.lock_stats();
+            match &result {
+                Ok(snapshot) => stats.last_success_ms = snapshot.manifest().created_ms,
+                Err(_) => {
+                    stats.last_failure_ms = now_ms();
+                    stats.failures += 1;
+                }
             }
-            Ok(Err(error)) => tracing::warn!("old snapshots cannot be removed: {error}"),
-            Err(error) => tracing::warn!("old snapshots cannot be removed: {error}"),
-        }
+            result
+        });
+        task.await.map_err(interrupted)?
     }
 
-    /// No more at the interval. One that is being made ends with the datastore, and leaves nothing.
+    /// Lists the snapshots in the node's folder or bucket, oldest first. Those of other nodes are included.
+    ///
+    /// # Errors
+    /// The folder or bucket cannot be read.
+    pub async fn list(&self) -> Result<Vec<Found>, NodeError> {
+        self.blocking(Repository::list).await
+    }
+
+    /// The folder or the bucket's URL.
+    #[must_use]
+    pub fn location(&self) -> String {
+        self.repository.to_string()
+    }
+
+    /// The time of the last snapshot, and the failures.
+    #[must_use]
+    pub fn stats(&self) -> SnapshotStats {
+        *self.lock_stats()
+    }
+
+    /// Stops the schedule. A snapshot that is still reading rows fails when the datastore closes.
     pub(crate) fn stop(&self) {
         if let Some(task) = self.task.get() {
             task.abort();
         }
     }
+
+    async fn find_last_success(&self) {
+        self.datastore.wait().await;
+        let Some(node) = self.datastore.opened().map(|open| open.node.to_string()) else { return };
+        while self.stats().last_success_ms == 0 {
+            if let Ok(found) = self.list().await {
+                let manifests = found.iter().flat_map(|found| &found.snapshot).map(Snapshot::manifest);
+                let own = manifests.filter(|manifest| manifest.node == node);
+                let mut stats = self.lock_stats();
+                stats.last_success_ms = own.map(|own| own.created_ms).fold(stats.last_success_ms, u64::max);
+                return;
+            }
+            tokio::time::sleep(LIST_RETRY).await;
+        }
+    }
+
+    async fn run_schedule(self: &Arc<Self>, interval: Option<Duration>) {
+        let Some(interval) = interval else { return };
+        let mut ticks = tokio::time::interval(interval.max(Duration::from_secs(1)));
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        // The first tick is immediate.
+        ticks.tick().await;
+        loop {
+            ticks.tick().await;
+            // A datastore that was never opened has no new data.
+            if self.datastore.opened().is_none() {
+                continue;
+            }
+            match self.create().await {
+                Ok(made) => self.prune(made.node).await,
+                Err(error) => tracing::error!("no snapshot was made: {error}"),
+            }
+        }
+    }
+
+    async fn write(&self, engine: Option<Engine>) -> Result<Snapshot, NodeError> {
+        let _writing = self.writing.lock().await;
+        let replica = self.datastore.open().await?.replica.clone();
+        let options = CreateOptions { engine, cluster: self.cluster.clone() };
+        self.blocking(move |repository| repository.create(&replica, &options, &quiet)).await
+    }
+
+    /// Removes the oldest snapshots of this node only, because the location may be shared.
+    async fn prune(&self, node: String) {
+        let _writing = self.writing.lock().await;
+        let keep = self.keep;
+        match self.blocking(move |repository| repository.prune(keep, Some(&node))).await {
+            Ok(removed) => removed.iter().for_each(|id| tracing::info!(id, "an old snapshot was removed")),
+            Err(error) => tracing::warn!("old snapshots cannot be removed: {error}"),
+        }
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Repository) -> Result<T, SnapshotError> + Send + 'static,
+    ) -> Result<T, NodeError> {
+        let repository = self.repository.clone();
+        Ok(tokio::task::spawn_blocking(move || work(&repository)).await.map_err(interrupted)??)
+    }
+
+    fn lock_stats(&self) -> MutexGuard<'_, SnapshotStats> {
+        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn interrupted(error: tokio::task::JoinError) -> NodeError {
+    NodeError::Internal(format!("the snapshot task was interrupted: {error}"))
 }
