@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use numax_crdt::NodeId;
-use numax_net::{ClusterName, NodeKey};
+use numax_net::ClusterName;
 use numax_os::files::Space;
 use numax_replica::{CoreConfig, Durability, OpenError, Replica, ReplicaConfig};
 use numax_runtime::Deterministic;
@@ -18,6 +18,8 @@ use crate::config::{self, NodeConfig};
 #[derive(Debug)]
 pub(crate) struct Datastore {
     path: PathBuf,
+    /// The key that a new datastore adopts.
+    tls_key: Option<PathBuf>,
     cluster: Option<ClusterName>,
     /// None when nobody said which: then the datastore's own.
     engine: Option<Engine>,
@@ -46,6 +48,7 @@ impl Datastore {
     pub(crate) fn new(config: &NodeConfig, deterministic: Option<Arc<Deterministic>>) -> Arc<Self> {
         Arc::new(Self {
             path: config.datastore.value.clone(),
+            tls_key: config.tls_key.value.clone(),
             cluster: config.cluster.value.clone(),
             engine: config.engine.value.map(|engine| match engine {
                 config::Engine::Sled => Engine::Sled,
@@ -115,11 +118,11 @@ impl Datastore {
     async fn open_now(&self) -> Result<Open, NodeError> {
         let (path, cluster) = (self.path.clone(), self.cluster.clone());
         let (engine, durability, cache_rows) = (self.engine, self.durability, self.cache_rows);
-        let op_log_budget = self.op_log_budget;
+        let (op_log_budget, tls_key) = (self.op_log_budget, self.tls_key.clone());
         let deterministic = self.deterministic.clone();
         let opening = tokio::task::spawn_blocking(move || {
             let node = match &deterministic {
-                None => NodeKey::load_or_create(&path)?.id(),
+                None => crate::identity::node_key(&path, tls_key.as_deref())?.id(),
                 Some(world) => world.node_id(),
             };
             // Another name is refused at once. A first one is written only by who has got the datastore.

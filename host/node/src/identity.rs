@@ -2,10 +2,32 @@
 
 use std::path::Path;
 
-use numax_net::{Credentials, TlsFiles};
+use numax_net::identity::{FOLDER, KEY_FILE};
+use numax_net::{Credentials, NodeKey, TlsFiles};
 
 use crate::NodeError;
 use crate::config::NodeConfig;
+
+impl NodeConfig {
+    /// The key of the datastore. A new datastore adopts the configured key, or generates one. Blocks.
+    ///
+    /// # Errors
+    /// The directory cannot be a datastore, or the key is refused. Nothing is written then.
+    pub fn node_key(&self) -> Result<NodeKey, NodeError> {
+        node_key(&self.datastore.value, self.tls_key.value.as_deref())
+    }
+}
+
+/// See [`NodeConfig::node_key`].
+pub(crate) fn node_key(datastore: &Path, configured: Option<&Path>) -> Result<NodeKey, NodeError> {
+    numax_replica::check_dir(datastore)
+        .map_err(|source| NodeError::Datastore { path: datastore.to_owned(), source })?;
+    let is_new = !datastore.join(FOLDER).join(KEY_FILE).exists();
+    match configured {
+        Some(key) if is_new => Ok(NodeKey::adopt(datastore, key)?),
+        _ => Ok(NodeKey::load_or_create(datastore)?),
+    }
+}
 
 /// Chooses the credentials: the operator's if there are any, those of the development authority
 /// if every address is loopback. Reads files, so it belongs on a thread that may block.

@@ -24,7 +24,7 @@ pub enum LogError {
     },
     /// A file in the log's directory is not ours.
     #[error(
-        "{file} is no segment of a numax log; choose an empty directory for the datastore, or, if it was one and is \
+        "{file} is no segment of a numax log; move it out of the log's directory, or, if it was one and is \
          damaged, see what `numax repair` says"
     )]
     Foreign {
@@ -100,6 +100,21 @@ pub enum OpenError {
         this: &'static str,
         /// The program that had it open last.
         by: String,
+    },
+    /// A pre-release build wrote it. Its format carries the same version number as the first released one.
+    #[error(
+        "this datastore was written by a pre-release numax (such as commit 57b55d5), whose format this release cannot \
+         read; nothing was changed. Keep the directory, and read its data with the build that wrote it"
+    )]
+    Prerelease,
+    /// The directory is not a datastore, and has a file where a datastore would write its own.
+    #[error(
+        "{path} is not part of a numax datastore, and a datastore needs that name; nothing was changed. Move it, or \
+         choose an empty directory for the datastore"
+    )]
+    Occupied {
+        /// The file or directory.
+        path: String,
     },
     /// Rows are missing that cannot be rebuilt from the log.
     #[error(

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::error::{LogError, OpenError};
 
 pub(crate) const FILE: &str = "meta.json";
-const TEMPORARY: &str = "meta.json.tmp";
-const MAX_BYTES: usize = 64 << 10;
+pub(crate) const TEMPORARY: &str = "meta.json.tmp";
+pub(crate) const MAX_BYTES: usize = 64 << 10;
 
 /// The schema that this program reads and writes. It grows with every change of what lies on disk that an older program
 /// would misread.
@@ -50,10 +50,17 @@ impl Meta {
             Err(DiskError::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        let meta: Self = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
+        Self::parse(&bytes).map(Some)
+    }
+
+    /// Parses the file, and refuses every format but this program's.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, OpenError> {
+        let meta: Self = serde_json::from_slice(bytes).map_err(|error| damaged(error.to_string()))?;
         meta.owner()?;
+        let fields: serde_json::Value = serde_json::from_slice(bytes).unwrap_or_default();
         match meta.schema {
-            SCHEMA => Ok(Some(meta)),
+            1 if fields.get("epoch").is_some() => Err(OpenError::Prerelease),
+            SCHEMA => Ok(meta),
             found => Err(OpenError::Schema { found, want: SCHEMA, this: PROGRAM, by: meta.program }),
         }
     }

@@ -113,10 +113,16 @@ pub(crate) fn begin_at(disk: &Arc<dyn Disk>, position: u64, vector: &VersionVect
         return Ok(());
     }
     for name in disk.list(DIR)? {
-        disk.remove(&format!("{DIR}/{name}"))?;
+        if is_segment_or_copy(&name) {
+            disk.remove(&format!("{DIR}/{name}"))?;
+        }
     }
     writer::create(disk, position, vector)?;
     Ok(())
+}
+
+fn is_segment_or_copy(name: &str) -> bool {
+    segment::parse_name(name.strip_suffix(TEMPORARY).unwrap_or(name)).is_some()
 }
 
 /// Puts a synced copy of a segment in its place.
@@ -197,7 +203,9 @@ fn find(disk: &Arc<dyn Disk>, synced: u64) -> Result<Vec<Found>, LogError> {
         match segment::parse_name(&name) {
             Some(start) => starts.push(start),
             // Left by a crash while a segment was rewritten; the segment itself is still there.
-            None if name.ends_with(TEMPORARY) => disk.remove(&format!("{DIR}/{name}"))?,
+            None if is_segment_or_copy(&name) => disk.remove(&format!("{DIR}/{name}"))?,
+            // Another program's temporary file.
+            None if name.ends_with(TEMPORARY) => {}
             None => return Err(LogError::Foreign { file: format!("{DIR}/{name}") }),
         }
     }

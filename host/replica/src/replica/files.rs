@@ -10,10 +10,8 @@ use std::{
 
 use numax_store::{Disk, Engine, FsDisk, FsGenerations, Generations, KvError, LOCK_PATIENCE, Reserve, Room};
 
-use crate::{core::log_leads_on, error::OpenError, meta};
-
-/// The engines' directory.
-pub const ROWS: &str = "rows";
+pub use crate::layout::ROWS;
+use crate::{core::log_leads_on, error::OpenError, layout::check_dir, meta};
 
 /// A datastore's directory, held so that nobody else opens it.
 pub(super) struct Held {
@@ -58,8 +56,9 @@ pub(super) fn hold(dir: &Path, engine: Engine, reserve: Reserve) -> Result<Held,
 /// are rebuilt.
 ///
 /// # Errors
-/// When it cannot be read.
+/// When it cannot be read, and those of [`check_dir`].
 pub fn engine_of(dir: &Path) -> Result<Option<Engine>, OpenError> {
+    check_dir(dir)?;
     match FsGenerations::engine_of(&dir.join(ROWS)) {
         Err(KvError::Corrupt { .. }) => Ok(None),
         known => Ok(known?),
@@ -74,8 +73,9 @@ pub struct DirLock(File);
 /// releases it with the process, however that ends.
 ///
 /// # Errors
-/// [`OpenError::Locked`] when another process has it, [`OpenError::Io`].
+/// [`OpenError::Locked`] when another process has it, [`OpenError::Io`], and those of [`check_dir`].
 pub fn lock(dir: &Path) -> Result<DirLock, OpenError> {
+    check_dir(dir)?;
     fs::create_dir_all(dir).map_err(failed("creating", dir))?;
     let path = dir.join("lock");
     // Who may only read may lock, too.
