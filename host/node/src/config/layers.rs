@@ -15,6 +15,12 @@ use super::{ConfigError, NodeConfig, Source};
 /// The variable that names the file.
 const CONFIG_VARIABLE: &str = "NX_CONFIG";
 
+/// Holds the API's admin token. It is not a setting, so it has no flag and is never shown.
+pub const API_TOKEN_VARIABLE: &str = "NX_API_TOKEN";
+
+/// Holds the API's read-only token.
+pub const API_READ_TOKEN_VARIABLE: &str = "NX_API_READ_TOKEN";
+
 /// What a configuration is made from.
 #[derive(Debug, Default)]
 pub struct Inputs {
@@ -47,7 +53,7 @@ pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
 
 /// The environment variables that numax itself reads. Guests never inherit them.
 pub fn own_variables() -> impl Iterator<Item = &'static str> {
-    KEYS.iter().map(|key| key.variable).chain([CONFIG_VARIABLE])
+    KEYS.iter().map(|key| key.variable).chain([CONFIG_VARIABLE, API_TOKEN_VARIABLE, API_READ_TOKEN_VARIABLE])
 }
 
 /// Variables that begin like ours and set nothing, each with the one that may have been meant.

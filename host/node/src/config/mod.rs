@@ -18,7 +18,9 @@ use numax_policy::toml_report::TomlError;
 use numax_policy::{Policy, PolicyError, path_for};
 use numax_runtime::Guarantee;
 
-pub use layers::{Inputs, load, own_variables, unknown_variables};
+pub use layers::{
+    API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, Inputs, load, own_variables, unknown_variables,
+};
 pub(crate) use live::{entry_warning, follow};
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{

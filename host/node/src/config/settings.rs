@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use numax_crdt::NodeId;
 use numax_net::{ClusterName, PeerAddr};
 use numax_policy::toml_report::Issue;
@@ -249,6 +250,14 @@ settings! {
         ["http", "slow_timeout", "NX_HTTP_SLOW_TIMEOUT", "--http-slow-timeout", "DURATION"];
     /// Time for a module to begin its answer
     http_timeout: Timeout = "2m", ["http", "timeout", "NX_HTTP_TIMEOUT", "--http-timeout", "DURATION"];
+    /// How long a connection may stay idle between requests; keep it above the idle timeout of your proxy
+    http_keep_alive_timeout: Timeout = "75s",
+        ["http", "keep_alive_timeout", "NX_HTTP_KEEP_ALIVE_TIMEOUT", "--http-keep-alive-timeout", "DURATION"];
+    /// Addresses or networks of reverse proxies whose X-Forwarded-For, -Host and -Proto headers are trusted
+    http_trusted_proxies: Vec<IpNet>,
+        ["http", "trusted_proxies", "NX_HTTP_TRUSTED_PROXIES", "--http-trusted-proxies", "NETWORKS"];
+    /// Log one line for each request: true, false
+    http_access_log: bool = "false", ["http", "access_log", "NX_HTTP_ACCESS_LOG", "--http-access-log", "BOOL"];
 
     /// Instances of all modules at the same time, of which one module gets at most four fifths
     max_instances: NonZeroU32 = "1000", ["guests", "max_instances", "NX_MAX_INSTANCES", "--max-instances", "N"];
@@ -292,4 +301,25 @@ settings! {
     log_level: LogLevel = "info", ["observability", "log_level", "NX_LOG_LEVEL", "--log-level", "LEVEL"], live;
     /// How it is logged: text, json
     log_format: LogFormat = "text", ["observability", "log_format", "NX_LOG_FORMAT", "--log-format", "FORMAT"];
+
+    /// Address of the management API, usually 127.0.0.1:9102; it needs an admin token; off if unset
+    api_listen: Option<Address>, ["api", "listen", "NX_API_LISTEN", "--api-listen", "ADDR"];
+    /// File with the admin token, read again when it changes; NX_API_TOKEN can hold the token instead
+    api_token_file: Option<PathBuf>, ["api", "token_file", "NX_API_TOKEN_FILE", "--api-token-file", "FILE"];
+    /// File with a read-only token, read again when it changes; NX_API_READ_TOKEN can hold the token instead
+    api_read_token_file: Option<PathBuf>,
+        ["api", "read_token_file", "NX_API_READ_TOKEN_FILE", "--api-read-token-file", "FILE"];
+    /// TLS certificate chain of the API, PEM
+    api_tls_cert: Option<PathBuf>, ["api", "tls_cert", "NX_API_TLS_CERT", "--api-tls-cert", "FILE"];
+    /// Private key of that certificate, PEM
+    api_tls_key: Option<PathBuf>, ["api", "tls_key", "NX_API_TLS_KEY", "--api-tls-key", "FILE"];
+    /// Allow plain HTTP beyond loopback, because a proxy terminates TLS: true, false
+    api_behind_proxy: bool = "false", ["api", "behind_proxy", "NX_API_BEHIND_PROXY", "--api-behind-proxy", "BOOL"];
+    /// Host names that the API accepts in the Host header, separated by commas
+    api_hosts: Vec<String>, ["api", "hosts", "NX_API_HOSTS", "--api-hosts", "NAMES"];
+
+    /// Send the report that `numax telemetry show` prints to the endpoint: true, false
+    telemetry_enabled: bool = "false", ["telemetry", "enabled", "NX_TELEMETRY_ENABLED", "--telemetry-enabled", "BOOL"];
+    /// URL that receives the report; numax has no built-in endpoint
+    telemetry_endpoint: Option<String>, ["telemetry", "endpoint", "NX_TELEMETRY_ENDPOINT", "--telemetry-endpoint", "URL"];
 }

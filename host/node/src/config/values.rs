@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use numax_net::{ClusterName, PeerAddr};
 use numax_policy::text;
 use numax_snapshots::{Location, LocationError};
@@ -132,6 +133,14 @@ impl FromText for SocketAddr {
     fn from_text(text: &str) -> Result<Self, String> {
         let Address { ip, port } = Address::from_text(text)?;
         Ok(Self::new(ip, port))
+    }
+}
+
+impl FromText for IpNet {
+    fn from_text(text: &str) -> Result<Self, String> {
+        text.parse::<Self>().or_else(|_| text.parse::<IpAddr>().map(Self::from)).map_err(|_| {
+            format!("`{text}` is not an IP address or network; write one such as 127.0.0.1 or 10.0.0.0/8")
+        })
     }
 }
 

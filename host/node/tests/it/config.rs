@@ -50,6 +50,9 @@ max_head = "16KiB"
 max_headers = 50
 slow_timeout = "5s"
 timeout = "10s"
+keep_alive_timeout = "2m"
+trusted_proxies = ["127.0.0.1", "10.0.0.0/8"]
+access_log = true
 [guests]
 max_instances = 100
 max_memory = "1GiB"
@@ -71,6 +74,17 @@ audit_log_size = "1MiB"
 listen     = "127.0.0.1:9100"
 log_level  = "debug"
 log_format = "json"
+[api]
+listen = "127.0.0.1:9102"
+token_file = "admin.token"
+read_token_file = "read.token"
+tls_cert = "api.pem"
+tls_key = "api.key"
+behind_proxy = false
+hosts = ["a.example"]
+[telemetry]
+enabled = false
+endpoint = "https://collector.example/"
 
 [[module]]
 path = "shop.wasm"
@@ -125,6 +139,7 @@ fn the_file_knows_every_setting() {
 fn samples(key: &Key) -> [&'static str; 3] {
     match key.value {
         "NAME" => ["a", "b", "c"],
+        "NETWORKS" => ["127.0.0.1", "10.0.0.0/8", "fd00::/8"],
         "WHICH" => ["quic", "tcp", "both"],
         "MODE" => ["mdns", "file", "bootstrap"],
         "ADDR" | "[NODEID@]ADDR" | "HOST:PORT" | "IP:PORT" => ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"],
@@ -236,7 +251,8 @@ fn no_name_is_used_twice() {
             assert_ne!((key.section, key.name), (other.section, other.name));
         }
         assert!(key.variable.starts_with("NX_") && key.flag.starts_with("--"));
-        assert_eq!(key.many, ["peers", "allowed_peers", "mode", "trusted_keys"].contains(&key.name));
+        let lists = ["peers", "allowed_peers", "mode", "trusted_keys", "trusted_proxies", "hosts"];
+        assert_eq!(key.many, lists.contains(&key.name));
     }
 }
 
