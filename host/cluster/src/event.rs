@@ -85,6 +85,8 @@ pub enum Event {
     },
     /// The time that [`Cluster::wake`](crate::Cluster::wake) gave has come. Early, late and extra ones do no harm.
     Timer,
+    /// Updates [`Cluster::lags`](crate::Cluster::lags). Give it about once a second, or never.
+    MeasureLag,
     /// Send this to all nodes that are reachable now. What is beyond the limits of [`numax_wire::Fleeting`] is dropped.
     Publish {
         /// A hash of the name of the module that has published it.

@@ -51,19 +51,23 @@ impl Lane {
 }
 
 impl FleetingQueue {
-    pub(crate) fn push(&mut self, message: Fleeting) {
+    /// Queues a message. Returns how many messages were dropped.
+    pub(crate) fn push(&mut self, message: Fleeting) -> u64 {
         if self.lanes.len() >= MAX_MODULES && !self.lanes.contains_key(&message.module) {
-            return;
+            return 1;
         }
         let lane = self.lanes.entry(message.module).or_insert(Lane { start: self.clock, ..Lane::default() });
         lane.bytes += message.cost();
         self.bytes += message.cost();
         lane.messages.push_back(message);
+        let mut dropped = 0;
         while self.bytes > CAPACITY
             && let Some((&longest, _)) = self.lanes.iter().max_by_key(|(_, lane)| lane.bytes)
         {
             self.remove_oldest(longest);
+            dropped += 1;
         }
+        dropped
     }
 
     /// The next message, if the window has room.

@@ -41,7 +41,7 @@ mod link;
 mod meter;
 mod routes;
 
-pub use cluster::{Cluster, SlowestPeer};
+pub use cluster::{Cluster, Lag, SlowestPeer, Totals};
 pub use config::{Config, Identity};
 pub use digest::digest;
 pub use event::{Effect, Event, LinkId, Millis, PeerView, Report};

@@ -5,6 +5,7 @@
 
 mod control;
 mod facts;
+pub mod meters;
 mod metrics;
 mod problem;
 pub mod text;
@@ -27,6 +28,9 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
 
     /// Everything that runs on it, what is in trouble first.
     fn modules(&self) -> Vec<ModuleFacts>;
+
+    /// Counters and histograms.
+    fn meters(&self) -> meters::Meters;
 
     /// The settings in force. None of them is a secret.
     fn settings(&self) -> Vec<SettingFacts>;

@@ -182,6 +182,10 @@ impl RuntimeIntrospection for Modules {
         facts
     }
 
+    fn meters(&self) -> numax_introspect::meters::Meters {
+        crate::meters::collect(self)
+    }
+
     fn settings(&self) -> Vec<SettingFacts> {
         self.node().settings().borrow().facts(true)
     }

@@ -12,11 +12,13 @@ mod discovery;
 mod error;
 mod identity;
 mod introspect;
+mod meters;
 mod modules;
 mod network;
 mod node;
 pub mod signing;
 mod snapshots;
+mod store_sizes;
 
 pub use cluster::ClusterAddress;
 pub use error::NodeError;

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use numax_crdt::NodeId;
+use numax_introspect::meters::ClusterMeters;
 use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
 use numax_replica::Replica;
@@ -16,6 +17,7 @@ use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::config::{NodeConfig, follow};
 use crate::datastore::Datastore;
 use crate::snapshots::Snapshots;
+use crate::store_sizes::StoreSizes;
 
 /// A running node. Clones are the same node.
 #[derive(Clone)]
@@ -23,6 +25,7 @@ pub struct Node {
     pub(crate) datastore: Arc<Datastore>,
     cluster: Option<Arc<ClusterHandle>>,
     snapshots: Arc<Snapshots>,
+    pub(crate) sizes: StoreSizes,
     bus: Bus,
     settings: watch::Receiver<NodeConfig>,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
@@ -51,7 +54,15 @@ impl Node {
         };
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
-        Ok(Self { datastore, cluster, snapshots, bus, settings, _cluster_ports: bound.map(own) })
+        Ok(Self {
+            datastore,
+            cluster,
+            snapshots,
+            sizes: StoreSizes::default(),
+            bus,
+            settings,
+            _cluster_ports: bound.map(own),
+        })
     }
 
     /// A node for a run that repeats: alone, with the identity, clock and ids of a seed. Of the configuration only the
@@ -63,7 +74,15 @@ impl Node {
         let datastore = Datastore::new(config, Some(world));
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let (_, settings) = watch::channel(config.clone());
-        Ok(Self { datastore, cluster: None, snapshots, bus: Bus::default(), settings, _cluster_ports: None })
+        Ok(Self {
+            datastore,
+            cluster: None,
+            snapshots,
+            sizes: StoreSizes::default(),
+            bus: Bus::default(),
+            settings,
+            _cluster_ports: None,
+        })
     }
 
     /// Opens the datastore now, for who cannot do without it.
@@ -113,6 +132,13 @@ impl Node {
     /// The cluster's network, if there is one.
     pub(crate) fn net(&self) -> Option<&numax_net::NetHandle> {
         self.cluster.as_ref().map(|cluster| &cluster.net)
+    }
+
+    /// The meters of replication; all zero without a cluster.
+    pub(crate) fn cluster_meters(&self) -> ClusterMeters {
+        self.cluster
+            .as_ref()
+            .map_or_else(crate::cluster::meters::zero, |cluster| cluster.meters.borrow().clone())
     }
 
     /// Ends the node: tells the peers, ends the links, then closes the datastore with everything

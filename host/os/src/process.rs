@@ -105,3 +105,29 @@ pub fn thread_time() -> Duration {
         START.get_or_init(std::time::Instant::now).elapsed()
     }
 }
+
+/// What this process uses. A field is `None` where the system does not report it.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Resources {
+    /// CPU time of all threads.
+    pub cpu: Option<Duration>,
+    /// Open file descriptors.
+    pub open_files: Option<u64>,
+    /// The limit on open file descriptors.
+    pub max_files: Option<u64>,
+}
+
+/// Reads the resource usage of this process.
+#[must_use]
+pub fn resources() -> Resources {
+    #[cfg(unix)]
+    {
+        Resources {
+            cpu: rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime).try_into().ok(),
+            open_files: std::fs::read_dir("/dev/fd").ok().map(|files| files.count() as u64),
+            max_files: rustix::process::getrlimit(rustix::process::Resource::Nofile).current,
+        }
+    }
+    #[cfg(not(unix))]
+    Resources::default()
+}

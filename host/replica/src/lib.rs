@@ -47,7 +47,7 @@ pub use numax_store::{Engine, Table};
 pub use planted::Planted;
 pub use random::Random;
 pub use reader::{Mark, Reader};
-pub use replica::{DirLock, Durable, Replica, engine_of, lock};
+pub use replica::{AppliedMeters, DirLock, Durable, Meters, Replica, engine_of, lock};
 pub use rows::stored::Keys;
 pub use seldom::Seldom;
 pub use texts::{Busy, Permit};

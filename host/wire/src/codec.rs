@@ -38,7 +38,7 @@ pub fn encode(message: &Message) -> Bytes {
             put_varint(&mut out, parts.len() as u64);
             parts.iter().for_each(|part| out.extend_from_slice(&part.to_be_bytes()));
         }
-        Message::Vector(vector) => vector.encode_into(&mut out),
+        Message::Vector(vector) | Message::WantVector(vector) => vector.encode_into(&mut out),
         Message::Rows(digest) => {
             out.extend_from_slice(&digest.vector.to_be_bytes());
             out.extend_from_slice(&digest.rows);
@@ -105,9 +105,6 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
     let class = body.u8(WHAT)?;
     let kind = u16::from_be_bytes(body.array(WHAT)?);
     let wrong_class = DecodeError::WrongClass { kind, class };
-    if kind >= message::OPTIONAL {
-        return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);
-    }
     let message = match kind {
         message::HELLO => Message::Hello(hello(&mut body)?),
         message::ERROR => Message::Error(error(&mut body)?),
@@ -147,6 +144,10 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::GRAFT => Message::Graft(writers(&mut body)?),
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         message::FLEETING_ACK => Message::FleetingAck(body.varint("bytes of fleeting messages")?),
+        message::WANT_VECTOR => Message::WantVector(VersionVector::read(&mut body)?),
+        message::OPTIONAL.. => {
+            return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);
+        }
         _ => return Err(DecodeError::UnknownType(kind)),
     };
     if message.class() as u8 != class {

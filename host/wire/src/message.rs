@@ -198,6 +198,9 @@ pub enum Message {
     Fleeting(Fleeting),
     /// How many bytes of those have come by this link since it began. Makes room for more.
     FleetingAck(u64),
+    /// Batches that the sender has and the receiver has not confirmed. The response is a [`Vector`](Self::Vector) of these
+    /// origins. Optional: it only measures replication lag.
+    WantVector(VersionVector),
     /// Why the sender ends the link.
     Error(WireError),
     /// An optional message that this build does not know. To be ignored.
@@ -228,6 +231,7 @@ pub(crate) const ACK: u16 = 18;
 pub(crate) const FLEETING_ACK: u16 = 19;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
+pub(crate) const WANT_VECTOR: u16 = 0x8010;
 
 impl Message {
     /// The stream that the message takes.
@@ -264,6 +268,7 @@ impl Message {
             Self::Ack { .. } => ACK,
             Self::Fleeting(_) => FLEETING,
             Self::FleetingAck(_) => FLEETING_ACK,
+            Self::WantVector(_) => WANT_VECTOR,
             Self::Skipped { kind } => *kind,
         }
     }

@@ -53,11 +53,13 @@ impl Cluster {
         // Half the pause, so that nodes fall into step: else each might always read at another vector.
         if theirs.vector == whole(&self.own)
             && let Some(ours) = self.own_rows(theirs.vector, self.comparison.pause_ms / 2, fx)
-            && ours != theirs
             && let Some(peer) = self.links.get(&link).map(|link| link.peer)
         {
-            fx.push(Effect::Report(Report::RowsDiffer { peer }));
-            self.unite_with(link, fx);
+            self.totals.comparisons += 1;
+            if ours != theirs {
+                fx.push(Effect::Report(Report::RowsDiffer { peer }));
+                self.unite_with(link, fx);
+            }
         }
     }
 

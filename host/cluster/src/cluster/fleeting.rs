@@ -103,7 +103,7 @@ impl Cluster {
         for (&link, state) in &mut self.links {
             let has_it = Some(link) == from || state.peer == message.publisher.node;
             if state.ready() && !has_it {
-                state.fleeting.push(message.clone());
+                self.totals.messages_dropped += state.fleeting.push(message.clone());
                 send(link, from_fn(|| state.fleeting.pop()), fx);
             }
         }

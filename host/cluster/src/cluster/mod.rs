@@ -7,6 +7,7 @@ mod fleeting;
 mod flow;
 mod hello;
 mod join;
+mod lag;
 mod members;
 mod missing;
 mod news;
@@ -22,6 +23,7 @@ use self::compare::Comparison;
 use self::fleeting::Publishers;
 use self::flow::Awaited;
 use self::join::Joining;
+pub use self::lag::Lag;
 use self::members::profile;
 use self::missing::Missing;
 use self::news::Recent;
@@ -49,6 +51,15 @@ const ORIGINS_AS_ONE: usize = 2_000;
 
 /// How long a peer that sent more is to stay away, in milliseconds.
 const RETRY_AFTER_MS: u64 = 5_000;
+
+/// Counts of events that are too frequent for a [`Report`](crate::Report).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Totals {
+    /// Published messages that were dropped because the queue of a link was full.
+    pub messages_dropped: u64,
+    /// Comparisons of all rows with a peer.
+    pub comparisons: u64,
+}
 
 /// The protocol of one node.
 #[derive(Debug)]
@@ -83,6 +94,8 @@ pub struct Cluster {
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     reads: BTreeMap<u64, (LinkId, u64, Answer)>,
     comparison: Comparison,
+    lags: BTreeMap<NodeId, lag::History>,
+    totals: Totals,
     joining: Option<Joining>,
     failures: BTreeMap<NodeId, Failures>,
     /// The last number given to a request, ours to peers included.
@@ -119,6 +132,8 @@ impl Cluster {
             meter: Meter::default(),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),
+            lags: BTreeMap::new(),
+            totals: Totals::default(),
             joining: None,
             failures: BTreeMap::new(),
             last_request: 0,
@@ -169,6 +184,7 @@ impl Cluster {
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),
+            Event::MeasureLag => self.measure_lag(fx),
             Event::Publish { module, topic, payload } => self.publish(module, topic, payload, fx),
             Event::Stop(why) => self.stop(&why, fx),
         }
@@ -184,6 +200,12 @@ impl Cluster {
     #[must_use]
     pub fn membership(&self) -> &Swim {
         &self.swim
+    }
+
+    /// Counts since the start.
+    #[must_use]
+    pub fn totals(&self) -> Totals {
+        self.totals
     }
 
     /// The peers that can be talked to, in the order in which their links came up.
@@ -249,7 +271,9 @@ impl Cluster {
             Message::Digest(_)
             | Message::Rows(_)
             | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => 1,
-            Message::Vector(origins) | Message::News(News { others: origins, .. }) => {
+            Message::Vector(origins)
+            | Message::WantVector(origins)
+            | Message::News(News { others: origins, .. }) => {
                 1 + u32::try_from(origins.len() / ORIGINS_AS_ONE).unwrap_or(MAX_REQUESTS)
             }
             Message::Pull { .. } | Message::PullState { .. } => u32::from(state.serving.is_busy()),
@@ -274,6 +298,7 @@ impl Cluster {
             Message::Members(message) => self.tell_members(swim::Event::Message { peer, message }, fx),
             Message::Digest(parts) => self.peer_digest(link, &parts, fx),
             Message::Vector(vector) => self.peer_vector(link, &vector, fx),
+            Message::WantVector(origins) => self.peer_wants_vector(link, &origins, fx),
             Message::Rows(digest) => self.peer_rows(link, digest, fx),
             Message::News(news) => self.peer_news(link, news, fx),
             Message::Aliases { first, origins } => self.peer_aliases(link, first, origins, fx),

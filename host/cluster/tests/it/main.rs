@@ -7,6 +7,7 @@ mod fleeting;
 mod flow;
 mod handshake;
 mod join;
+mod lag;
 mod mesh;
 mod node;
 mod pages;

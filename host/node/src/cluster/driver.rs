@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report, SlowestPeer};
 use numax_crdt::{Dot, Told};
-use numax_net::{NetEvents, NetHandle, SendError};
+use numax_net::{NetEvent, NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
 use numax_runtime::{Bus, Message as Published};
 use numax_wire::{Message, WireError};
@@ -18,6 +18,7 @@ use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::members::{Members, printable};
+use super::meters::Recorder;
 use super::net;
 
 /// What the datastore was asked, each with its number. The protocol limits how much. They are first polled in the order
@@ -36,6 +37,9 @@ const BACKLOG_AFTER: usize = 16 * 1024;
 
 /// Bytes after which they are looked at without waiting: a large writer goes on until the protocol has heard of them.
 const BACKLOG_AT_ONCE: usize = 2 << 20;
+
+/// How often the meters are updated. The protocol wakes the task about that often, so they need no timer.
+const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) struct Driver {
     pub(super) cluster: Cluster,
@@ -57,6 +61,8 @@ pub(super) struct Driver {
     slowest: Option<SlowestPeer>,
     backed_up: BTreeSet<u64>,
     said: Said,
+    meters: Recorder,
+    measured: Instant,
 }
 
 /// What peers try again and again while its cause lasts.
@@ -75,6 +81,7 @@ impl Driver {
         replica: Replica,
         net: NetHandle,
         caught_up: watch::Sender<bool>,
+        meters: Recorder,
     ) -> Self {
         let now = Instant::now();
         Self {
@@ -93,6 +100,8 @@ impl Driver {
             slowest: None,
             backed_up: BTreeSet::new(),
             said: Said::default(),
+            meters,
+            measured: now,
         }
     }
 
@@ -114,6 +123,7 @@ impl Driver {
             self.tell_backlog();
             if self.cluster.wake() <= self.now() {
                 self.step(Event::Timer);
+                self.measure();
             }
             self.tell_lag();
             // Seldom: setting a timer takes a lock, and may wake another thread.
@@ -135,7 +145,7 @@ impl Driver {
                     self.step(Event::Facts(facts));
                 }
                 event = network.recv() => match event {
-                    Some(event) => net::event(event, &self.members).into_iter().for_each(|event| self.step(event)),
+                    Some(event) => self.received(event),
                     None => {
                         tracing::error!("the network ended by itself; this node replicates no more");
                         break WireError::Internal { detail: "its network has ended".to_owned() };
@@ -170,6 +180,28 @@ impl Driver {
         }
         self.step(Event::Stop(why));
         self.net.shutdown().await;
+    }
+
+    fn received(&mut self, event: NetEvent) {
+        if let NetEvent::Frame { link, bytes, .. } = &event
+            && let Some(peer) = self.members.peer(LinkId(*link))
+        {
+            self.meters.peer(peer).received_bytes += bytes.len() as u64;
+        }
+        if let Some(event) = net::event(event, &self.members) {
+            self.step(event);
+        }
+    }
+
+    fn measure(&mut self) {
+        if self.measured.elapsed() < MEASURE_EVERY {
+            return;
+        }
+        self.measured = Instant::now();
+        if self.meters.measures_lag {
+            self.step(Event::MeasureLag);
+        }
+        self.meters.publish(&self.cluster);
     }
 
     fn now(&self) -> Millis {
@@ -244,7 +276,12 @@ impl Driver {
             Event::Frame { link, message: Message::Members(message) } => {
                 self.members.received(*link, message)
             }
-            Event::LinkDown { link } | Event::LinkRefused { link } => self.members.unlinked(*link),
+            Event::LinkDown { link } | Event::LinkRefused { link } => {
+                if let Some(peer) = self.members.peer(*link) {
+                    self.meters.peer(peer).disconnects += 1;
+                }
+                self.members.unlinked(*link);
+            }
             _ => {}
         }
         let mut effects = Vec::new();
@@ -281,6 +318,11 @@ impl Driver {
                 self.waits |= self.sent >= BACKLOG_AFTER || matches!(message, Message::Piece { .. });
                 let bytes = frame.len();
                 match self.net.send(link.0, message.class() as u8, frame) {
+                    Ok(()) => {
+                        if let Some(peer) = self.members.peer(link) {
+                            self.meters.peer(peer).sent_bytes += bytes as u64;
+                        }
+                    }
                     // What a full link did not take is lost; anti-entropy asks again when there is room.
                     Err(SendError::Full) => self.waits = true,
                     Err(SendError::NotAFrame) if self.said.too_large.due(Instant::now()).is_some() => {
@@ -304,6 +346,7 @@ impl Driver {
             Effect::PeerReady { link, hello } => {
                 tracing::info!(peer = %hello.node.short(), name = hello.name, "connected");
                 self.members.linked(link, hello.node);
+                self.meters.peer(hello.node).connects += 1;
             }
             Effect::Deliver { node, module, topic, payload } => {
                 self.bus.deliver(&Published { node, module, topic, payload })
@@ -313,7 +356,8 @@ impl Driver {
         }
     }
 
-    fn report(&self, report: &Report) {
+    fn report(&mut self, report: &Report) {
+        self.meters.count(report);
         match report {
             Report::Members(numax_swim::Report::Twin) => tracing::warn!(
                 "another process runs with this node's key, because its datastore was copied: stop one of them, and give it \

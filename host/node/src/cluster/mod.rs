@@ -7,6 +7,7 @@
 
 mod driver;
 mod members;
+pub(crate) mod meters;
 mod net;
 
 use std::net::SocketAddr;
@@ -15,6 +16,7 @@ use std::time::SystemTime;
 
 use numax_cluster::{Cluster, Config, Identity};
 use numax_crdt::NodeId;
+use numax_introspect::meters::ClusterMeters;
 use numax_net::NetHandle;
 use numax_runtime::Bus;
 use tokio::sync::{oneshot, watch};
@@ -38,6 +40,7 @@ pub struct ClusterAddress {
 pub(crate) struct ClusterHandle {
     address: ClusterAddress,
     pub(crate) net: NetHandle,
+    pub(crate) meters: watch::Receiver<ClusterMeters>,
     caught_up: watch::Receiver<bool>,
     stop: Mutex<Option<oneshot::Sender<()>>>,
     task: tokio::sync::Mutex<Option<JoinHandle<()>>>,
@@ -73,11 +76,14 @@ impl ClusterHandle {
         );
         let (stop, stopped) = oneshot::channel();
         let (joined, caught_up) = watch::channel(false);
-        let driver = Driver::new(cluster, bus.clone(), open.replica, net.clone(), joined);
+        let is_monitored = config.observability_listen.value.or(config.api_listen.value).is_some();
+        let (recorder, meters) = meters::Recorder::new(is_monitored);
+        let driver = Driver::new(cluster, bus.clone(), open.replica, net.clone(), joined, recorder);
         let task = tokio::spawn(driver.run(has_peers, events, stopped));
         Ok(Self {
             address: ClusterAddress { listen, node: open.node },
             net,
+            meters,
             caught_up,
             stop: Mutex::new(Some(stop)),
             task: tokio::sync::Mutex::new(Some(task)),

@@ -171,6 +171,11 @@ impl Core {
         self.log.synced()
     }
 
+    /// Size of the log.
+    pub(crate) fn log_bytes(&self) -> u64 {
+        self.log.bytes()
+    }
+
     /// What was written to the log since the datastore was opened.
     pub fn log_stats(&self) -> LogStats {
         self.log.stats()

@@ -142,8 +142,10 @@ fn commit(inner: &Inner, group: Vec<Submission>) -> Duration {
     let began = Instant::now();
     let (requests, replies): (Vec<_>, Vec<_>) =
         group.into_iter().map(|submission| (submission.request, (submission.reply, submission.held))).unzip();
-    let results = inner.step(Event::Requests { requests, unix_ms: inner.config.now_ms() }).results;
-    for ((reply, (room, committed)), result) in replies.into_iter().zip(results) {
+    let unix_ms = inner.config.now_ms();
+    let effects = inner.step(Event::Requests { requests, unix_ms });
+    inner.meters.count_applied(&effects.applied, unix_ms);
+    for ((reply, (room, committed)), result) in replies.into_iter().zip(effects.results) {
         drop(room);
         match &result {
             Ok(Response::Committed(ticket) | Response::Compared(_, ticket)) => committed(ticket),

@@ -6,7 +6,7 @@ use std::{
         mpsc::{Receiver, RecvTimeoutError},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use numax_store::KvError;
@@ -59,6 +59,7 @@ impl Inner {
             grows
         });
         *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = core.trouble();
+        self.meters.set_log_bytes(core.log_bytes());
         // Nobody may be listening.
         leaving.into_iter().for_each(|notice| drop(self.applied.send(notice)));
     }
@@ -122,7 +123,12 @@ pub(super) fn run(inner: &Arc<Inner>, job: Option<Job>) -> Option<Result<Told, S
             None
         }
         job => {
-            let effects = inner.step(Event::Done(job.run()));
+            let began = Instant::now();
+            let done = job.run();
+            if matches!(done, Done::Sync(_)) {
+                inner.meters.log_sync.record(began.elapsed());
+            }
+            let effects = inner.step(Event::Done(done));
             effects.told.or_else(|| run(inner, effects.job))
         }
     }

@@ -10,6 +10,7 @@ mod committer;
 pub(crate) mod files;
 mod handover;
 mod keeper;
+mod meters;
 mod queue;
 mod state;
 
@@ -41,6 +42,7 @@ use crate::{
     reader::Reader,
 };
 pub use files::{DirLock, engine_of, lock};
+pub use meters::{AppliedMeters, Meters};
 use queue::Queue;
 
 /// How much is committed at the configured durability.
@@ -72,6 +74,7 @@ struct Inner {
     reader: Reader,
     config: ReplicaConfig,
     queue: Queue,
+    meters: Meters,
     disk: Arc<dyn Disk>,
     /// Apart from the machine, whose lock is held for as long as a write takes.
     trouble: Mutex<Option<Trouble>>,
@@ -142,6 +145,7 @@ impl Replica {
         let inner = Arc::new(Inner {
             reader: core.reader(),
             queue: Queue::new(config.queue_bytes),
+            meters: Meters::default(),
             disk: core.disk(),
             trouble: Mutex::default(),
             changed: Condvar::new(),
@@ -236,7 +240,7 @@ impl Replica {
             return Ok(CommitTicket { position: self.inner.durable.borrow().position, dot: None, bytes: 0 });
         }
         let bytes = batch.bytes();
-        match self.inner.queue.submit(Request::Commit(batch), bytes, committed).await? {
+        match self.submit_local(Request::Commit(batch), bytes, committed).await? {
             Response::Committed(ticket) => Ok(ticket),
             other => Err(unexpected(&other)),
         }
@@ -258,10 +262,27 @@ impl Replica {
     ) -> Result<(bool, CommitTicket), CommitError> {
         let bytes = value.len();
         let request = Request::CompareAndSet { kind, key, field, expected, value, writer };
-        match self.inner.queue.submit(request, bytes, committed).await? {
+        match self.submit_local(request, bytes, committed).await? {
             Response::Compared(written, ticket) => Ok((written, ticket)),
             other => Err(unexpected(&other)),
         }
+    }
+
+    async fn submit_local(
+        &self,
+        request: Request,
+        bytes: usize,
+        committed: impl FnOnce(&CommitTicket) + Send + 'static,
+    ) -> Result<Response, CommitError> {
+        let began = Instant::now();
+        let response = self.inner.queue.submit(request, bytes, committed).await?;
+        self.inner.meters.commit.record(began.elapsed());
+        Ok(response)
+    }
+
+    /// Counts and durations for metrics.
+    pub fn meters(&self) -> &Meters {
+        &self.inner.meters
     }
 
     /// How much is committed at the configured durability.

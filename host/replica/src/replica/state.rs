@@ -1,5 +1,7 @@
 //! Views of all rows, and what the cluster's protocol asks for.
 
+use std::time::Instant;
+
 use bytes::Bytes;
 
 use super::{Replica, keeper, unexpected};
@@ -46,6 +48,7 @@ impl Replica {
     /// # Errors
     /// Why it was not done. Of batches some may have been applied.
     pub async fn ask(&self, ask: Ask) -> Result<Told, CommitError> {
+        let arrived = Instant::now();
         let bytes = match &ask {
             Ask::Ingest(batches) => batches.iter().map(Bytes::len).sum(),
             Ask::TakePage(page) => page.len(),
@@ -84,6 +87,7 @@ impl Replica {
                 }
                 Response::Told(Told::Ingested(part)) => {
                     done += part;
+                    self.inner.meters.count_ingested(&done, arrived.elapsed());
                     return Ok(Told::Ingested(done));
                 }
                 Response::Told(told) => return Ok(told),

@@ -96,6 +96,27 @@ impl StateView {
         key.map(Some).ok_or_else(|| KvError::Corrupt { detail: "a row has a name that is none".to_string() })
     }
 
+    /// The number of keys and the bytes of rows of each family, in the order of [`Kind::ALL`]. Reads every row.
+    ///
+    /// # Errors
+    /// The engine's.
+    pub fn sizes(&self) -> Result<[(u64, u64); Kind::ALL.len()], KvError> {
+        let (mut sizes, mut previous) = ([(0, 0); Kind::ALL.len()], None);
+        for_each_row(&*self.rows, Table::Rows, |row, value| {
+            let name = [&[Table::Rows as u8], &row[..]].concat();
+            if let Some((kind, key, _)) = name::parse(&name)
+                && let Some(index) = Kind::ALL.iter().position(|family| *family == kind)
+            {
+                let current = Some((kind, key));
+                sizes[index].0 += u64::from(previous != current);
+                sizes[index].1 += (row.len() + value.len()) as u64;
+                previous = current;
+            }
+            Ok::<_, KvError>(())
+        })?;
+        Ok(sizes)
+    }
+
     /// The rows of one value.
     pub fn value(&self, kind: Kind, key: &Key) -> Value<'_> {
         Value { view: self, name: NameBuffer::new(kind, key) }

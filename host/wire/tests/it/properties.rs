@@ -56,7 +56,7 @@ fn message() -> impl Strategy<Value = Message> {
             .prop_map(|(vector, rows)| Message::Rows(numax_wire::RowsDigest { vector, rows })),
         (any::<u64>(), 0..1000_usize, 0..1000_usize, some_bytes())
             .prop_map(|(id, at, rest, bytes)| Message::Piece { id, at, of: at + bytes.len() + rest, bytes }),
-        (0x8000..=u16::MAX).prop_map(|kind| Message::Skipped { kind }),
+        (0x9000..=u16::MAX).prop_map(|kind| Message::Skipped { kind }),
     ]
 }
 

@@ -1,0 +1,90 @@
+//! Metrics with a `module` label.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::format::Page;
+use crate::meters::ModuleMeters;
+use crate::{ModuleFacts, QuotaFacts};
+
+pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
+    let each =
+        |read: fn(&ModuleFacts) -> u64| summed(modules.iter().map(|module| (&module.name, read(module))));
+    page.gauge("numax_module_instances", "Instances.").by("module", each(|module| module.instances));
+    page.gauge("numax_module_memory_bytes", "Memory of all instances.")
+        .by("module", each(|module| module.memory));
+    let help = "CPU time of all calls, including host calls.";
+    page.counter("numax_module_cpu_ms", help).by("module", each(|module| module.cpu_ns / 1_000_000));
+    page.counter("numax_module_cpu_seconds_total", help)
+        .by("module", each(|module| module.cpu_ns).map(|(name, ns)| (name, ns as f64 / 1e9)));
+    page.counter("numax_module_commits_total", "Batches committed.")
+        .by("module", each(|module| module.commits));
+    page.counter("numax_module_denials_total", "Calls that the policy denied.")
+        .by("module", each(|module| module.denials));
+    page.counter("numax_module_restarts_total", "Restarts after a failure.")
+        .by("module", each(|module| module.restarts));
+    page.counter("numax_module_reloads_total", "Successful reloads.")
+        .by("module", each(|module| module.reloads));
+
+    page.gauge("numax_module_quota_limit", "The limit of a quota.");
+    quotas(page, modules, |quota| quota.limit);
+    page.gauge("numax_module_quota_guaranteed", "The part of the limit that is reserved for the module.");
+    quotas(page, modules, |quota| quota.guaranteed);
+    page.gauge("numax_module_quota_used", "Current use; for a quota per call or instance, the peak.");
+    quotas(page, modules, |quota| quota.used);
+    page.counter("numax_module_quota_exceeded_total", "Times that a module reached a quota.");
+    quotas(page, modules, |quota| Some(quota.exceeded));
+
+    page.counter("numax_http_requests_total", "Responses, by status class.");
+    let responses = modules.iter().filter(|module| module.kind.contains(&"http")).flat_map(|module| {
+        ["1xx", "2xx", "3xx", "4xx", "5xx"].map(|class| (&module.name, class)).into_iter().zip(module.answers)
+    });
+    for ((module, class), count) in summed(responses) {
+        page.sample(&[("module", module), ("class", class)], count);
+    }
+}
+
+pub(super) fn meters(page: &mut Page, modules: &BTreeMap<String, ModuleMeters>) {
+    page.histogram("numax_http_request_duration_seconds", "Time from request to response headers.");
+    for (name, latency) in modules.iter().filter_map(|(name, module)| Some((name, module.latency.as_ref()?)))
+    {
+        page.buckets(&[("module", name)], latency, Duration::from_secs(1));
+    }
+    page.gauge("numax_http_in_flight", "Requests in progress.")
+        .by("module", modules.iter().filter_map(|(name, module)| Some((name, module.in_flight?))));
+    page.counter("numax_module_calls_total", "Host calls.");
+    for (name, module) in modules {
+        for (interface, count) in &module.calls {
+            page.sample(&[("module", name), ("interface", interface)], count);
+        }
+    }
+    page.counter("numax_module_traps_total", "Calls into the module that ended with a trap.");
+    for (name, module) in modules {
+        for (reason, count) in &module.traps {
+            page.sample(&[("module", name), ("reason", reason)], count);
+        }
+    }
+    page.counter("numax_module_handler_failures_total", "Calls of event handlers that failed.")
+        .by("module", modules.iter().map(|(name, module)| (name, module.handler_failures)));
+    page.counter("numax_module_messages_dropped_total", "Messages that did not fit the module's queue.")
+        .by("module", modules.iter().map(|(name, module)| (name, module.messages_dropped)));
+}
+
+fn quotas(page: &mut Page, modules: &[ModuleFacts], read: fn(&QuotaFacts) -> Option<u64>) {
+    let all = modules.iter().flat_map(|module| {
+        module.quotas.iter().filter_map(move |quota| Some(((&module.name, quota.name), read(quota)?)))
+    });
+    for ((module, quota), value) in summed(all) {
+        page.sample(&[("module", module), ("quota", quota)], value);
+    }
+}
+
+/// Adds up samples with equal labels: a command can run twice at once, but a series must appear only once.
+fn summed<K: Ord>(samples: impl Iterator<Item = (K, u64)>) -> impl Iterator<Item = (K, u64)> {
+    let mut sums = BTreeMap::new();
+    for (labels, value) in samples {
+        let sum: &mut u64 = sums.entry(labels).or_default();
+        *sum = sum.saturating_add(value);
+    }
+    sums.into_iter()
+}

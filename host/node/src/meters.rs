@@ -1,0 +1,46 @@
+//! Collects the meters of a node's parts.
+
+use numax_crdt::Kind;
+use numax_introspect::meters::{FamilyMeters, Meters, ProcessMeters, StoreMeters};
+
+use crate::modules::Modules;
+use crate::node::Node;
+
+pub(crate) fn collect(modules: &Modules) -> Meters {
+    let node = modules.node();
+    Meters { store: store(node), cluster: node.cluster_meters(), process: process(), ..Meters::default() }
+}
+
+fn store(node: &Node) -> StoreMeters {
+    let replica = node.datastore.opened().map(|open| &open.replica);
+    let zero = numax_replica::Meters::default();
+    let meters = replica.map_or(&zero, |replica| replica.meters());
+    let sizes = replica.and_then(|replica| node.sizes.get(replica));
+    let family = |(index, kind): (usize, Kind)| {
+        let (keys, bytes) = sizes.map(|sizes| sizes[index]).unzip();
+        let (local_ops, remote_ops) = (meters.local.changes[index].get(), meters.remote.changes[index].get());
+        (kind.config_name(), FamilyMeters { local_ops, remote_ops, keys, bytes })
+    };
+    let results = [
+        ("applied", &meters.remote.batches),
+        ("duplicate", &meters.duplicates),
+        ("pending", &meters.pending),
+        ("rejected", &meters.rejected),
+    ];
+    StoreMeters {
+        families: Kind::ALL.into_iter().enumerate().map(family).collect(),
+        local_batches: meters.local.batches.get(),
+        remote_batches: results.map(|(result, count)| (result, count.get())).into(),
+        commit: meters.commit.clone(),
+        log_sync: meters.log_sync.clone(),
+        apply: meters.apply.clone(),
+        replication_delay: meters.replication_delay.clone(),
+        log_bytes: meters.log_bytes(),
+    }
+}
+
+fn process() -> ProcessMeters {
+    let numax_os::process::Resources { cpu, open_files, max_files } = numax_os::process::resources();
+    let resident_bytes = Some(numax_os::memory::resident()).filter(|bytes| *bytes > 0);
+    ProcessMeters { cpu, resident_bytes, open_files, max_files }
+}
