@@ -24,4 +24,4 @@ pub use cluster::ClusterAddress;
 pub use error::NodeError;
 pub use modules::{ModuleError, Modules, State, Status, audit_log, guarded, load};
 pub use node::Node;
-pub use snapshots::cluster_of;
+pub use snapshots::{SnapshotStats, Snapshots, cluster_of};

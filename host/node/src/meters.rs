@@ -1,14 +1,22 @@
 //! Collects the meters of a node's parts.
 
 use numax_crdt::Kind;
-use numax_introspect::meters::{FamilyMeters, Meters, ProcessMeters, StoreMeters};
+use numax_introspect::meters::{FamilyMeters, Meters, ProcessMeters, SnapshotMeters, StoreMeters};
 
 use crate::modules::Modules;
 use crate::node::Node;
+use crate::snapshots::SnapshotStats;
 
 pub(crate) fn collect(modules: &Modules) -> Meters {
     let node = modules.node();
-    Meters { store: store(node), cluster: node.cluster_meters(), process: process(), ..Meters::default() }
+    let SnapshotStats { last_success_ms, last_failure_ms, failures } = node.snapshots().stats();
+    Meters {
+        store: store(node),
+        cluster: node.cluster_meters(),
+        snapshots: SnapshotMeters { last_success_ms, last_failure_ms, failures },
+        process: process(),
+        ..Meters::default()
+    }
 }
 
 fn store(node: &Node) -> StoreMeters {

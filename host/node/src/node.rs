@@ -123,6 +123,12 @@ impl Node {
         self.snapshots.create().await
     }
 
+    /// The snapshots of this node.
+    #[must_use]
+    pub fn snapshots(&self) -> &Arc<Snapshots> {
+        &self.snapshots
+    }
+
     /// Where the cluster listens, if there is one.
     #[must_use]
     pub fn cluster_address(&self) -> Option<ClusterAddress> {
