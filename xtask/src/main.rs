@@ -117,7 +117,6 @@ fn bench(rest: &[String]) -> anyhow::Result<()> {
         shell::run(shell::cargo().args(["build", "--release", "--package", "numax-bench-data"]))?;
         return shell::run(shell::program(shell::target_dir().join("release/numax-bench-data")).args(rest));
     }
-    // Without `nx`: optimising across crates takes minutes for each program.
     let programs = ["--package=numax-cli", "--bin=numax", "--package=numax-bench", "--bin=numax-bench"];
     shell::run(shell::cargo().args(["build", "--release"]).args(programs))?;
     shell::run(shell::program(shell::target_dir().join("release/numax-bench")).args(rest))

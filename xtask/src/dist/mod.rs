@@ -45,9 +45,12 @@ pub fn program(named: Option<&Path>) -> Result<PathBuf> {
     }
     // Naming the target keeps the flag from macros and build scripts, which cannot be static.
     let mut build = shell::cargo();
-    build.args(["build", "--release", "--target", TARGET, "-p", "numax-cli", "--bin", "numax"]);
+    build.args(["build", "--profile", "dist", "--target", TARGET, "-p", "numax-cli", "--bin", "numax"]);
+    // In the usual folder, cargo would put this profile's build scripts into target/dist, beside the archive.
+    let folder = shell::target_dir().join("dist-build");
+    build.arg("--target-dir").arg(&folder);
     shell::run(build.env("RUSTFLAGS", "-C target-feature=+crt-static"))?;
-    Ok(shell::target_dir().join(TARGET).join("release/numax"))
+    Ok(folder.join(TARGET).join("dist/numax"))
 }
 
 /// Writes the archive of `program`, its hash and `install.sh` into `out`, and gives the archive's path.
