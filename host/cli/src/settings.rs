@@ -53,7 +53,7 @@ fn arg(key: &Key) -> Arg {
 /// Everything that decides a node's settings.
 #[derive(Debug, Args)]
 pub(crate) struct SettingsArgs {
-    /// Configuration [NX_CONFIG; default: numax.toml here, if it is there]
+    /// Configuration file [NX_CONFIG; default: ./numax.toml, if it exists]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -70,7 +70,7 @@ impl SettingsArgs {
 /// Which datastore a command is about.
 #[derive(Debug, Args)]
 pub(crate) struct DataArgs {
-    /// Folder of the datastore [NX_DATASTORE_PATH; default: that of numax.toml here, or .numax/data]
+    /// Datastore directory [NX_DATASTORE_PATH; default: from ./numax.toml, or .numax/data]
     #[arg(long, visible_alias = "data", value_name = "DIR")]
     datastore_path: Option<PathBuf>,
 }

@@ -13,22 +13,22 @@ use crate::progress::Steps;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct BuildArgs {
-    /// Folder of the guest project
+    /// Project directory
     #[arg(value_name = "DIR", default_value = ".")]
     pub dir: PathBuf,
-    /// Where the component goes [default: target/NAME.wasm or dist/NAME.wasm in the project]
+    /// Output file [default: target/NAME.wasm or dist/NAME.wasm in the project]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Prints what was built as JSON
+    /// Print the build result as JSON
     #[arg(long)]
     pub json: bool,
-    /// Compiles it for this machine, too, so that its first start here takes no time
+    /// Also compile to native code, so that the first start on this machine is fast
     #[arg(long)]
     pub precompile: bool,
-    /// Hides what the tools print, unless they fail
+    /// Hide the output of build tools unless they fail
     #[arg(short, long)]
     pub quiet: bool,
-    /// Shows how long each step takes
+    /// Show how long each step takes
     #[arg(short, long, conflicts_with = "quiet")]
     pub verbose: bool,
 }

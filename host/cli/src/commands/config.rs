@@ -22,26 +22,26 @@ pub(crate) struct ConfigArgs {
 
 #[derive(Debug, Subcommand)]
 enum ConfigCommand {
-    /// Writes a configuration with every setting, its meaning and its default
+    /// Write a configuration file that lists every setting with its description and default
     #[command(after_help = "Example:\n  numax config init      writes numax.toml")]
     Init {
-        /// Where to
+        /// File to write
         #[arg(value_name = "FILE", default_value = "numax.toml")]
         file: std::path::PathBuf,
     },
-    /// Checks the configuration, and the policies of its modules; runs nothing
+    /// Check the configuration and its modules' policies without running anything
     #[command(after_help = "Example:\n  numax config validate --config ./numax.toml")]
     Validate(SettingsArgs),
-    /// Prints what is set, as a configuration, each value with its source and what that hides
+    /// Print the settings as TOML, with each value's source and the values that it overrides
     #[command(after_help = "Example:\n  NX_DURABILITY=fsync numax config show --effective")]
     Show {
-        /// Also what nobody set
+        /// Include default values
         #[arg(long)]
         effective: bool,
-        /// Also the values of modules' variables
+        /// Include the values of modules' environment variables, which may be secret
         #[arg(long)]
         secrets: bool,
-        /// Asks the node that has the datastore open for all settings that are in force there
+        /// Show the settings that the running node is using
         #[arg(long, conflicts_with = "secrets")]
         running: bool,
         #[command(flatten)]

@@ -17,17 +17,17 @@ use crate::settings::DataArgs;
 pub(crate) struct NodeArgs {
     #[command(flatten)]
     data: DataArgs,
-    /// Prints JSON
+    /// Print JSON
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ReloadArgs {
-    /// Its name, as `numax modules` lists it
+    /// Module name, as listed by `numax modules`
     #[arg(value_name = "MODULE")]
     module: String,
-    /// Datastore of a node that runs it (repeat): one after the other, and none behind one that refuses
+    /// Datastore of a node to reload (repeatable); reloads in order and stops at the first failure
     #[arg(long = "node", value_name = "DIR", conflicts_with = "datastore_path")]
     nodes: Vec<PathBuf>,
     #[command(flatten)]

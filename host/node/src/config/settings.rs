@@ -166,89 +166,89 @@ macro_rules! settings {
 }
 
 settings! {
-    /// Address for other nodes, over UDP and TCP; without it the node only dials, or is alone
+    /// Address to listen on for peers, over UDP and TCP; if unset, the node only makes outgoing connections
     listen: Option<Address>, ["network", "listen", "NX_LISTEN", "--listen", "ADDR"];
-    /// Address at which others reach this node; without it where it listens
+    /// Address that peers use to reach this node; defaults to the listen address
     advertise: Option<PeerAddr>, ["network", "advertise", "NX_ADVERTISE", "--advertise", "HOST:PORT"];
-    /// Name of the cluster, which the datastore keeps; nodes with another are refused; without it the datastore's
+    /// Cluster name, saved in the datastore on first use; peers with a different name are rejected
     cluster: Option<ClusterName>, ["network", "cluster", "NX_CLUSTER", "--cluster", "NAME"];
-    /// What carries links: both, quic, tcp
+    /// Transport for peer connections: both, quic, tcp
     transport: Transport = "both", ["network", "transport", "NX_TRANSPORT", "--transport", "WHICH"];
-    /// Node to connect to (repeat)
+    /// Address of a peer to connect to (repeatable)
     peers: Vec<PeerAddr>, ["network", "peers", "NX_PEERS", "--peer", "[NODEID@]ADDR"];
-    /// Node ids that are let in, separated by commas; without it all that the authority vouches for
+    /// Comma-separated ids of the nodes allowed as peers; if unset, any node with a certificate from the cluster CA
     allowed_peers: Option<Vec<NodeId>>,
         ["network", "allowed_peers", "NX_ALLOWED_PEERS", "--allowed-peers", "IDS"], live;
-    /// Links to which a batch is pushed at most; without it ceil(log2 N) + 1 among N nodes, and at least 3
+    /// Maximum number of peers that a write is pushed to; defaults to ceil(log2 N) + 1 for N nodes, at least 3
     fanout: Option<usize>, ["network", "fanout", "NX_FANOUT", "--fanout", "N"];
-    /// Whether modules that write much are held to the pace of the slowest peer
+    /// Throttle modules that write faster than the slowest peer can replicate: true, false
     flow_control: bool = "true", ["network", "flow_control", "NX_FLOW_CONTROL", "--flow-control", "BOOL"];
-    /// What the node calls itself to others
+    /// Name that other nodes show for this node
     node_name: Option<String>, ["network", "node_name", "NX_NODE_NAME", "--node-name", "NAME"];
 
-    /// How other nodes are found (repeat): static, bootstrap, mdns, dns-srv, file
+    /// Peer discovery mode (repeatable): static, bootstrap, mdns, dns-srv, file
     discovery: Vec<DiscoveryMode> = "static", ["discovery", "mode", "NX_DISCOVERY", "--discovery", "MODE"];
-    /// For `dns-srv`: the name of the SRV records
+    /// DNS name of the SRV records, for `dns-srv` discovery
     discovery_name: Option<String>, ["discovery", "name", "NX_DISCOVERY_NAME", "--discovery-name", "NAME"];
-    /// For `dns-srv`: the DNS server; without it the system's
+    /// DNS server for `dns-srv` discovery; defaults to the system resolver
     discovery_server: Option<SocketAddr>,
         ["discovery", "server", "NX_DISCOVERY_SERVER", "--discovery-server", "IP:PORT"];
-    /// For `file`: a file with one address a line, which may change at any time
+    /// File with one peer address per line, for `file` discovery; reloaded when it changes
     discovery_file: Option<PathBuf>, ["discovery", "file", "NX_DISCOVERY_FILE", "--discovery-file", "FILE"];
 
-    /// Certificate of this node, PEM; without it the datastore's
+    /// Node certificate for peer connections (PEM); defaults to the one in the datastore
     tls_cert: Option<PathBuf>, ["tls", "cert", "NX_TLS_CERT", "--tls-cert", "FILE"];
-    /// Its key, PEM; without it the datastore's
+    /// Private key of the node certificate (PEM); defaults to the one in the datastore
     tls_key: Option<PathBuf>, ["tls", "key", "NX_TLS_KEY", "--tls-key", "FILE"];
-    /// The cluster's authority, PEM; without it the datastore's
+    /// Certificate of the cluster CA (PEM); defaults to the one in the datastore
     tls_ca: Option<PathBuf>, ["tls", "ca", "NX_TLS_CA", "--tls-ca", "FILE"];
 
-    /// Folder of the datastore
+    /// Datastore directory
     datastore: PathBuf = ".numax/data", ["storage", "path", "NX_DATASTORE_PATH", "--datastore-path", "DIR"];
-    /// Storage engine: redb, fjall, sled; without it the datastore's, redb for a new one
+    /// Storage engine: redb, fjall, sled; defaults to the datastore's current engine, or redb for a new datastore
     engine: Option<Engine>, ["storage", "engine", "NX_STORAGE", "--storage", "ENGINE"];
-    /// When a commit counts as done, and its response may leave: fsync, interval, none
+    /// How safely a write is stored before its response is sent: fsync (on disk), interval (passed to the operating
+    /// system), none (in memory)
     durability: Durability = "interval", ["storage", "durability", "NX_DURABILITY", "--durability", "HOW"];
-    /// How often the log goes to the disk under `interval`
+    /// How often the write-ahead log is synced to disk with `interval` durability
     interval: Duration = "100ms",
         ["storage", "interval", "NX_STORAGE_INTERVAL", "--storage-interval", "DURATION"];
-    /// Rows kept in memory
+    /// Number of rows to cache in memory
     cache_rows: usize = "65536", ["storage", "cache_rows", "NX_CACHE_ROWS", "--cache-rows", "N"];
-    /// Bytes of log kept for nodes that lack them, an eighth of the disk at most; beyond, they get the whole state
+    /// Size of the log kept for peers to catch up from, capped at an eighth of the disk; peers that are further behind
+    /// get a full state transfer
     op_log_budget: ByteSize = "1GiB", ["storage", "op_log_budget", "NX_OP_LOG_BUDGET", "--op-log-budget", "SIZE"];
-    /// Folder of snapshots, or s3://BUCKET/PREFIX; without it `snapshots` in the datastore's folder
+    /// Snapshot directory or s3://BUCKET/PREFIX; defaults to `snapshots` in the datastore
     snapshot_dir: Option<Location>, ["storage", "snapshot_dir", "NX_SNAPSHOT_DIR", "--snapshot-dir", "PLACE"];
-    /// Makes a snapshot this often (SIGUSR1 makes one at once); without it never
+    /// Time between scheduled snapshots; off if unset (SIGUSR1 creates one immediately)
     snapshot_interval: Option<Duration>,
         ["storage", "snapshot_interval", "NX_SNAPSHOT_INTERVAL", "--snapshot-interval", "DURATION"];
-    /// Its own snapshots left after it made one at the interval
+    /// Number of this node's scheduled snapshots to keep
     snapshot_keep: usize = "5", ["storage", "snapshot_keep", "NX_SNAPSHOT_KEEP", "--snapshot-keep", "N"];
 
-    /// Address for HTTP modules; a free port if the default is taken
+    /// Address to serve HTTP modules on; if the default port is in use, a free port is chosen
     http: SocketAddr = "127.0.0.1:8080", ["http", "listen", "NX_HTTP", "--http", "ADDR"];
-    /// Certificate for HTTPS with its chain, PEM, read again when it changes; without it plain HTTP
+    /// HTTPS certificate chain (PEM), reloaded when it changes; if unset, the node serves plain HTTP
     http_cert: Option<PathBuf>, ["http", "cert", "NX_HTTP_CERT", "--http-cert", "FILE"];
-    /// Its key, PEM; without it the certificate's file has it
+    /// HTTPS private key (PEM); if unset, it is read from the certificate file
     http_key: Option<PathBuf>, ["http", "key", "NX_HTTP_KEY", "--http-key", "FILE"];
 
-    /// Connections for HTTP at the same time; without it 4096, or half of the files that may be open
+    /// Maximum number of open HTTP connections; defaults to 4096, capped by memory and half the open file limit
     http_max_connections: Option<usize>,
         ["http", "max_connections", "NX_HTTP_MAX_CONNECTIONS", "--http-max-connections", "N"];
-    /// Longest body of a request
+    /// Maximum size of a request body
     http_max_body: ByteSize = "16MiB", ["http", "max_body", "NX_HTTP_MAX_BODY", "--http-max-body", "SIZE"];
-    /// Part of a request's body that is awaited before a module is asked: 0B for modules that answer while they are still
-    /// being asked
+    /// How much of a request body to buffer before calling the module; use 0B for bidirectional streaming
     http_first_body: ByteSize = "64KiB", ["http", "first_body", "NX_HTTP_FIRST_BODY", "--http-first-body", "SIZE"];
-    /// Longest head of a request, its line and headers
+    /// Maximum size of the request line and headers together
     http_max_head: HeadSize = "64KiB", ["http", "max_head", "NX_HTTP_MAX_HEAD", "--http-max-head", "SIZE"];
-    /// Headers of a request
+    /// Maximum number of request headers
     http_max_headers: HeaderCount = "100",
         ["http", "max_headers", "NX_HTTP_MAX_HEADERS", "--http-max-headers", "N"];
-    /// Time that a client may keep the node waiting, for a request or for taking the answer; each 4KiB that move give it
-    /// another second
+    /// Timeout for a client to send a request or read a response; each 4KiB transferred restores one second
     http_slow_timeout: Timeout = "30s",
         ["http", "slow_timeout", "NX_HTTP_SLOW_TIMEOUT", "--http-slow-timeout", "DURATION"];
-    /// Time for a module to begin its answer
+    /// Timeout for a module to start its response
     http_timeout: Timeout = "2m", ["http", "timeout", "NX_HTTP_TIMEOUT", "--http-timeout", "DURATION"];
     /// How long a connection may stay idle between requests; keep it above the idle timeout of your proxy
     http_keep_alive_timeout: Timeout = "75s",
@@ -259,47 +259,49 @@ settings! {
     /// Log one line for each request: true, false
     http_access_log: bool = "false", ["http", "access_log", "NX_HTTP_ACCESS_LOG", "--http-access-log", "BOOL"];
 
-    /// Instances of all modules at the same time, of which one module gets at most four fifths
+    /// Maximum number of instances across all modules; by default, one module can use up to 80% of them
     max_instances: NonZeroU32 = "1000", ["guests", "max_instances", "NX_MAX_INSTANCES", "--max-instances", "N"];
-    /// Memory of all instances together; without it a third of the machine's
+    /// Memory limit for all instances together; defaults to a third of the machine's memory
     max_memory: Option<ByteSize>, ["guests", "max_memory", "NX_MAX_MEMORY", "--max-memory", "SIZE"];
-    /// Processor time that a request or an event may burn at once where the policy sets no quota
+    /// CPU time limit per request or event, unless the policy sets `cpu_ms_per_run`
     call_cpu: Timeout = "5s", ["guests", "call_cpu", "NX_CALL_CPU", "--call-cpu", "DURATION"];
-    /// Sockets and files that all modules have open; without it 4096, or a quarter of the files that may be open
+    /// Maximum number of open sockets and files across all modules; defaults to 4096, capped at a quarter of the open
+    /// file limit
     max_open: Option<usize>, ["guests", "max_open", "NX_MAX_OPEN", "--max-open", "N"];
-    /// What the files of modules leave free of a disk; without it an eighth, and at most 4GiB
+    /// Disk space that modules must leave free when writing files; defaults to an eighth of the disk, up to 4GiB, and
+    /// more on the datastore's disk
     disk_reserve: Option<ByteSize>, ["guests", "disk_reserve", "NX_DISK_RESERVE", "--disk-reserve", "SIZE"];
-    /// Time for a module's name look-up, and for making its connection
+    /// Timeout for a module's DNS lookups and outbound connection attempts
     connect_timeout: Timeout = "10s",
         ["guests", "connect_timeout", "NX_CONNECT_TIMEOUT", "--connect-timeout", "DURATION"];
-    /// Folder that gets a profile of each component for Firefox's profiler when the node ends; without it none
+    /// Directory to write a CPU profile of each component to at shutdown, for the Firefox Profiler; off if unset
     profile_guest: Option<PathBuf>, ["guests", "profile", "NX_PROFILE_GUEST", "--profile-guest", "DIR"];
 
-    /// Waits before modules start, for the cluster to connect
+    /// Delay before starting modules, to let peers connect
     wait_before_run: Duration = "0s",
         ["run", "wait_before_run", "NX_WAIT_BEFORE_RUN", "--wait-before-run", "DURATION"];
-    /// Goes on replicating after all commands ended
+    /// How long to keep replicating after all command modules have exited
     settle_for: Duration = "0s", ["run", "settle_for", "NX_SETTLE_FOR", "--settle-for", "DURATION"];
-    /// How long an orderly shutdown may take
+    /// Timeout for a graceful shutdown
     shutdown_timeout: Duration = "10s",
         ["run", "shutdown_timeout", "NX_SHUTDOWN_TIMEOUT", "--shutdown-timeout", "DURATION"];
 
-    /// Refuses modules whose policy is not signed: true, false
+    /// Reject modules without a signed policy: true, false
     require_signature: bool = "false",
         ["policy", "require_signature", "NX_REQUIRE_SIGNATURE", "--require-signature", "BOOL"];
-    /// Ids of the keys that may sign policies beside the node's own, separated by commas
+    /// Comma-separated ids of the keys trusted to sign policies, in addition to the node's own key
     trusted_keys: Vec<NodeId>, ["policy", "trusted_keys", "NX_TRUSTED_KEYS", "--trusted-keys", "IDS"], live;
-    /// File that records allowed and denied host calls as JSON lines; without it none
+    /// File to record allowed and denied host calls in, as JSON lines; off if unset
     audit_log: Option<PathBuf>, ["policy", "audit_log", "NX_AUDIT_LOG", "--audit-log", "FILE"];
-    /// Size at which the audit log begins a new file; the last one is kept, and a part of those before
+    /// Size at which the audit log is rotated; the previous file and some older records are kept
     audit_log_size: ByteSize = "64MiB", ["policy", "audit_log_size", "NX_AUDIT_LOG_SIZE", "--audit-log-size", "SIZE"];
 
-    /// Address for /health, /ready and /metrics; without it none
+    /// Address to serve /health, /ready and /metrics on; off if unset
     observability_listen: Option<Address>,
         ["observability", "listen", "NX_OBSERVABILITY_LISTEN", "--observability-listen", "ADDR"];
-    /// How much is logged: error, warn, info, debug, trace
+    /// Log level: error, warn, info, debug, trace
     log_level: LogLevel = "info", ["observability", "log_level", "NX_LOG_LEVEL", "--log-level", "LEVEL"], live;
-    /// How it is logged: text, json
+    /// Log format: text, json
     log_format: LogFormat = "text", ["observability", "log_format", "NX_LOG_FORMAT", "--log-format", "FORMAT"];
 
     /// Address of the management API, usually 127.0.0.1:9102; it needs an admin token; off if unset

@@ -38,16 +38,16 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Args)]
 pub(crate) struct DevArgs {
-    /// Folder of the guest project
+    /// Project directory
     #[arg(value_name = "DIR", default_value = ".")]
     dir: PathBuf,
-    /// Runs it on so many nodes that replicate, each with a page of its own
+    /// Number of nodes to run as a local cluster, each with its own HTTP port
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: u8,
-    /// Address of the page; default: 127.0.0.1:8080, or the next free port
+    /// Address to serve the app on [default: 127.0.0.1:8080, or the next free port]
     #[arg(long, value_name = "ADDR")]
     http: Option<String>,
-    /// Variable for the module, seen if its policy grants it (repeat)
+    /// Set an environment variable for the module, if its policy grants it (repeatable)
     #[arg(long, value_name = "NAME=VALUE")]
     env: Vec<String>,
 }

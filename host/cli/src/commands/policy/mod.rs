@@ -21,50 +21,50 @@ pub(crate) struct PolicyArgs {
 
 #[derive(Debug, Subcommand)]
 enum PolicyCommand {
-    /// Writes the least policy of a component from what it imports
+    /// Generate a minimal policy from a component's imports
     #[command(after_help = "Example:\n  numax policy init app.wasm      writes app.policy.toml")]
     Init {
-        /// The component
+        /// Component file
         #[arg(value_name = "APP.wasm")]
         module: PathBuf,
-        /// Grants everything the component could ask for
+        /// Grant everything that the component could ask for
         #[arg(long)]
         grant_all: bool,
-        /// Replaces a policy that is there
+        /// Overwrite an existing policy
         #[arg(long)]
         force: bool,
-        /// Prints the policy instead of writing it
+        /// Print the policy instead of writing a file
         #[arg(long)]
         stdout: bool,
     },
-    /// Checks policies, and prints what they grant
+    /// Check policies and print what they grant
     #[command(after_help = "Example:\n  numax policy validate app.policy.toml")]
     Validate {
-        /// Policies
+        /// Policy files
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
-        /// Prints the grants as JSON
+        /// Print the grants as JSON
         #[arg(long)]
         json: bool,
     },
-    /// Shows the grants that are won (+) and lost (-) from one policy to another, and changed quotas (~)
+    /// Compare two policies: added grants (+), removed grants (-) and changed quotas (~)
     #[command(after_help = "Example:\n  numax policy diff old.toml app.policy.toml")]
     Diff {
-        /// The policy before
+        /// Old policy file
         old: PathBuf,
-        /// The policy after
+        /// New policy file
         new: PathBuf,
-        /// Prints it as JSON
+        /// Print the differences as JSON
         #[arg(long)]
         json: bool,
     },
-    /// Signs a policy together with its module
+    /// Sign a policy together with its component
     #[command(after_help = "Example:\n  numax policy sign app.wasm      writes app.policy.toml.sig")]
     Sign(signing::SignArgs),
-    /// Says whether a node would accept a module's signature
+    /// Check whether a node would accept a module's signature
     #[command(after_help = "Example:\n  numax policy verify app.wasm")]
     Verify(signing::SubjectArgs),
-    /// Prints the JSON Schema of policies, for editors
+    /// Print the JSON Schema of policy files, for editors
     #[command(after_help = "Example:\n  numax policy schema > policy.schema.json")]
     Schema,
 }

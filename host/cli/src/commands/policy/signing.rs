@@ -21,19 +21,19 @@ use crate::settings;
 /// A module, and the node that is to run it.
 #[derive(Debug, Args)]
 pub(crate) struct SubjectArgs {
-    /// The module
+    /// Component file
     #[arg(value_name = "APP.wasm")]
     module: PathBuf,
-    /// Its policy [default: as in the configuration, else the one beside it]
+    /// Policy file [default: from the configuration, or the file next to the component]
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// The name under which it runs [default: as in the configuration, else its file's]
+    /// Module name [default: from the configuration, or the component's file name]
     #[arg(long)]
     name: Option<String>,
-    /// The node's configuration [NX_CONFIG; default: numax.toml here, if it is there]
+    /// Configuration file [NX_CONFIG; default: ./numax.toml, if it exists]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The node's datastore [NX_DATASTORE_PATH; default: that of the configuration]
+    /// Datastore directory [NX_DATASTORE_PATH; default: from the configuration]
     #[arg(long, visible_alias = "data", value_name = "DIR")]
     datastore_path: Option<String>,
 }
@@ -42,10 +42,10 @@ pub(crate) struct SubjectArgs {
 pub(crate) struct SignArgs {
     #[command(flatten)]
     subject: SubjectArgs,
-    /// An operator's key, ECDSA P-256 in PKCS#8 PEM [default: the node's key]
+    /// Signing key, ECDSA P-256 in PKCS#8 PEM format [default: the node's key]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// Must exceed that of the module's earlier signatures [default: the Unix time in milliseconds]
+    /// Serial number, higher than in the module's earlier signatures [default: Unix time in milliseconds]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(..=MAX_SERIAL))]
     serial: Option<u64>,
 }

@@ -9,34 +9,34 @@ use crate::settings::SettingsArgs;
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Components to run; without any, the modules of numax.toml
+    /// Components to run [default: the modules in numax.toml]
     #[arg(value_name = "APP.wasm")]
     pub modules: Vec<PathBuf>,
-    /// Policy of the one module on the command line, instead of the file beside it
+    /// Policy file, when running a single component [default: the file next to the component]
     #[arg(long, value_name = "FILE")]
     pub policy: Option<PathBuf>,
-    /// Variable for the modules, seen by those whose policy grants it (repeat)
+    /// Set an environment variable for the modules whose policy grants it (repeatable)
     #[arg(long, value_name = "NAME=VALUE")]
     pub env: Vec<String>,
     #[command(flatten)]
     pub settings: SettingsArgs,
     #[command(flatten)]
     pub print: PrintArgs,
-    /// Reloads a module when its component or its policy changes
+    /// Reload a module when its component or policy file changes
     #[arg(long, conflicts_with = "deterministic")]
     pub watch: bool,
-    /// Runs commands so that another run with the same seed writes the same bytes to the log
+    /// Run reproducibly: the same seed always writes the same datastore log
     ///
-    /// Identity, ids, clocks and randomness come from the seed; there is no listener and no peer.
+    /// Ids, clocks and random numbers are derived from the seed. The node has no listener and no peers.
     #[arg(long, requires = "seed")]
     pub deterministic: bool,
-    /// What a deterministic run is made of
+    /// Seed for a deterministic run
     #[arg(long, value_name = "N", requires = "deterministic")]
     pub seed: Option<u64>,
-    /// Requests of a deterministic run with their times, one JSON object a line: at_ms, method, path, headers, body
+    /// HTTP requests for a deterministic run, one JSON object per line: at_ms, method, path, headers, body
     #[arg(long, value_name = "FILE", requires = "deterministic")]
     pub input: Option<PathBuf>,
-    /// Says more: -v debug, -vv trace
+    /// Log more detail: -v for debug, -vv for trace
     #[arg(short, long, action = ArgAction::Count)]
     pub verbose: u8,
 }

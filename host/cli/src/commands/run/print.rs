@@ -7,25 +7,25 @@ use numax_introspect::ValueQuery;
 /// Values printed on stdout at the end of a run.
 #[derive(Debug, Args)]
 pub(crate) struct PrintArgs {
-    /// Prints a grow-only counter at the end (repeat)
+    /// Print a grow-only counter before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_gcounter: Vec<String>,
-    /// Prints a two-way counter at the end (repeat)
+    /// Print a pn-counter before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_pncounter: Vec<String>,
-    /// Prints a register at the end (repeat)
+    /// Print a register before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_lww_register: Vec<String>,
-    /// Prints a map at the end (repeat)
+    /// Print a map before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_lww_map: Vec<String>,
-    /// Prints a set at the end (repeat)
+    /// Print a set before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_orset: Vec<String>,
-    /// Prints a list at the end (repeat)
+    /// Print a list before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_rga: Vec<String>,
-    /// Prints a text at the end (repeat)
+    /// Print a text document before exiting (repeatable)
     #[arg(long, value_name = "KEY")]
     pub print_text: Vec<String>,
 }
