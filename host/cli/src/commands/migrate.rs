@@ -16,12 +16,12 @@ const EVERY: u64 = 1_000_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct MigrateArgs {
-    /// Engine to move to: redb, fjall, sled
+    /// Storage engine to convert to: redb, fjall, sled
     #[arg(long, value_name = "ENGINE")]
     pub to: Option<String>,
     #[command(flatten)]
     pub data: DataArgs,
-    /// Prints what was done as JSON
+    /// Print the result as JSON
     #[arg(long)]
     pub json: bool,
 }

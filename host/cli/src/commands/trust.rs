@@ -23,16 +23,16 @@ const TOKEN_LIFETIME: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Args)]
 pub(crate) struct InviteArgs {
-    /// Folder of the authority
+    /// Directory of the authority
     #[arg(long, value_name = "DIR", default_value = "ca")]
     ca: PathBuf,
-    /// Where to wait, over TCP
+    /// TCP address to listen on for `numax join`
     #[arg(long, value_name = "ADDR", default_value = "0.0.0.0:9009")]
     listen: SocketAddr,
-    /// Node at which the new ones find the cluster (repeat)
+    /// Peer that the new nodes connect to first (repeatable)
     #[arg(long = "peer", value_name = "[NODEID@]ADDR")]
     peers: Vec<PeerAddr>,
-    /// Name of the cluster [default: that of a node started here]
+    /// Name of the cluster [default: from the configuration or datastore in this directory]
     #[arg(long, value_name = "NAME")]
     cluster: Option<ClusterName>,
     /// How many nodes may join, each with a token of its own
@@ -45,46 +45,46 @@ pub(crate) struct InviteArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct JoinArgs {
-    /// Where `numax ca invite` waits
+    /// Address on which `numax ca invite` listens
     #[arg(value_name = "ADDRESS")]
     address: PeerAddr,
-    /// The token that it printed
+    /// Token that `numax ca invite` printed
     #[arg(long, value_name = "TOKEN")]
     token: String,
     #[command(flatten)]
     data: DataArgs,
-    /// Joins with a datastore that was in use: its data then goes to all nodes
+    /// Allow a datastore that already has data; that data replicates to all nodes
     #[arg(long)]
     with_data: bool,
-    /// Prints the node and its cluster as JSON
+    /// Print the node and its cluster as JSON
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RenewArgs {
-    /// Folder of the authority
+    /// Directory of the authority
     #[arg(long, value_name = "DIR", default_value = "ca")]
     ca: PathBuf,
     #[command(flatten)]
     data: DataArgs,
-    /// Certificate to replace, instead of a datastore's: a copy from another machine, or that of --tls-cert
+    /// Renew this file instead of a datastore's certificate, such as a copy from another machine
     #[arg(long, value_name = "FILE", conflicts_with = "datastore_path")]
     cert: Option<PathBuf>,
-    /// How long the new one is valid
+    /// How long the new certificate is valid
     #[arg(long, value_name = "DURATION", default_value = "397d")]
     valid_for: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
-    /// Its id, as `numax peers` and issued.txt in the authority's folder list it, or eight digits of that and more
+    /// Node id, or at least its first eight digits; see `numax peers`, or issued.txt in the authority's directory
     #[arg(value_name = "NODE")]
     node: String,
-    /// Folder of the authority
+    /// Directory of the authority
     #[arg(long, value_name = "DIR", default_value = "ca")]
     ca: PathBuf,
-    /// Datastore of another node, which gets the list and passes it on
+    /// Datastore of another node, which sends the revocation to the rest of the cluster
     #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR")]
     datastore: Option<PathBuf>,
 }

@@ -14,17 +14,17 @@ pub(crate) struct SnapshotArgs {
 /// Which datastore, and where its snapshots are.
 #[derive(Debug, Args)]
 pub(crate) struct Place {
-    /// Folder of the datastore [NX_DATASTORE_PATH; default: .numax/data]
+    /// Directory of the datastore [NX_DATASTORE_PATH; default: .numax/data]
     #[arg(long, visible_alias = "data", value_name = "DIR")]
     datastore_path: Option<String>,
-    /// Folder or bucket of its snapshots: a path, or s3://BUCKET/PREFIX [NX_SNAPSHOT_DIR; default: snapshots in the
-    /// datastore's folder]
+    /// Directory or bucket of its snapshots: a path, or s3://BUCKET/PREFIX [NX_SNAPSHOT_DIR; default: snapshots in the
+    /// datastore's directory]
     #[arg(long, visible_alias = "snapshots", value_name = "PLACE")]
     snapshot_dir: Option<String>,
-    /// Configuration [NX_CONFIG; default: numax.toml here, if it is there]
+    /// Configuration file [NX_CONFIG; default: ./numax.toml if it exists]
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Prints the result as JSON
+    /// Print the result as JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -59,62 +59,62 @@ fn quoted(word: &str) -> String {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
-    /// Makes a snapshot of a datastore that no node has open
+    /// Create a snapshot of a running or stopped node
     ///
-    /// A running node makes its own: at `[storage] snapshot_interval`, and whenever it gets SIGUSR1.
+    /// Waits until the snapshot is complete and prints its id. Exits with 1 if it fails.
     #[command(after_help = "Examples:\n  \
         numax snapshot create --data ./data\n  \
         numax snapshot create --data ./data --snapshots 's3://backups/node-1?region=eu-central-1'\n  \
-        kill -USR1 $(pidof numax)      the same for a running node, in its [storage] snapshot_dir")]
+        numax snapshot create --json")]
     Create {
         #[command(flatten)]
         place: Place,
     },
-    /// Lists snapshots, oldest first
+    /// List snapshots, oldest first
     #[command(
         after_help = "Examples:\n  numax snapshot list --data ./data\n  numax snapshot list --verify --json"
     )]
     List {
         #[command(flatten)]
         place: Place,
-        /// Reads every file and compares it with the manifest
+        /// Verify the checksum of every file
         #[arg(long)]
         verify: bool,
     },
-    /// Puts a snapshot into a datastore that no node has open; what was there is replaced
+    /// Replace the data of a stopped node with a snapshot
     ///
-    /// The datastore keeps its identity, and what the snapshot lacks comes back from the other nodes. An interrupted restore leaves the data as it was, or as restored, never half.
+    /// The node keeps its identity, and fetches later writes from its peers. An interrupted restore leaves the old data or the new.
     #[command(after_help = "Examples:\n  \
         numax snapshot restore latest --data ./data\n  \
-        numax snapshot restore 20261122T2205 --data ./data      the beginning of an id is enough\n  \
-        numax snapshot restore ./peer/snapshots/latest --data ./new      a new node joins from a peer's snapshot\n  \
-        numax snapshot restore s3://backups/node-1/latest --data ./new      the same from a bucket")]
+        numax snapshot restore 20261122T2205 --data ./data\n  \
+        numax snapshot restore ./peer/snapshots/latest --data ./new\n  \
+        numax snapshot restore s3://backups/node-1/latest --data ./new")]
     Restore {
-        /// Id or its beginning, or `latest`; behind a folder or an s3:// URL the one there
+        /// Snapshot id, a prefix of it, or `latest`; also DIR/ID or s3://BUCKET/PREFIX/ID
         #[arg(value_name = "ID")]
         id: String,
         #[command(flatten)]
         place: Place,
-        /// Engine that the datastore is to have: redb, fjall, sled [default: its own; the snapshot's for a new one]
+        /// Storage engine: redb, fjall, sled [default: the datastore's, or for a new datastore the snapshot's]
         #[arg(long, value_name = "ENGINE")]
         storage: Option<String>,
-        /// Takes a snapshot of another cluster
+        /// Allow a snapshot from another cluster
         #[arg(long)]
         other_cluster: bool,
     },
-    /// Writes a snapshot into one file, for another machine or engine
+    /// Export a snapshot as one compressed file that any storage engine can import
     #[command(after_help = "Example:\n  numax snapshot export latest backup.numaxpak --data ./data")]
     Export {
-        /// Id or its beginning, or `latest`; behind a folder or an s3:// URL the one there
+        /// Snapshot id, a prefix of it, or `latest`; also DIR/ID or s3://BUCKET/PREFIX/ID
         #[arg(value_name = "ID")]
         id: String,
-        /// The file; there must be none of this name
+        /// File to create; it must not exist
         #[arg(value_name = "FILE")]
         file: PathBuf,
         #[command(flatten)]
         place: Place,
     },
-    /// Makes a snapshot of an exported file, to be restored then
+    /// Import an exported file as a snapshot, which can then be restored
     #[command(after_help = "Example:\n  \
         numax snapshot import backup.numaxpak --data ./new && numax snapshot restore latest --data ./new")]
     Import {
