@@ -72,6 +72,14 @@ impl Client {
         Ok((body, head.headers.remove(BATCH)))
     }
 
+    /// Requests a route of the management API. Any status but 200 is an error.
+    pub async fn get_api(&mut self, path: &str, token: &str) -> Result<()> {
+        let request = Request::get(path).header("host", "localhost");
+        let (head, _) = self.send(request.header("authorization", format!("Bearer {token}"))).await?;
+        ensure!(head.status == 200, "{path} returned {}", head.status);
+        Ok(())
+    }
+
     pub async fn status(&mut self, path: &str) -> Result<StatusCode> {
         Ok(self.ask(path, None).await?.0.status)
     }
@@ -81,6 +89,10 @@ impl Client {
         if let Some(batch) = after {
             request = request.header(BATCH, batch);
         }
+        self.send(request).await
+    }
+
+    async fn send(&mut self, request: hyper::http::request::Builder) -> Result<(Parts, Bytes)> {
         self.0.ready().await?;
         let (head, body) = self.0.send_request(request.body(Empty::new())?).await?.into_parts();
         Ok((head, body.collect().await?.to_bytes()))

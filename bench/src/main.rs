@@ -4,6 +4,7 @@ mod cluster;
 mod guest;
 mod http;
 mod load;
+mod management;
 mod mesh;
 mod neighbours;
 mod nodes;
@@ -46,6 +47,7 @@ enum Group {
     Cluster,
     Guest,
     Http,
+    Management,
     Neighbours,
     Nodes,
     Runtime,
@@ -65,6 +67,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Http) {
         figures.extend(http::run(&product, cli.rounds, cli.seconds).context("group http")?);
+    }
+    if wanted(Group::Management) {
+        figures.extend(management::run(&product, cli.rounds, cli.seconds).context("group management")?);
     }
     if wanted(Group::Runtime) {
         figures.extend(runtime::run(&product, cli.rounds, cli.seconds).context("group runtime")?);

@@ -65,15 +65,16 @@ pub fn run(product: &Product, rounds: usize, seconds: u64) -> Result<Vec<Figure>
     Ok(figures)
 }
 
-/// A node with the guest `turns` at `/1` to `/9`, and `hostile` at all other paths.
+/// A node with the guest `turns` at `/1` to `/9`, each with different quotas, and `hostile` at all other paths.
 fn start(product: &Product, home: &Path) -> Result<Server> {
     let turns = product.guest("turns")?;
     let mut config = format!("[[module]]\npath = {:?}\n", product.guest("hostile")?);
     for number in 1..=NEIGHBOURS {
         let grants = "[capabilities]\ncounters = ['bench:*']\nnetwork.serve = true";
+        let quotas = format!("[quotas]\nmemory_max_mb = {}\ncpu_ms_per_run = {}", 8 * number, 100 * number);
         std::fs::write(
             home.join(format!("{number}.toml")),
-            format!("{grants}\n[http]\nroutes = ['/{number}']"),
+            format!("{grants}\n{quotas}\n[http]\nroutes = ['/{number}']"),
         )?;
         config +=
             &format!("[[module]]\nname = 'good-{number}'\npath = {turns:?}\npolicy = '{number}.toml'\n");
