@@ -36,11 +36,11 @@ pub fn user(home: &Path, url: &str, line: &str) -> Command {
     command
 }
 
-/// Runs the first command of the README, and gives the path of the program that it installs.
+/// Runs the README's command for the installer, and gives the path of the program that it installs.
 pub fn install(home: &Path, url: &str) -> Result<PathBuf> {
     let readme = fs::read_to_string(shell::root().join("README.md"))?;
-    let line = readme.split("```").nth(1).and_then(|block| block.lines().nth(1));
-    shell::output(&mut user(home, url, line.context("the README has no commands")?))?;
+    let line = readme.lines().find(|line| line.starts_with("curl ") && line.contains("install.sh"));
+    shell::output(&mut user(home, url, line.context("the README does not run install.sh")?))?;
     let numax = home.join(".local/bin/numax");
     shell::output(shell::program(&numax).arg("--version"))?;
     Ok(numax)
