@@ -8,8 +8,9 @@ use crate::meters::ModuleMeters;
 use crate::{ModuleFacts, QuotaFacts};
 
 pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
-    let each =
-        |read: fn(&ModuleFacts) -> u64| summed(modules.iter().map(|module| (&module.name, read(module))));
+    let each = |read: fn(&ModuleFacts) -> u64| {
+        summed(modules.iter().map(move |module| (&module.name, read(module))))
+    };
     page.gauge("numax_module_instances", "Instances.").by("module", each(|module| module.instances));
     page.gauge("numax_module_memory_bytes", "Memory of all instances.")
         .by("module", each(|module| module.memory));
