@@ -15,6 +15,7 @@ mod capability;
 mod cover;
 pub mod denial;
 mod diff;
+pub mod frozen;
 mod grants;
 mod handler;
 pub mod init;

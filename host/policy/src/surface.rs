@@ -5,6 +5,7 @@ use wasmparser::{
     ComponentTypeRef, InstanceTypeDeclaration, Parser, Payload,
 };
 
+use crate::frozen::{self, FrozenRead};
 use crate::legacy;
 
 /// The names that a component imports and exports, with their versions: `wasi:io/poll@0.2.6`.
@@ -22,6 +23,8 @@ pub struct Surface {
     pub overhead: u64,
     /// Bytes with which its largest memory begins.
     pub memory: u64,
+    /// The variables and random bytes that it read while it was built.
+    pub frozen: Vec<FrozenRead>,
 }
 
 /// Why bytes are neither a component nor a core module.
@@ -148,6 +151,9 @@ impl Surface {
                             types.push(Vec::new());
                         }
                     }
+                }
+                Payload::CustomSection(section) if section.name() == frozen::SECTION => {
+                    surface.frozen = frozen::parse(section.data());
                 }
                 Payload::End(_) => return Ok(surface),
                 _ => {}

@@ -165,6 +165,12 @@ pub async fn load(
             policy_path: &policy_path,
         })?;
         let artifact = Artifact::of_file(&config.path, bytes, policy.on_hosts(&config.hosts), options)?;
+        for (variable, _) in config.env.iter().filter(|(variable, _)| artifact.policy().env_allowed(variable))
+        {
+            if let Some(warning) = numax_policy::frozen::start_warning(&artifact.surface().frozen, variable) {
+                tracing::warn!("{name}: {warning}");
+            }
+        }
         let module = artifact.signed(verified.is_some()).load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.
         if let Some(verified) = verified {
