@@ -1,0 +1,39 @@
+//! Reads and checks standard headers.
+
+use http::header::{CONTENT_LENGTH, HOST};
+use http::uri::Authority;
+use http::{HeaderMap, Request, StatusCode};
+
+/// The announced length of a body.
+pub fn content_length(headers: &HeaderMap) -> Option<u64> {
+    headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
+/// Whether a final response with this status can have a body.
+pub fn allows_body(status: StatusCode) -> bool {
+    status != StatusCode::NO_CONTENT && status != StatusCode::NOT_MODIFIED
+}
+
+/// Whether a request names exactly one well-formed host. With two, a proxy may have used the other (RFC 9112, 3.2).
+pub fn has_valid_host<B>(request: &Request<B>) -> bool {
+    let target = request.uri().authority();
+    let mut hosts = request.headers().get_all(HOST).iter();
+    let is_named = match (hosts.next(), hosts.next()) {
+        (None, _) => target.is_some(),
+        (Some(host), None) => {
+            !host.as_bytes().contains(&b'@') && Authority::try_from(host.as_bytes()).is_ok()
+        }
+        (Some(_), Some(_)) => false,
+    };
+    is_named && !target.is_some_and(|target| target.as_str().contains('@'))
+}
+
+/// The elements of a comma-separated list, over all lines of the header.
+pub(crate) fn list<'a>(
+    headers: &'a HeaderMap,
+    name: &str,
+) -> impl DoubleEndedIterator<Item = &'a [u8]> + use<'a> {
+    let lines = headers.get_all(name).into_iter();
+    let elements = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    elements.map(<[u8]>::trim_ascii).filter(|element| !element.is_empty())
+}
