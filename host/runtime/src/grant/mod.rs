@@ -116,6 +116,8 @@ struct Lasting {
 struct Counters {
     denials: AtomicU64,
     commits: AtomicU64,
+    handler_failures: AtomicU64,
+    messages_dropped: AtomicU64,
     /// In the order of [`Quota`], each with its lines in the log.
     exceeded: [(AtomicU64, Seldom); Quota::ALL.len()],
     answers: [AtomicU64; 5],
@@ -128,6 +130,10 @@ pub struct ModuleCounters {
     pub denials: u64,
     /// Batches committed.
     pub commits: u64,
+    /// Calls of its timer, change, message and peer handlers that returned an error or trapped. Each retry counts.
+    pub handler_failures: u64,
+    /// Messages dropped because its inbox was full. They are counted when the handler receives the next message.
+    pub messages_dropped: u64,
     /// Processor time of its calls, with the host's functions that they have called.
     pub cpu: Duration,
     /// Answers over HTTP by the first digit of their status, from 1 to 5.
@@ -289,6 +295,8 @@ impl ModuleGrant {
         ModuleCounters {
             denials: get(&self.module.counters.denials),
             commits: get(&self.module.counters.commits),
+            handler_failures: get(&self.module.counters.handler_failures),
+            messages_dropped: get(&self.module.counters.messages_dropped),
             cpu: self.module.processors.spent(),
             answers: self.module.counters.answers.each_ref().map(get),
             instances: get(&self.module.held.places),
@@ -479,6 +487,15 @@ impl ModuleGrant {
         if let Some(counter) = class.and_then(|class| self.module.counters.answers.get(class)) {
             counter.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    pub(crate) fn count_handler_failure(&self) {
+        self.module.counters.handler_failures.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn count_dropped_messages(&self, count: u64) {
+        self.module.counters.messages_dropped.fetch_add(count, Ordering::Relaxed);
+        self.exceeded(Quota::Messages);
     }
 
     pub(crate) fn committed(&self) {

@@ -143,12 +143,12 @@ impl Instance {
         Ok(wanted)
     }
 
-    /// Logs a handler's error as the guest's output is: cut short, and not more often than that.
-    fn log_error(&self, handler: &str, done: &Result<(), String>) {
-        if let Err(error) = done
-            && let error = &error[..error.floor_char_boundary(MAX_LOGGED)]
-            && self.module.grant().may_log(&[error])
-        {
+    /// Counts a handler's error, and logs it as the guest's output is: cut short, and not more often than that.
+    fn report_error(&self, handler: &str, done: &Result<(), String>) {
+        let Err(error) = done else { return };
+        self.module.grant().count_handler_failure();
+        let error = &error[..error.floor_char_boundary(MAX_LOGGED)];
+        if self.module.grant().may_log(&[error]) {
             tracing::warn!(
                 module = self.module.name(),
                 error,
@@ -163,7 +163,7 @@ impl Instance {
         let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
         let done =
             handler!(self, |store| tick.numax_runtime_tick_handler().call_on_tick(&mut *store, name, now))?;
-        self.log_error("on-tick", &done);
+        self.report_error("on-tick", &done);
         Ok(())
     }
 
@@ -175,7 +175,7 @@ impl Instance {
         let message = messaging::Message { topic, payload: payload.into(), node: node.to_string() };
         let export = export.numax_runtime_message_handler();
         let done = handler!(self, |store| export.call_on_message(&mut *store, &message))?;
-        self.log_error("on-message", &done);
+        self.report_error("on-message", &done);
         Ok(())
     }
 
@@ -183,7 +183,7 @@ impl Instance {
         let Some(export) = &self.peer else { return Ok(()) };
         let export = export.numax_runtime_peer_handler();
         let done = handler!(self, |store| export.call_on_peer(&mut *store, &peer))?;
-        self.log_error("on-peer", &done);
+        self.report_error("on-peer", &done);
         Ok(())
     }
 
@@ -203,7 +203,7 @@ impl Instance {
         let done = handler!(self, |store| change
             .numax_runtime_change_handler()
             .call_on_change(&mut *store, &changes))?;
-        self.log_error("on-change", &done);
+        self.report_error("on-change", &done);
         Ok(done.is_ok())
     }
 

@@ -241,6 +241,7 @@ impl Reactive {
                 Ok(told)
             }
             Err((error, told)) => {
+                current.instance.module().grant().count_handler_failure();
                 self.stopped = Some(current.schedule.stop(Instant::now()));
                 let Some(told) = told else { return Err(error) };
                 tracing::warn!(module = current.instance.module().name(), %error, "the module's last call failed");
@@ -301,7 +302,7 @@ impl Reactive {
             Event::Message(message, dropped) => {
                 let module = instance.module();
                 if dropped > 0 {
-                    module.grant().exceeded(Quota::Messages);
+                    module.grant().count_dropped_messages(dropped);
                     if module.grant().may_log(&[]) {
                         tracing::warn!(module = module.name(), dropped, "it is too slow for its messages");
                     }

@@ -36,7 +36,8 @@ async fn counted(node: &mut Node, what: &str, times: u64) {
 async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed() {
     let mut node = Node::new();
     let (own, mut outgoing) = (node.replica.node(), node.bus.outgoing());
-    let module = start(&node, module("events-turns", true, None)).await.unwrap();
+    let loaded = module("events-turns", true, None);
+    let module = start(&node, loaded.clone()).await.unwrap();
     for (what, topic) in
         [("fail", "news.a"), ("trap", "news.a"), ("publish", "other"), ("publish", "news.b.c")]
     {
@@ -47,6 +48,7 @@ async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed
     assert_eq!(["news.a", "other"].map(|topic| node.counter(&format!("{topic} hello {own}"))), [0, 0]);
     let left: Vec<_> = std::iter::from_fn(|| outgoing.try_recv().ok()).map(|message| message.topic).collect();
     assert_eq!(left, ["other", "news.b.c"]);
+    assert_eq!(loaded.grant().counters().handler_failures, 2, "one error and one trap");
 }
 
 #[tokio::test]
@@ -143,6 +145,7 @@ async fn messages_that_find_no_room_are_counted() {
     order(&node, "publish", "news.last");
     counted(&mut node, "orders", 1).await;
     soon("the end", module.shutdown()).await;
+    assert_eq!(loaded.grant().counters().messages_dropped, 31, "69 of the 100 fit into 4 MiB");
     let standing = standing(&loaded, Quota::Messages);
     assert!(
         matches!(standing, QuotaUse { exceeded: 1, used: Some(..=1), limit: Some(4096), .. }),
