@@ -1,13 +1,12 @@
 //! What the runtime needs of the node around it.
 
-use crate::Bus;
-use bytes::Bytes;
+use crate::bus::{Bus, PeerView};
 use numax_crdt::NodeId;
 use numax_os::files::Space;
 use numax_replica::Replica;
 use rustls::pki_types::CertificateDer;
 use std::net::{IpAddr, ToSocketAddrs};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 /// The node, as modules see it. Implemented by the node; tests have a small one of their own.
 #[async_trait::async_trait]
@@ -59,34 +58,4 @@ pub trait Backend: Send + Sync + 'static {
     fn peers(&self) -> Vec<PeerView> {
         self.bus().peers()
     }
-}
-
-/// A member of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerView {
-    /// Its id.
-    pub id: NodeId,
-    /// Its configured name; empty if it has none.
-    pub name: String,
-    /// Where it is reached, the best first; nowhere if it only dials.
-    pub addresses: Vec<String>,
-    /// What its [`Bus::facts`] says.
-    pub facts: Bytes,
-    /// How it seems to be.
-    pub state: PeerState,
-    /// Round trip to it, if it was measured.
-    pub rtt: Option<Duration>,
-}
-
-/// How a member of the cluster seems to be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PeerState {
-    /// It answers.
-    Alive,
-    /// It has been silent for a while.
-    Suspect,
-    /// It is taken for gone. Nothing of it is forgotten for that.
-    Dead,
-    /// It said goodbye.
-    Left,
 }

@@ -347,18 +347,6 @@ pub enum RunError {
         "the node has room for {0}, of which a module gets a share (at least its guarantee_percent in numax.toml, at most the share_percent of its policy), and it is taken; try again"
     )]
     Busy(String),
-    /// Handlers or a command want more of the memory that never gives way.
-    #[error(
-        "its handlers or its command need {needs} MiB and may have {most}: its guarantee and half of the common memory, less beside those of \
-         other modules or of its older version; restart with more guests.max_memory (--max-memory), or in numax.toml with more \
-         guarantee_percent for it or less for others"
-    )]
-    Wired {
-        /// MiB that the instance would have.
-        needs: u64,
-        /// MiB that it may have now.
-        most: u64,
-    },
     /// The module does not export what was to be called.
     #[error("{module} does not export {export}")]
     NoExport {
@@ -376,4 +364,16 @@ pub enum RunError {
     /// The guest's own `shutdown` failed.
     #[error("the guest's shutdown failed: {0}")]
     Shutdown(String),
+}
+
+impl RunError {
+    /// The exit code, if the call ended by `exit`.
+    pub(crate) fn exit_code(error: &wasmtime::Error) -> Option<i32> {
+        error.downcast_ref::<wasmtime_wasi::I32Exit>().map(|exit| exit.0)
+    }
+
+    /// The module's share of a memory pool of `total` bytes is used up.
+    pub(crate) fn out_of_memory(total: u64) -> RunError {
+        RunError::Busy(format!("{} MiB of running guests under guests.max_memory", total >> 20))
+    }
 }

@@ -117,28 +117,56 @@ fn a_missing_component_keeps_no_other_from_running() {
     node.line("listening on http://");
 }
 
-#[test]
-fn silent_connections_leave_files_for_storage_under_a_low_hard_limit() {
+/// Opens `count` connections that send `bytes` and then nothing. A request that writes must then succeed at its first attempt.
+fn serves_beside_silent_connections(file_limit: u32, count: usize, bytes: &str) {
+    numax_os::process::raise_open_files();
     let folder = tempfile::tempdir().unwrap();
     guests(folder.path());
     fs::write(
         folder.path().join("web.policy.toml"),
-        "[capabilities]\nnetwork.serve = true\nmaps = ['m']\ncounters = ['*']",
+        "[capabilities]\nnetwork.serve = true\ncounters = ['*']",
     )
     .unwrap();
     let mut command = Command::new("sh");
     command.current_dir(folder.path()).env("HOME", folder.path());
-    let line = "ulimit -n 128 && exec \"$0\" run web.wasm --http 127.0.0.1:0 --http-first-body 0B";
-    command.args(["-c", line, env!("CARGO_BIN_EXE_numax")]);
+    let line = format!(
+        "ulimit -n {file_limit} && exec \"$0\" run web.wasm --http 127.0.0.1:0 --http-slow-timeout 1h"
+    );
+    command.args(["-c", &line, env!("CARGO_BIN_EXE_numax")]);
     let mut node = Running::of(folder.path(), "node", command);
     let address = node.line("listening on http://").rsplit("http://").next().unwrap().to_owned();
-    let _silent: Vec<_> = (0..300).map(|_| TcpStream::connect(&address).unwrap()).collect();
-    // It has their address, so it is turned away with them until the lobby has a seat.
-    let answer = std::iter::repeat_with(|| try_to_ask(&mut node, "POST /visit")).take(100_000).flatten();
-    let answer = answer.map(|(answer, _)| answer).find(|answer| !answer.is_empty()).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    let send = |bytes: &str| {
+        let mut stream = TcpStream::connect(&address).unwrap();
+        stream.write_all(bytes.as_bytes()).unwrap();
+        stream
+    };
+    let silent: Vec<_> = (0..count).map(|_| send(bytes)).collect();
+    let good = send("POST /visit HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n");
+    good.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+    let response = std::io::read_to_string(good).unwrap();
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    drop(silent);
     node.signal("TERM");
     assert!(!node.end().expect(0, &[]).err.contains("open files"));
+}
+
+#[test]
+fn silent_connections_leave_files_for_storage_under_a_low_hard_limit() {
+    serves_beside_silent_connections(128, 300, "");
+}
+
+#[test]
+fn a_request_succeeds_at_its_first_attempt_beside_1100_idle_connections() {
+    serves_beside_silent_connections(1024, 1100, "");
+}
+
+#[test]
+fn a_request_succeeds_at_its_first_attempt_beside_1000_posts_without_a_body() {
+    serves_beside_silent_connections(
+        1024,
+        1000,
+        "POST /request HTTP/1.1\r\nhost: test\r\ncontent-length: 10\r\n\r\n",
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! `numax:runtime/changes`: what a module wants to hear of, said from its `init`.
 
+use super::bindings::host::changes::Host;
 use super::{Answer, pattern};
-use crate::bindings::host::changes::Host;
 use crate::session::Session;
 
 impl Host for Session {

@@ -1,8 +1,8 @@
 //! `numax:runtime/cluster`.
 
 use super::Answer;
-use crate::backend::{PeerState, PeerView};
-use crate::bindings::host::cluster::{self, Host, Peer};
+use super::bindings::host::cluster::{self, Host, Peer};
+use crate::bus::{PeerState, PeerView};
 use crate::session::{Cost, Session};
 use numax_policy::Capability;
 

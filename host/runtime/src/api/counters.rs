@@ -1,8 +1,8 @@
 //! `numax:runtime/counters`.
 
+use super::bindings::host::common::Range;
+use super::bindings::host::counters::{Host, Page};
 use super::{Answer, page};
-use crate::bindings::host::common::Range;
-use crate::bindings::host::counters::{Host, Page};
 use crate::session::Session;
 use numax_crdt::Kind::Counter;
 

@@ -1,8 +1,8 @@
 //! `numax:runtime/docs`. Documents have one part in this version, a text.
 
+use super::bindings::host::common::{KeyPage, Range};
+use super::bindings::host::docs::Host;
 use super::{Answer, page};
-use crate::bindings::host::common::{KeyPage, Range};
-use crate::bindings::host::docs::Host;
 use crate::session::{Cost, Session, SessionError, fits};
 use numax_crdt::Key;
 use numax_crdt::Kind::Doc;

@@ -1,7 +1,7 @@
 //! `numax:runtime/info`: what a module may know of itself.
 
 use super::Answer;
-use crate::bindings::host::info::Host;
+use super::bindings::host::info::Host;
 use crate::session::{Session, SessionError};
 
 impl Host for Session {

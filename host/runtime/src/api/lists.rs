@@ -1,8 +1,8 @@
 //! `numax:runtime/lists`.
 
+use super::bindings::host::common::{KeyPage, Range};
+use super::bindings::host::lists::{Host, Page, Place};
 use super::{Answer, page};
-use crate::bindings::host::common::{KeyPage, Range};
-use crate::bindings::host::lists::{Host, Page, Place};
 use crate::session::{Session, SessionError};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind::List, ParsePositionError, Position};

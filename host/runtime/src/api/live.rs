@@ -1,7 +1,7 @@
 //! `numax:runtime/live`: connections that the host keeps. Linked and checked; a later version has it.
 
+use super::bindings::host::live::Host;
 use super::{Answer, family, pattern};
-use crate::bindings::host::live::Host;
 use crate::session::{Cost, Session, SessionError};
 use numax_crdt::Kind;
 use numax_policy::Capability;

@@ -1,8 +1,8 @@
 //! `numax:runtime/local`.
 
+use super::bindings::host::common::Range;
+use super::bindings::host::local::{Host, Page};
 use super::{Answer, page};
-use crate::bindings::host::common::Range;
-use crate::bindings::host::local::{Host, Page};
 use crate::session::{Cost, Session};
 use bytes::Bytes;
 use numax_crdt::Key;

@@ -1,8 +1,8 @@
 //! `numax:runtime/maps`.
 
+use super::bindings::host::common::{KeyPage, Range};
+use super::bindings::host::maps::{Host, Page};
 use super::{Answer, page};
-use crate::bindings::host::common::{KeyPage, Range};
-use crate::bindings::host::maps::{Host, Page};
 use crate::session::{Session, fits};
 use bytes::Bytes;
 use numax_crdt::Key;

@@ -1,7 +1,7 @@
 //! `numax:runtime/messaging`.
 
 use super::Answer;
-use crate::bindings::host::messaging::Host;
+use super::bindings::host::messaging::Host;
 use crate::session::Session;
 
 impl Host for Session {

@@ -1,7 +1,8 @@
 //! What a guest can call of numax: one file for each interface of `wit/`, all on the instance's [`Session`].
 //!
-//! To add an interface: its file in `wit/`, its file here, and its row in [`turn::table`](crate::turn::table).
+//! To add an interface: its file in `wit/`, its file here, and its row in [`import_table`](crate::import_table).
 
+pub(crate) mod bindings;
 mod changes;
 mod cluster;
 mod counters;
@@ -22,9 +23,9 @@ mod tests;
 mod timers;
 mod turn;
 
-use crate::bindings::host::{HostWorld, common};
 use crate::instance::Data;
 use crate::session::{Session, SessionError, fits};
+use bindings::host::{HostWorld, common};
 use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::KeyPattern;

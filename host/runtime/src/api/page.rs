@@ -1,9 +1,9 @@
 //! Listings: what of a collection lies within a range, a page at a time, without what the guest may not see.
 
 use super::Answer;
-use crate::bindings::host::common::Range;
+use super::bindings::host::common::Range;
+use crate::session::stretch::{after, stretch};
 use crate::session::{Cost, Session, SessionError};
-use crate::stretch::{after, stretch};
 use bytes::Bytes;
 use numax_crdt::limits::MAX_VALUE;
 use numax_crdt::rows::next;

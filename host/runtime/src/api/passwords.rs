@@ -2,13 +2,13 @@
 //! of its session.
 
 use super::Answer;
-use crate::bindings::host::common::{Error, Host as _};
-use crate::cpu::Size;
+use super::bindings::host::common::{Error, Host as _};
 use crate::grant::{SessionError, fits};
 use crate::instance::Data;
 use crate::session::no_memory;
 use argon2::password_hash::Error::PasswordInvalid;
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
+use numax_limits::{MemoryWait, Size};
 use wasmtime::StoreContextMut;
 use wasmtime::component::Linker;
 use wasmtime_wasi::p2::bindings::random::random::Host as _;
@@ -82,21 +82,18 @@ async fn compute<T: Send + 'static>(
     kib: u32,
     mut work: impl FnOnce() -> T + Send + 'static,
 ) -> Answer<T> {
-    let bytes = u64::from(kib) << 10;
+    let (bytes, mut wait) = (u64::from(kib) << 10, MemoryWait::default());
     loop {
-        let mut memory = data.session.memory.lend(0).map_err(|_| no_memory())?;
+        let mut memory = data.session.memory.reserve(0).map_err(|_| no_memory())?;
         let done = data
             .cpu
             .offload(Size::Small, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
             .await;
         work = match done.map_err(|error| SessionError::Unavailable(error.to_string()))? {
-            Ok(done) => {
-                data.session.memory.end_wait();
-                return Ok(done);
-            }
+            Ok(done) => return Ok(done),
             Err(work) => work,
         };
-        if !data.session.memory.wait_for(bytes).await {
+        if !data.session.memory.wait_for(&mut wait, bytes).await {
             return Err(no_memory());
         }
     }

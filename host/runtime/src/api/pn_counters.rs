@@ -1,8 +1,8 @@
 //! `numax:runtime/pn-counters`.
 
+use super::bindings::host::common::Range;
+use super::bindings::host::pn_counters::{Host, Page};
 use super::{Answer, page};
-use crate::bindings::host::common::Range;
-use crate::bindings::host::pn_counters::{Host, Page};
 use crate::session::Session;
 use numax_crdt::Kind::PnCounter;
 

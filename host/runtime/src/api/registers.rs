@@ -1,8 +1,8 @@
 //! `numax:runtime/registers`.
 
+use super::bindings::host::common::Range;
+use super::bindings::host::registers::{Host, Page};
 use super::{Answer, page};
-use crate::bindings::host::common::Range;
-use crate::bindings::host::registers::{Host, Page};
 use crate::session::Session;
 use numax_crdt::Key;
 use numax_crdt::Kind::Register;

@@ -1,8 +1,8 @@
 //! `numax:runtime/sets`.
 
+use super::bindings::host::common::{KeyPage, Range};
+use super::bindings::host::sets::{Host, Page};
 use super::{Answer, page};
-use crate::bindings::host::common::{KeyPage, Range};
-use crate::bindings::host::sets::{Host, Page};
 use crate::session::{Session, fits};
 use bytes::Bytes;
 use numax_crdt::Kind::Set;

@@ -1,13 +1,12 @@
 //! What no guest can see or bring about: what calls cost the host, and the order of two guests' calls.
 
+use super::bindings::host::{common::Range, docs, pn_counters::Host as _};
 use super::page::within;
-use crate::bindings::host::{common::Range, docs, pn_counters::Host as _};
-use crate::cpu::CpuMeter;
-use crate::fair::ClientId;
-use crate::session::{ModuleGrant, Session};
-use crate::shares::Shares;
-use crate::{Backend, Bus};
+use crate::backend::Backend;
+use crate::bus::Bus;
+use crate::session::{ModuleGrant, NodeState, Session};
 use numax_crdt::{Key, Kind, NodeId};
+use numax_limits::{Capacity, CpuMeter, Pools, Role};
 use numax_policy::Policy;
 use numax_replica::{Draft, Replica, ReplicaConfig};
 use numax_store::{MemDisk, MemGenerations};
@@ -47,21 +46,18 @@ async fn session() -> Session {
     (0..3000).for_each(|number| draft.register_set(&key(number), vec![0; 1000].into()).unwrap());
     replica.commit(draft.take()).await.unwrap();
     replica.view().unwrap();
-    let [session] = sessions(replica, "registers = ['2999']", [1]);
+    let [session] = sessions(replica, "registers = ['2999']");
     session
 }
 
-/// Sessions of one module, for these clients.
-fn sessions<const N: usize>(replica: Replica, grants: &str, clients: [usize; N]) -> [Session; N] {
+/// Sessions of one module.
+fn sessions<const N: usize>(replica: Replica, grants: &str) -> [Session; N] {
     let policy = Policy::parse(&format!("[capabilities]\n{grants}"), "test").unwrap();
     let grant = Arc::new(ModuleGrant::new("test".to_owned(), policy, None));
     let cpu = || Arc::new(CpuMeter::new(None, grant.processors().clone(), Arc::default()));
-    let (backend, shares) = (Arc::new(Alone(replica, Bus::default())), Arc::new(Shares::new(1, 1 << 30, 0)));
-    clients.map(|client| {
-        let cpu = cpu();
-        cpu.serve(ClientId(client));
-        Session::new(grant.clone(), backend.clone(), shares.clone(), cpu, Default::default())
-    })
+    let backend = Arc::new(Alone(replica, Bus::default()));
+    let node = NodeState::new(Pools::new(Capacity { instances: 1, memory: 1 << 30, open_files: 0 }, &[]));
+    std::array::from_fn(|_| Session::new(grant.clone(), backend.clone(), node.clone(), cpu(), Role::Request))
 }
 
 fn empty_replica() -> Replica {
@@ -136,7 +132,7 @@ async fn move_stock(both: &mut [Session; 2], order: u32, lock: bool) -> (i64, i6
 
 #[tokio::test]
 async fn a_lock_keeps_stock_from_being_moved_twice_in_every_order_of_calls() {
-    let mut both = sessions(empty_replica(), "pn-counters = ['*']", [1, 2]);
+    let mut both = sessions(empty_replica(), "pn-counters = ['*']");
     let mut unlocked = std::collections::BTreeSet::new();
     for order in (0..1_u32 << 10).filter(|order| order.count_ones() == 5) {
         assert_eq!(move_stock(&mut both, order, true).await, (2, 3), "{order:010b}");
@@ -146,34 +142,10 @@ async fn a_lock_keeps_stock_from_being_moved_twice_in_every_order_of_calls() {
 }
 
 #[tokio::test]
-async fn an_edit_waits_for_few_of_a_client_with_many() {
-    let clients: [usize; 200] = std::array::from_fn(|number| if number < 199 { 1 } else { 2 });
-    let [mut first, rest @ ..] = sessions(empty_replica(), "docs = ['*']", clients);
-    let edit = async |session: &mut Session, text: &str| {
-        docs::Host::insert(session, "d".into(), "text".into(), 0, text.into()).await.unwrap();
-    };
-    edit(&mut first, "a").await;
-    let mut edits = tokio::task::JoinSet::new();
-    for (mut session, client) in rest.into_iter().zip(&clients[1..]) {
-        let text = if *client == 1 { "a" } else { "b" };
-        edits.spawn(async move {
-            edit(&mut session, text).await;
-            session.commit().await.unwrap();
-        });
-    }
-    tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-    first.commit().await.unwrap();
-    edits.join_all().await;
-    let text = docs::Host::get(&mut first, "d".into(), "text".into()).await.unwrap();
-    // The latest is in front.
-    assert!(text.len() == 200 && text.find('b') > Some(150), "{text}");
-}
-
-#[tokio::test]
 async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
-    use crate::bindings::host::{lists, local, maps, registers};
+    use crate::api::bindings::host::{lists, local, maps, registers};
     let grants = "registers = ['k']\nmaps = ['k']\nlists = ['k']\ndocs = ['k']\nlocal = ['k']";
-    let [mut session] = sessions(empty_replica(), grants, [1]);
+    let [mut session] = sessions(empty_replica(), grants);
     let (s, k, value) = (&mut session, || "k".to_owned(), || vec![b'x'; 500_000]);
     let all = || Range { prefix: String::new(), after: None, before: None, backwards: false, limit: 0 };
     registers::Host::set(s, k(), value()).await.unwrap();
@@ -207,7 +179,7 @@ async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
     );
     registers::Host::get(s, k()).await.unwrap();
     let (with, error) = (held(), crate::session::SessionError::Invalid(String::new()));
-    crate::bindings::host::common::Host::convert_error(s, error).unwrap();
+    crate::api::bindings::host::common::Host::convert_error(s, error).unwrap();
     assert!(with - held() > 400_000, "a call that fails has no answer");
     registers::Host::get(s, k()).await.unwrap();
     s.commit().await.unwrap();
@@ -216,7 +188,7 @@ async fn answers_count_as_memory_until_the_next_one_or_the_end_of_the_turn() {
 
 #[tokio::test]
 async fn messages_count_as_memory_until_they_have_left() {
-    let [mut session] = sessions(empty_replica(), "messaging.publish = ['t']\npn-counters = ['k']", [1]);
+    let [mut session] = sessions(empty_replica(), "messaging.publish = ['t']\npn-counters = ['k']");
     for _ in 0..1000 {
         session.publish("t".to_owned(), vec![0; 1000].into()).await.unwrap();
     }
@@ -234,7 +206,7 @@ async fn messages_count_as_memory_until_they_have_left() {
 
 #[tokio::test]
 async fn the_names_of_held_documents_count_as_memory_until_the_turn_ends() {
-    let [mut session] = sessions(empty_replica(), "docs = ['*']", [1]);
+    let [mut session] = sessions(empty_replica(), "docs = ['*']");
     let names = || (0..100).map(|number| format!("{number:8000}").replace(' ', "k"));
     for name in names() {
         docs::Host::clear(&mut session, name).await.unwrap();
@@ -246,9 +218,9 @@ async fn the_names_of_held_documents_count_as_memory_until_the_turn_ends() {
 
 #[tokio::test]
 async fn handlers_read_and_write_although_requests_hold_all_memory() {
-    use crate::bindings::host::registers;
-    let [mut request, mut handlers] = sessions(empty_replica(), "registers = ['k']", [1, 2]);
-    handlers.make_resident();
+    use crate::api::bindings::host::registers;
+    let [mut request, mut handlers] = sessions(empty_replica(), "registers = ['k']");
+    handlers.grant_handler_allowance();
     let (mut all, mut bytes) = (request.hold(), 0);
     while all.resize(bytes).is_ok() {
         bytes += 64 << 10;
@@ -261,7 +233,7 @@ async fn handlers_read_and_write_although_requests_hold_all_memory() {
 
 #[tokio::test]
 async fn a_call_is_excused_the_load_of_a_document_and_no_other_work_on_it() {
-    let [mut session] = sessions(empty_replica(), "docs = ['*']", [1]);
+    let [mut session] = sessions(empty_replica(), "docs = ['*']");
     docs::Host::insert(&mut session, "t".to_owned(), "text".to_owned(), 0, "x".to_owned()).await.unwrap();
     let for_load = session.cpu().excused();
     docs::Host::insert(&mut session, "t".to_owned(), "text".to_owned(), 0, "y".to_owned()).await.unwrap();
@@ -270,7 +242,7 @@ async fn a_call_is_excused_the_load_of_a_document_and_no_other_work_on_it() {
 
 #[tokio::test]
 async fn a_rollback_gives_nothing_back_of_what_a_swap_has_committed() {
-    let [mut session] = sessions(empty_replica(), "maps = ['*']\n[quotas]\nbytes_written_per_sec = 100", [1]);
+    let [mut session] = sessions(empty_replica(), "maps = ['*']\n[quotas]\nbytes_written_per_sec = 100");
     let write = numax_policy::Capability::Write(numax_policy::Values::Of(Kind::Map));
     let charge = |session: &Session| session.authorise(write, "0000", crate::session::Cost::Write(100_000));
     charge(&session).unwrap();
@@ -292,7 +264,7 @@ async fn after_a_circle_of_documents_their_turns_go_one_at_a_time() {
         session.commit().await.unwrap();
         cleared
     }
-    let [mut one, mut other] = sessions(empty_replica(), "docs = ['*']", [1, 2]);
+    let [mut one, mut other] = sessions(empty_replica(), "docs = ['*']");
     assert!(clear(&mut one, "x").await && clear(&mut other, "y").await);
     let (first, second) = tokio::join!(finish(&mut one, "y"), finish(&mut other, "x"));
     assert_ne!(first, second);
@@ -303,4 +275,18 @@ async fn after_a_circle_of_documents_their_turns_go_one_at_a_time() {
     other.lock("lock".to_owned()).await.unwrap();
     let (locked, cleared) = tokio::join!(one.lock("lock".to_owned()), finish(&mut other, "y"));
     assert!(locked.is_ok() && cleared, "they share only that lock");
+}
+
+#[tokio::test]
+async fn calls_are_counted_by_interface_whether_or_not_their_turn_commits() {
+    let [mut session] = sessions(empty_replica(), "messaging.publish = ['t']\npn-counters = ['k']");
+    let grant = session.grant().clone();
+    let calls = || Vec::from_iter(grant.calls().filter(|(_, count)| *count > 0));
+    session.increment("k".to_owned(), 1).await.unwrap();
+    session.get("k".to_owned()).await.unwrap();
+    session.commit().await.unwrap();
+    assert_eq!(calls(), [("pn-counters", 2)]);
+    session.publish("t".to_owned(), "x".into()).await.unwrap();
+    drop(session);
+    assert_eq!(calls(), [("pn-counters", 2), ("messaging", 1)]);
 }

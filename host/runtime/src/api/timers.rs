@@ -1,7 +1,7 @@
 //! `numax:runtime/timers`.
 
 use super::Answer;
-use crate::bindings::host::timers::{Host, Scope};
+use super::bindings::host::timers::{Host, Scope};
 use crate::session::{Cost, Session};
 use numax_policy::Capability;
 

@@ -1,7 +1,7 @@
 //! `numax:runtime/turn`.
 
 use super::Answer;
-use crate::bindings::host::turn::Host;
+use super::bindings::host::turn::Host;
 use crate::session::Session;
 
 impl Host for Session {

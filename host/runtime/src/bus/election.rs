@@ -11,7 +11,7 @@
 //! nodes that do not run it.
 
 use super::Bus;
-use crate::backend::PeerState;
+use super::peer::PeerState;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use std::collections::BTreeSet;
@@ -118,7 +118,7 @@ impl Drop for Candidacy {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::PeerView;
+    use crate::bus::PeerView;
 
     fn tell(to: &Candidacy, of: &Candidacy, state: PeerState) {
         let facts = of.bus.facts().borrow().clone();

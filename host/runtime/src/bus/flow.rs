@@ -4,7 +4,6 @@
 //! acknowledged within the time that a batch [may take](TARGET), and a little more. So it grows until batches take about that long, on any link and with any
 //! peer, and modules that all want more end up with equal parts, as flows do in FAST TCP.
 
-use crate::grant::CROWDED_BYTES_PER_SECOND;
 use numax_crdt::Dot;
 use numax_replica::CommitTicket;
 use std::collections::{BTreeMap, VecDeque};
@@ -12,6 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+
+/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
+/// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
+pub(crate) const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// How much longer a batch may take to a peer than it would alone.
 const TARGET: Duration = Duration::from_millis(500);

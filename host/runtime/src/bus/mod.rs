@@ -6,14 +6,16 @@
 mod election;
 mod flow;
 mod inbox;
+mod peer;
 mod topics;
 
 pub(crate) use election::Candidacy;
 pub use flow::Flow;
-pub(crate) use flow::Pace;
+pub(crate) use flow::{CROWDED_BYTES_PER_SECOND, Pace};
 pub(crate) use inbox::{INBOX_BYTES, Inbox};
+pub use peer::{PeerState, PeerView};
+pub(crate) use topics::MAX_TOPIC;
 
-use crate::backend::PeerView;
 use bytes::Bytes;
 use numax_crdt::NodeId;
 use std::collections::{BTreeMap, BTreeSet};

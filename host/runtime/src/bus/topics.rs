@@ -4,8 +4,11 @@
 use numax_policy::TopicPattern;
 use std::collections::HashMap;
 
+/// Bytes of a topic or a pattern.
+pub(crate) const MAX_TOPIC: usize = 255;
+
 /// Segments that a topic can have.
-const SEGMENTS: usize = crate::session::MAX_TOPIC.div_ceil(2);
+const SEGMENTS: usize = MAX_TOPIC.div_ceil(2);
 
 /// Some of the patterns, by their numbers: a word for each 64 of which there are any.
 type Bits = Vec<(usize, u64)>;

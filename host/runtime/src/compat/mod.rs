@@ -7,8 +7,8 @@ mod config;
 pub(crate) mod keyvalue;
 mod logging;
 
+use crate::import_table::{COMPAT, Interface};
 use crate::instance::Data;
-use crate::turn::table::{COMPAT, Interface};
 use wasmtime::component::Linker;
 
 pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {

@@ -9,4 +9,4 @@ mod values;
 
 pub(crate) use guest::EXPORT;
 pub(crate) use laws::check;
-pub(crate) use values::{Merger, add_to_linker};
+pub(crate) use values::add_to_linker;

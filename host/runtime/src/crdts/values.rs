@@ -1,25 +1,18 @@
 //! The import `crdts`.
 
 use super::guest::{CrdtType, EXPORT, MAX_STATE, State};
-use crate::bindings::host::common::{Error, Host as _};
+use crate::api::bindings::host::common::{Error, Host as _};
 use crate::grant::{SessionError, fits};
-use crate::instance::Data;
+use crate::instance::{Data, Merger};
 use bytes::Bytes;
 use numax_crdt::{Key, Kind::Map, Range};
-use wasmtime::component::{InstancePre, Linker};
+use wasmtime::component::Linker;
 use wasmtime::{Result, StoreContextMut};
 
 /// Concurrent states that are read at a time.
 const PAGE: usize = 1000;
 
 type Store<'a> = StoreContextMut<'a, Data>;
-
-/// Who merges for an instance. A component cannot be called while it calls the host, so this is a second instance of it. In the
-/// same store it has the same limits of memory and CPU time.
-pub(crate) enum Merger {
-    Linked { component: InstancePre<Data>, overhead: usize },
-    Running(CrdtType),
-}
 
 pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> Result<()> {
     let mut l = linker.instance("numax:experimental/crdts@0.1.0")?;
@@ -96,16 +89,16 @@ async fn merged(
 
 async fn merge(store: &mut Store<'_>, a: State, b: State) -> Result<State> {
     // Taken meanwhile, so that a `merge` which reads a value does not recurse.
-    let guest = match store.data_mut().merger.take().ok_or_else(no_merger)? {
-        Merger::Running(guest) => guest,
+    let merge = match store.data_mut().merger.take().ok_or_else(no_merger)? {
+        Merger::Running(merge) => merge,
         Merger::Linked { component, overhead } => {
             store.data_mut().session.memory.grow(overhead)?;
             let instance = component.instantiate_async(&mut *store).await?;
-            CrdtType::of(&mut *store, instance)?
+            CrdtType::of(&mut *store, instance)?.merge
         }
     };
-    let (state,) = guest.merge.call_async(&mut *store, (a, b)).await?;
-    store.data_mut().merger = Some(Merger::Running(guest));
+    let (state,) = merge.call_async(&mut *store, (a, b)).await?;
+    store.data_mut().merger = Some(Merger::Running(merge));
     Ok(state)
 }
 

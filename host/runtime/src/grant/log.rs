@@ -3,9 +3,9 @@
 //! The node's log mostly ends in a file on the datastore's disk, and often nobody rotates it. At a module's usual rate that is tens of
 //! gigabytes a day. So when the disk is nearly full, a module that has logged much is held to a trickle.
 
+use super::disks::usual_reserve;
 use super::{ModuleGrant, Quota};
 use crate::backend::Backend;
-use crate::wasi::usual_reserve;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};

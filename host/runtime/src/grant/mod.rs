@@ -1,52 +1,41 @@
 //! What a module is granted, and what its instances share: policy, quotas, counters.
 
 mod all_rows;
-mod blocked;
-mod bucket;
+mod audit;
+mod blocking;
+mod counters;
+pub(crate) mod deadlocks;
+mod disks;
 mod error;
-mod holders;
 mod log;
 mod pace;
-mod queues;
-mod quota;
-mod rate;
 mod storage;
-mod thrashing;
-mod waiters;
 
 pub(crate) use all_rows::{AllRows, REST};
-pub(crate) use blocked::BlockedGuest;
+pub use audit::AuditLog;
+pub(crate) use counters::CallCounts;
+pub use counters::ModuleCounters;
+pub(crate) use disks::{FolderDisks, by_disk, usual_reserve, writable_folders};
 pub use error::SessionError;
 pub(crate) use error::fits;
-pub(crate) use holders::Holder;
 pub(crate) use log::LOOK_AGAIN;
-pub(crate) use pace::{CROWDED_BYTES_PER_SECOND, SENT_BYTES_PER_SECOND};
-pub(crate) use queues::Queues;
-pub(crate) use quota::raise;
-pub use quota::{Quota, QuotaUse};
-pub(crate) use rate::Rate;
+pub(crate) use numax_limits::Quota;
+pub(crate) use pace::PACKET_HEADERS;
 pub(crate) use storage::{STORES, list_ids};
-pub(crate) use waiters::Waiter;
 
-use crate::audit::AuditLog;
-use crate::cpu::Processors;
-use crate::deadlocks::Exclusive;
 use crate::deterministic::Deterministic;
-use crate::fair::PerKey;
-use crate::guarantee::Guarantee;
-use crate::outbound::{Resolver, TableShare};
-use crate::wasi::{DiskShare, FolderDisks};
-use bucket::Bucket;
-use holders::Holders;
+use blocking::BlockingPermits;
+use counters::{Counters, Gauges};
+use deadlocks::{Contested, Exclusive};
 use log::{LOG_LINES_PER_SECOND, LogRoom};
 use numax_crdt::limits::MAX_KEY;
+use numax_limits::{Account, Bucket, FilePermit, Guarantee, KeyedLock, Pools, Processors, Rate};
 use numax_policy::{Capability, Policy, Subject, denial};
 use numax_replica::Seldom;
-use pace::Paces;
-use quota::Held;
+use pace::{Paces, SENT_BYTES_PER_SECOND, lookup_rate};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use storage::Storage;
@@ -74,12 +63,12 @@ pub(crate) enum Cost {
 pub struct ModuleGrant {
     name: String,
     policy: Policy,
-    guarantee: Guarantee,
+    account: Arc<Account>,
     ops: Option<Bucket>,
     bytes: Option<Bucket>,
     sent: Rate,
+    lookups: Rate,
     storage: Option<Arc<Storage>>,
-    disk_share: DiskShare,
     folder_disks: Arc<FolderDisks>,
     /// Denials and warnings that are in the log.
     logged: Mutex<BTreeSet<String>>,
@@ -92,56 +81,20 @@ pub struct ModuleGrant {
 /// What all versions of a module share that follow each other on a node: requests under way end on an old one.
 #[derive(Debug)]
 struct Lasting {
-    identity: usize,
     log: Bucket,
     log_room: LogRoom,
     paces: Paces,
-    holders: Holders,
-    /// Those of the keys of atomic calls. Apart, since no guest runs while one is held, and guests may take long.
-    atomics: Holders,
-    locks: PerKey<Exclusive>,
+    locks: KeyedLock<Exclusive>,
+    contested: Contested,
     counters: Counters,
     /// Commits that fail one after the other, as on a full disk.
     failed: Seldom,
     turned_away: Seldom,
-    held: Held,
+    /// Limits the warnings about each quota, in the order of [`Quota`].
+    quota_warnings: [Seldom; Quota::ALL.len()],
+    gauges: Gauges,
     processors: Arc<Processors>,
-    queues: Queues,
-    resolver: Resolver,
-    tables: TableShare,
-}
-
-/// What a module has done since it was started.
-#[derive(Debug, Default)]
-struct Counters {
-    denials: AtomicU64,
-    commits: AtomicU64,
-    handler_failures: AtomicU64,
-    messages_dropped: AtomicU64,
-    /// In the order of [`Quota`], each with its lines in the log.
-    exceeded: [(AtomicU64, Seldom); Quota::ALL.len()],
-    answers: [AtomicU64; 5],
-}
-
-/// A reading of a module's counters.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ModuleCounters {
-    /// Calls that the policy denied.
-    pub denials: u64,
-    /// Batches committed.
-    pub commits: u64,
-    /// Calls of its timer, change, message and peer handlers that returned an error or trapped. Each retry counts.
-    pub handler_failures: u64,
-    /// Messages dropped because its inbox was full. They are counted when the handler receives the next message.
-    pub messages_dropped: u64,
-    /// Processor time of its calls, with the host's functions that they have called.
-    pub cpu: Duration,
-    /// Answers over HTTP by the first digit of their status, from 1 to 5.
-    pub answers: [u64; 5],
-    /// Instances that it has now.
-    pub instances: u64,
-    /// Bytes of memory that they have.
-    pub memory: u64,
+    blocking: BlockingPermits,
 }
 
 impl ModuleGrant {
@@ -151,33 +104,28 @@ impl ModuleGrant {
         let quotas = policy.quotas();
         let bucket = |n: Option<u64>| n.map(|n| Bucket::new(n, now));
         let (ops, bytes) = (bucket(quotas.ops_per_sec), bucket(quotas.bytes_written_per_sec));
-        let processors = Arc::<Processors>::default();
-        static NEXT: AtomicUsize = AtomicUsize::new(1);
         let module = Lasting {
-            identity: NEXT.fetch_add(1, Ordering::Relaxed),
             log: Bucket::new(LOG_LINES_PER_SECOND, now),
             log_room: LogRoom::default(),
             paces: Paces::new(now),
-            tables: TableShare::default(),
-            resolver: Resolver::default(),
-            queues: Queues::default(),
-            holders: Holders::new(processors.number()),
-            atomics: Holders::new(processors.number()),
-            locks: PerKey::new(1),
+            blocking: BlockingPermits::default(),
+            locks: KeyedLock::default(),
+            contested: Contested::default(),
             counters: Counters::default(),
             failed: Seldom::default(),
             turned_away: Seldom::default(),
-            held: Held::default(),
-            processors,
+            quota_warnings: Default::default(),
+            gauges: Gauges::default(),
+            processors: Arc::default(),
         };
         ModuleGrant {
             storage: Storage::new(&policy, deterministic.is_some()),
             sent: Rate::new(quotas.bytes_sent_per_sec.unwrap_or(SENT_BYTES_PER_SECOND), now),
-            disk_share: DiskShare::default(),
+            lookups: lookup_rate(quotas.bytes_sent_per_sec, now),
+            account: Account::new(quotas.share_percent, Guarantee::NONE),
             folder_disks: Arc::default(),
             name,
             policy,
-            guarantee: Guarantee::NONE,
             ops,
             bytes,
             logged: Mutex::default(),
@@ -201,8 +149,8 @@ impl ModuleGrant {
 
     /// The same, with one of the engine's guarantees.
     #[must_use]
-    pub(crate) fn sure_of(self, guarantee: Guarantee) -> ModuleGrant {
-        ModuleGrant { guarantee, ..self }
+    pub(crate) fn with_guarantee(self, guarantee: Guarantee) -> ModuleGrant {
+        ModuleGrant { account: Account::new(self.policy.quotas().share_percent, guarantee), ..self }
     }
 
     /// The same for the next version of a module: what this one has counted and used of its quotas goes on.
@@ -219,20 +167,16 @@ impl ModuleGrant {
             storage: self
                 .storage
                 .map(|new| before.storage.clone().filter(|old| old.counts_as(&new)).unwrap_or(new)),
-            guarantee: before.guarantee,
+            lookups: self.lookups.after(&before.lookups),
+            account: before.account.next_version(self.policy.quotas().share_percent),
             module: before.module.clone(),
             ..self
         }
     }
 
-    /// Whether this is a version of the same module.
-    pub(crate) fn is_of(&self, other: &ModuleGrant) -> bool {
-        Arc::ptr_eq(&self.module, &other.module)
-    }
-
     /// A number that its versions have, and no other module of this process.
     pub(crate) fn identity(&self) -> usize {
-        self.module.identity
+        self.account.id()
     }
 
     fn now(&self) -> Instant {
@@ -249,23 +193,23 @@ impl ModuleGrant {
         &self.policy
     }
 
-    pub(crate) fn guarantee(&self) -> Guarantee {
-        self.guarantee
+    /// Its limits and usage in the node's pools.
+    pub(crate) fn account(&self) -> &Arc<Account> {
+        &self.account
     }
 
-    /// What its instances have taken of the node.
-    pub(crate) fn held(&self) -> &Held {
-        &self.module.held
+    /// A permit for a socket or a file, for which the host holds `extra_bytes` beside its buffers.
+    pub(crate) fn open_file(&self, pools: &Arc<Pools>, extra_bytes: u64) -> Option<FilePermit> {
+        let permit = FilePermit::acquire(pools, &self.account, extra_bytes);
+        if permit.is_none() {
+            self.exceeded(Quota::Open);
+        }
+        permit
     }
 
     /// What it may store, if it may write.
     pub(crate) fn storage(&self) -> Option<&Arc<Storage>> {
         self.storage.as_ref()
-    }
-
-    /// What its folders share of the datastore's disk.
-    pub(crate) fn disk_share(&self) -> &DiskShare {
-        &self.disk_share
     }
 
     pub(crate) fn folder_disks(&self) -> &Arc<FolderDisks> {
@@ -277,42 +221,15 @@ impl ModuleGrant {
         &self.module.processors
     }
 
-    pub(crate) fn tables(&self) -> &TableShare {
-        &self.module.tables
+    pub(crate) fn blocking(&self) -> &BlockingPermits {
+        &self.module.blocking
     }
 
-    pub(crate) fn resolver(&self) -> &Resolver {
-        &self.module.resolver
+    pub(crate) fn contested(&self) -> &Contested {
+        &self.module.contested
     }
 
-    pub(crate) fn queues(&self) -> &Queues {
-        &self.module.queues
-    }
-
-    /// What it has done so far.
-    pub fn counters(&self) -> ModuleCounters {
-        let get = |c: &AtomicU64| c.load(Ordering::Relaxed);
-        ModuleCounters {
-            denials: get(&self.module.counters.denials),
-            commits: get(&self.module.counters.commits),
-            handler_failures: get(&self.module.counters.handler_failures),
-            messages_dropped: get(&self.module.counters.messages_dropped),
-            cpu: self.module.processors.spent(),
-            answers: self.module.counters.answers.each_ref().map(get),
-            instances: get(&self.module.held.places),
-            memory: get(&self.module.held.memory),
-        }
-    }
-
-    pub(crate) fn holders(&self) -> &Holders {
-        &self.module.holders
-    }
-
-    pub(crate) fn atomics(&self) -> &Holders {
-        &self.module.atomics
-    }
-
-    pub(crate) fn locks(&self) -> &PerKey<Exclusive> {
+    pub(crate) fn locks(&self) -> &KeyedLock<Exclusive> {
         &self.module.locks
     }
 
@@ -389,12 +306,6 @@ impl ModuleGrant {
         }
     }
 
-    /// Counts a connection, look-up or datagram that has to wait, and says once why.
-    pub(crate) fn flow_waits(&self, why: &'static str) {
-        self.exceeded(Quota::Flows);
-        self.warn_once(why);
-    }
-
     /// Whether this has not been logged for it yet.
     pub(crate) fn is_new(&self, text: &str) -> bool {
         self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
@@ -449,8 +360,7 @@ impl ModuleGrant {
 
     /// Counts that it has wanted more than a quota gives, and says so now and then.
     pub(crate) fn exceeded(&self, quota: Quota) {
-        let (count, lines) = &self.module.counters.exceeded[quota as usize];
-        count.fetch_add(1, Ordering::Relaxed);
+        self.account.count_exceeded(quota);
         // These run out through what others send or take, which says nothing of its calls.
         use Quota::{Changes, Connections, Flows, Instances, Messages, NodeMemory, Open, Sent, Window};
         if !matches!(
@@ -460,14 +370,14 @@ impl ModuleGrant {
             self.module.processors.make_heavy();
         }
         if let Some(warning) = quota.warning()
-            && let Some(times) = lines.due(Instant::now())
+            && let Some(times) = self.module.quota_warnings[quota as usize].due(Instant::now())
         {
             tracing::warn!(module = %self.name, quota = quota.name(), times, "{warning}");
         }
     }
 
     pub(crate) fn times_exceeded(&self, quota: Quota) -> u64 {
-        self.module.counters.exceeded[quota as usize].0.load(Ordering::Relaxed)
+        self.account.times_exceeded(quota)
     }
 
     /// What it has used of a rate in the last whole second, and the limit, if it has one.
@@ -480,26 +390,6 @@ impl ModuleGrant {
             _ => return None,
         };
         Some((bucket.used(self.now()), bucket.per_second()))
-    }
-
-    pub(crate) fn answered(&self, status: u16) {
-        let class = usize::from(status / 100).checked_sub(1);
-        if let Some(counter) = class.and_then(|class| self.module.counters.answers.get(class)) {
-            counter.fetch_add(1, Ordering::Relaxed);
-        }
-    }
-
-    pub(crate) fn count_handler_failure(&self) {
-        self.module.counters.handler_failures.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn count_dropped_messages(&self, count: u64) {
-        self.module.counters.messages_dropped.fetch_add(count, Ordering::Relaxed);
-        self.exceeded(Quota::Messages);
-    }
-
-    pub(crate) fn committed(&self) {
-        self.module.counters.commits.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -1,13 +1,11 @@
-//! How fast a module may use what it shares with its neighbours: the committer, the links to peers, the line. Beyond that its guests wait.
+//! How fast a module may use what it shares with its neighbours: the committer, the links to peers, the uplink. Beyond that its guests wait.
 
-use super::{ModuleGrant, Quota, Rate};
-use crate::fair::{ClientId, FairQueue};
+use super::ModuleGrant;
+use crate::bus::CROWDED_BYTES_PER_SECOND;
+use numax_limits::{Bucket, Permits, Quota, Rate};
+use std::net::SocketAddr;
 use std::time::Instant;
 use tokio::sync::OwnedSemaphorePermit;
-
-/// Bytes a second of one module's batches while the log [is crowded](numax_replica::Reader::is_crowded), [a peer
-/// lags](crate::Bus::set_lagging), or it is beyond its [window](crate::Flow).
-pub(crate) const CROWDED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// Bytes of one module's batches that wait for the committer at a time. Those of its neighbours wait behind them.
 const COMMITTING: u32 = 256 << 10;
@@ -21,10 +19,17 @@ const MESSAGE_BYTES_PER_SECOND: u64 = 4 << 20;
 /// The same while the bus holds it back.
 const HELD_BACK_MESSAGE_BYTES_PER_SECOND: u64 = 256 << 10;
 
-/// Bytes that a module without `bytes_sent_per_sec` sends in a second whatever else is on the line. Datagrams know no congestion, and get no more.
-pub(crate) const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
+/// Bytes of UDP that a module without `bytes_sent_per_sec` may send in a second. Unlike TCP, UDP has no congestion control.
+pub(super) const SENT_BYTES_PER_SECOND: u64 = 512 << 10;
 
-/// Connections that a module without that quota attempts in a second.
+/// Bytes that each write or datagram counts on top of its payload.
+pub(crate) const PACKET_HEADERS: usize = 64;
+
+/// DNS lookups a second, and how many seconds' worth may go at once. A name server that gets too many refuses the whole machine.
+const LOOKUPS_PER_SECOND: u64 = 20;
+const LOOKUP_BURST_SECONDS: u8 = 10;
+
+/// Connections that a module without `bytes_sent_per_sec` attempts in a second.
 const CONNECTS_PER_SECOND: u64 = 2000;
 
 #[derive(Debug)]
@@ -33,7 +38,7 @@ pub(super) struct Paces {
     held_back_messages: Rate,
     connects: Rate,
     crowded: Rate,
-    committing: FairQueue,
+    committing: Permits,
 }
 
 impl Paces {
@@ -43,9 +48,16 @@ impl Paces {
             held_back_messages: Rate::new(HELD_BACK_MESSAGE_BYTES_PER_SECOND, now),
             connects: Rate::new(CONNECTS_PER_SECOND, now),
             crowded: Rate::new(CROWDED_BYTES_PER_SECOND, now),
-            committing: FairQueue::new(COMMITTING as usize),
+            committing: Permits::new(COMMITTING as usize),
         }
     }
+}
+
+/// The rate of DNS lookups scales with `bytes_sent_per_sec`, down to a tenth.
+pub(super) fn lookup_rate(bytes_sent_per_sec: Option<u64>, now: Instant) -> Rate {
+    let scaled = bytes_sent_per_sec
+        .map_or(LOOKUPS_PER_SECOND, |bytes| bytes.saturating_mul(LOOKUPS_PER_SECOND) / SENT_BYTES_PER_SECOND);
+    Bucket::with_burst(scaled.max(LOOKUPS_PER_SECOND / 10), LOOKUP_BURST_SECONDS, now).into()
 }
 
 impl ModuleGrant {
@@ -53,7 +65,6 @@ impl ModuleGrant {
     /// bytes have a [`price`](Rate::wait) while writers crowd it or a peer.
     pub(crate) async fn room_to_commit(
         &self,
-        client: ClientId,
         bytes: usize,
         weight: usize,
         price: impl Fn() -> usize,
@@ -62,25 +73,25 @@ impl ModuleGrant {
         let mut owed = bytes;
         loop {
             // Asked with the room in hand, or all that have waited would go through in the first moment without a crowd.
-            let room = self.module.paces.committing.acquire_many(client, weight).await;
+            let room = self.module.paces.committing.acquire_many(weight).await;
             if owed == 0 || price() == 0 {
                 return room;
             }
-            // Without the room, or all would wait for one client's megabytes.
+            // Without the room, or all would wait for one batch's megabytes.
             drop(room);
-            owed = self.module.paces.crowded.wait(client, owed, &price).await;
+            owed = self.module.paces.crowded.wait(owed, &price).await;
         }
     }
 
     /// Waits until a message of so many bytes may go to other nodes.
-    pub(crate) async fn pace_message(&self, client: ClientId, bytes: usize, is_held_back: impl Fn() -> bool) {
-        self.module.paces.messages.wait(client, bytes, || 1).await;
+    pub(crate) async fn pace_message(&self, bytes: usize, is_held_back: impl Fn() -> bool) {
+        self.module.paces.messages.wait(bytes, || 1).await;
         if is_held_back() {
             let rate = &self.module.paces.held_back_messages;
             if !rate.bucket().has(bytes as u64, Instant::now()) {
                 self.exceeded(Quota::Window);
             }
-            rate.wait(client, bytes, || is_held_back().into()).await;
+            rate.wait(bytes, || is_held_back().into()).await;
         }
     }
 
@@ -89,15 +100,35 @@ impl ModuleGrant {
     }
 
     /// Waits until its rate lets so many bytes go out through a socket.
-    pub(crate) async fn pace_sending(&self, client: ClientId, bytes: usize) {
+    pub(crate) async fn pace_sending(&self, bytes: usize) {
         if self.has_send_quota() && !self.sent.bucket().has(bytes as u64, Instant::now()) {
             self.exceeded(Quota::Sent);
         }
-        self.sent.wait(client, bytes, || 1).await;
+        self.sent.wait(bytes, || 1).await;
     }
 
-    pub(crate) async fn pace_connect(&self, client: ClientId) {
-        self.module.paces.connects.wait(client, 1, || 1).await;
+    /// Waits until the module may attempt a connection.
+    pub(crate) async fn pace_connect(&self, server: SocketAddr) {
+        const WARNING: &str = "the module's connections wait: it opens more than 2000 a second; to replace that limit, set bytes_sent_per_sec under [quotas] in its policy";
+        match self.has_send_quota() {
+            _ if server.ip().to_canonical().is_loopback() => {}
+            true => self.pace_sending(3 * PACKET_HEADERS).await,
+            false => self.pace_flow(&self.module.paces.connects, WARNING).await,
+        }
+    }
+
+    /// Waits until the module may send a DNS query.
+    pub(crate) async fn pace_lookup(&self) {
+        const WARNING: &str = "the module's look-ups wait: it asks for more than 20 names a second for each 512 KiB of its bytes_sent_per_sec; set or raise that under [quotas] in its policy";
+        self.pace_flow(&self.lookups, WARNING).await;
+    }
+
+    async fn pace_flow(&self, rate: &Rate, warning: &'static str) {
+        if !rate.bucket().has(1, Instant::now()) {
+            self.exceeded(Quota::Flows);
+            self.warn_once(warning);
+        }
+        rate.wait(1, || 1).await;
     }
 }
 
@@ -109,34 +140,44 @@ mod tests {
     use std::time::Duration;
 
     #[tokio::test]
+    async fn attempts_to_connect_wait_unless_they_are_over_loopback() {
+        for (server, waits) in [("192.0.2.1:80", true), ("127.0.0.1:80", false)] {
+            let grant = ModuleGrant::new("test".to_owned(), Policy::default_denied(), None);
+            for _ in (0..100_000).take_while(|_| grant.times_exceeded(Quota::Flows) == 0) {
+                grant.pace_connect(server.parse().unwrap()).await;
+            }
+            assert_eq!(grant.times_exceeded(Quota::Flows) > 0, waits);
+        }
+    }
+
+    #[tokio::test]
     async fn floods_of_batches_and_messages_wait_in_their_own_module() {
         let is_ready = |wait: std::pin::Pin<&mut dyn Future<Output = ()>>| {
             wait.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_ready()
         };
         let commits = |grant: &ModuleGrant| {
-            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(ClientId(0), 1, 1, || 0).await) }))
+            is_ready(std::pin::pin!(async { drop(grant.room_to_commit(1, 1, || 0).await) }))
         };
         let [flooding, neighbour] =
             [(); 2].map(|()| ModuleGrant::new("test".to_owned(), Policy::default_denied(), None));
-        let large = flooding.room_to_commit(ClientId(0), 1, 4 << 20, || 0).await;
+        let large = flooding.room_to_commit(1, 4 << 20, || 0).await;
         assert!(!commits(&flooding));
         assert!(commits(&neighbour));
         drop(large);
         assert!(commits(&flooding));
         // While the log is crowded, a gibibyte waits and holds up nobody else.
         let is_crowded = std::sync::atomic::AtomicBool::new(true);
-        let waits = flooding
-            .room_to_commit(ClientId(0), 1 << 30, 1 << 30, || is_crowded.load(Ordering::Relaxed).into());
+        let waits = flooding.room_to_commit(1 << 30, 1 << 30, || is_crowded.load(Ordering::Relaxed).into());
         let mut waits = std::pin::pin!(waits);
         for grant in [&flooding, &neighbour] {
             tokio::select! {
                 biased;
                 _ = &mut waits => panic!("it has not waited"),
-                _ = grant.room_to_commit(ClientId(1), 1, 1, || 1) => {}
+                _ = grant.room_to_commit(1, 1, || 1) => {}
             }
         }
         // The crowd is back before the gibibyte has its room.
-        let before = flooding.room_to_commit(ClientId(1), 1, 1, || 0).await;
+        let before = flooding.room_to_commit(1, 1, || 0).await;
         is_crowded.store(false, Ordering::Relaxed);
         let moment = Duration::from_millis(100);
         assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
@@ -145,17 +186,17 @@ mod tests {
         assert!(tokio::time::timeout(moment, &mut waits).await.is_err());
         is_crowded.store(false, Ordering::Relaxed);
         drop(waits.await);
-        let mut sends = std::pin::pin!(flooding.pace_message(ClientId(0), 1 << 30, || false));
+        let mut sends = std::pin::pin!(flooding.pace_message(1 << 30, || false));
         for grant in [&flooding, &neighbour] {
             tokio::select! {
                 biased;
                 () = &mut sends => panic!("it has not waited"),
-                () = grant.pace_message(ClientId(1), 60_000, || false) => {}
+                () = grant.pace_message(60_000, || false) => {}
             }
         }
-        let lagging = neighbour.pace_message(ClientId(1), 2 << 20, || true);
+        let lagging = neighbour.pace_message(2 << 20, || true);
         assert!(tokio::time::timeout(moment, lagging).await.is_err());
         assert_eq!([&flooding, &neighbour].map(|grant| grant.times_exceeded(Quota::Window)), [0, 1]);
-        assert!(tokio::time::timeout(moment, flooding.pace_sending(ClientId(0), 1 << 30)).await.is_err());
+        assert!(tokio::time::timeout(moment, flooding.pace_sending(1 << 30)).await.is_err());
     }
 }

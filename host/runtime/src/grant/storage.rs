@@ -9,9 +9,9 @@
 
 use super::SessionError;
 use super::all_rows::{AllRows, REST};
-use crate::supply::largest_share;
 use numax_crdt::Kind;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_limits::largest_share;
 use numax_policy::{KeyPattern, Policy, Values};
 use numax_replica::{Keys, Reader};
 use std::sync::atomic::{AtomicU64, Ordering};

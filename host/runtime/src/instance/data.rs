@@ -1,14 +1,15 @@
 //! What a store holds beside the component.
 
 use super::handles::Handles;
+use super::legacy::LegacyState;
 use crate::deterministic::Deterministic;
+use crate::gate::body::Tags;
+use crate::outbound::Lingering;
 use crate::outbound::sockets::Sockets;
-use crate::outbound::{Lingering, Pacer, Port};
 use crate::session::Session;
-use crate::shares::{Lent, Open};
-use crate::turn::Tags;
 use crate::wasi::folders::ClosedElsewhere;
-use crate::wasi::{DiskReserve, Hooks, LineLog};
+use crate::wasi::{DiskReserve, DiskUsage, Hooks, LineLog};
+use numax_limits::{FilePermit, Reservation};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,10 +23,10 @@ pub(crate) struct Data {
     pub(crate) handles: Handles,
     pub(crate) wasi: WasiCtx,
     /// Only a core module has it.
-    pub(crate) legacy: Option<Box<crate::legacy::State>>,
+    pub(crate) legacy: Option<Box<LegacyState>>,
     /// Only a component that defines a type has it.
     #[cfg(feature = "experimental-crdts")]
-    pub(crate) merger: Option<crate::crdts::Merger>,
+    pub(crate) merger: Option<Merger>,
     pub(crate) http: WasiHttpCtx,
     pub(crate) hooks: Hooks,
     pub(crate) sockets: Sockets,
@@ -33,11 +34,23 @@ pub(crate) struct Data {
     pub(crate) outputs: Outputs,
     /// Its standard error, where that goes to the log.
     pub(crate) errors: LineLog,
+    pub(crate) disk: Arc<DiskUsage>,
     pub(crate) disk_reserve: DiskReserve,
-    pub(crate) cpu: Arc<crate::cpu::CpuMeter>,
+    pub(crate) cpu: Arc<numax_limits::CpuMeter>,
     /// What it takes instead of the machine, in a run that repeats.
     pub(crate) deterministic: Option<Arc<Deterministic>>,
 }
+
+/// Who merges for an instance. A component cannot be called while it calls the host, so this is a second instance of it. In the
+/// same store it has the same limits of memory and CPU time.
+#[cfg(feature = "experimental-crdts")]
+pub(crate) enum Merger {
+    Linked { component: wasmtime::component::InstancePre<Data>, overhead: usize },
+    Running(MergeFunction),
+}
+
+#[cfg(feature = "experimental-crdts")]
+type MergeFunction = wasmtime::component::TypedFunc<(Vec<u8>, Vec<u8>), (Vec<u8>,)>;
 
 /// The instance's open outputs, by the number of their handle in the resource table.
 #[derive(Default)]
@@ -47,17 +60,15 @@ pub(crate) struct Outputs {
     /// Standard streams, which are no commit points. Numbers are reused, so one leaves when its stream is dropped.
     pub(crate) stdio: HashSet<u32>,
     /// Memory for heads that it builds, by their place.
-    pub(crate) heads: HashMap<u32, Lent>,
+    pub(crate) heads: HashMap<u32, Reservation>,
     /// The bodies of answers that have none: to HEAD, and 304. Their heads announce the length of another answer's.
     pub(crate) bodiless: HashSet<u32>,
     /// Whether the request that it answers is a HEAD.
     pub(crate) is_head: bool,
     /// Streams to sockets and files, which have no gate of their own.
     pub(crate) direct: BTreeMap<u32, Direct>,
-    /// Of those streams that lead onto the line.
-    pub(crate) pacers: BTreeMap<u32, Pacer>,
-    /// The room of its sockets and files.
-    open: BTreeMap<u32, Open>,
+    /// The permit of its sockets and files.
+    open: BTreeMap<u32, FilePermit>,
     /// Instead, of those that are connections.
     connected: BTreeMap<u32, Lingering>,
     /// Its files once more, so that the table, which is dropped first, closes none.
@@ -72,27 +83,22 @@ pub(crate) enum Direct {
 }
 
 impl Outputs {
-    /// Keeps the room of a socket or a file until it is closed.
-    pub(crate) fn opened<T: 'static>(&mut self, handle: Resource<T>, room: Open) -> Resource<T> {
-        self.open.insert(handle.rep(), room);
+    /// Keeps the permit of a socket or a file until it is closed.
+    pub(crate) fn opened<T: 'static>(&mut self, handle: Resource<T>, permit: FilePermit) -> Resource<T> {
+        self.open.insert(handle.rep(), permit);
         handle
     }
 
-    /// Keeps a socket's room beyond that, since it connects.
-    pub(crate) fn connects(&mut self, handle: u32, port: Port) {
-        self.connected.extend(self.open.remove(&handle).map(|room| (handle, Lingering::new(room, port))));
-    }
-
-    /// See [`Lingering::connected`].
-    pub(crate) fn connected(&mut self, handle: u32, ends: Option<(SocketAddr, SocketAddr)>) {
-        self.connected.entry(handle).and_modify(|socket| socket.connected(ends));
+    /// A socket has connected. Its permit now lasts until the kernel has sent all its bytes.
+    pub(crate) fn connected(&mut self, handle: u32, local: SocketAddr, remote: SocketAddr) {
+        self.connected
+            .extend(self.open.remove(&handle).map(|permit| (handle, Lingering::new(permit, local, remote))));
     }
 
     /// Forgets a handle that has been dropped.
     pub(crate) fn closed(&mut self, handle: u32) {
         self.stdio.remove(&handle);
         self.direct.remove(&handle);
-        self.pacers.remove(&handle);
         self.open.remove(&handle);
         self.connected.remove(&handle);
         self.files.remove(&handle);

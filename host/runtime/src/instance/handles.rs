@@ -2,9 +2,9 @@
 //!
 //! They stand in a table that gives out a free place before it grows, and never shrinks. So what is paid for is its length.
 
-use super::memory::MemoryLimit;
 use crate::error::RunError;
-use crate::shares::Lent;
+use crate::session::Session;
+use numax_limits::Reservation;
 use std::sync::atomic::Ordering::Relaxed;
 use wasmtime::component::ResourceTable;
 
@@ -25,17 +25,17 @@ const AHEAD: usize = 128;
 
 /// The payment for one table.
 #[derive(Default)]
-pub(crate) struct Handles(Vec<Lent>);
+pub(crate) struct Handles(Vec<Reservation>);
 
 impl Handles {
     /// Pays for the places that a call has added.
     ///
     /// # Errors
     /// If the module has no memory for them.
-    pub(super) fn pay(&mut self, table: &mut ResourceTable, memory: &MemoryLimit) -> Result<(), RunError> {
+    pub(super) fn pay(&mut self, table: &mut ResourceTable, session: &Session) -> Result<(), RunError> {
         while table.get_any_mut(self.places()).is_ok() {
-            self.0.push(memory.lend(u64::from(STEP) * PLACE)?);
-            memory.grant.held().handles.fetch_max(self.places().into(), Relaxed);
+            self.0.push(session.memory.reserve(u64::from(STEP) * PLACE)?);
+            session.grant().gauges().handles.fetch_max(self.places().into(), Relaxed);
         }
         // A call that had filled that place only for a moment would else let the table grow unseen.
         table.set_max_capacity(MAX_HANDLES.min(self.places() as usize + AHEAD));

@@ -1,13 +1,15 @@
 //! An instance: one component in one store, with its session, its limits and its empty WASI context.
 
+mod arguments;
 mod data;
 mod handles;
-mod memory;
+mod legacy;
 mod preempt;
-mod resident;
 
+pub(crate) use arguments::bytes_of;
+#[cfg(feature = "experimental-crdts")]
+pub(crate) use data::Merger;
 pub(crate) use data::{Data, Direct, Outputs};
 pub(crate) use handles::{FREE_HANDLES, Handles, MAX_HANDLES};
-pub(crate) use memory::{Caller, DEFAULT_MEMORY, MemoryLimit};
+pub(crate) use legacy::{LegacySettings, LegacyState};
 pub(crate) use preempt::Preempt;
-pub(crate) use resident::Resident;

@@ -2,7 +2,7 @@
 
 use super::call::{Answer, Call, Failure, Listing, Span, invalid, with_room};
 use crate::grant::Cost;
-use crate::stretch::{after, stretch};
+use crate::session::stretch::{after, stretch};
 use bytes::Bytes;
 use numax_crdt::Range;
 use numax_policy::Capability::{Read, Write};

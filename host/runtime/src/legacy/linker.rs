@@ -3,8 +3,8 @@
 use super::call::{Call, Span, code};
 use super::{crdt, db, preview1, rga, system};
 use crate::error::ImportStatus;
+use crate::import_table::{self, Needs};
 use crate::instance::Data;
-use crate::turn::table::{self, Needs};
 use numax_policy::legacy::{self, NAMESPACE, PREVIEW1};
 use numax_policy::text::suggest;
 use numax_policy::{Capability, Policy, denial};
@@ -101,7 +101,7 @@ pub(crate) fn import_status(import: &str, policy: &Policy) -> ImportStatus {
 /// The policy line without which every call of an import is denied. It needs what its replacement needs.
 fn missing_grant(import: &str, policy: &Policy) -> Option<String> {
     let (interface, function) = legacy::replacement(import)?.split_once('#')?;
-    let functions = table::interfaces().find(|i| i.name == interface)?.functions;
+    let functions = import_table::interfaces().find(|i| i.name == interface)?.functions;
     let Needs::Grant(capability) = functions.iter().find(|f| f.name == function)?.needs else { return None };
     let missing = match capability {
         Capability::Read(values) => policy.access(values).read.is_empty(),
@@ -131,7 +131,8 @@ mod tests {
         for (name, replacement) in legacy::FUNCTIONS {
             let row = guide.lines().find(|line| line.starts_with(&format!("| `{name}("))).expect(name);
             let Some((interface, function)) = replacement.and_then(|r| r.split_once('#')) else { continue };
-            let functions = table::interfaces().find(|i| i.name == interface).expect(interface).functions;
+            let functions =
+                import_table::interfaces().find(|i| i.name == interface).expect(interface).functions;
             assert!(functions.iter().any(|f| f.name == function), "{interface}#{function}");
             let short = interface.trim_start_matches("numax:runtime/");
             assert!(row.contains(&format!("`{short}.{function}`")), "{row}");

@@ -14,50 +14,32 @@ mod system;
 
 pub(crate) use linker::import_status;
 
-use crate::instance::Data;
+use crate::instance::{Data, LegacySettings, LegacyState};
 use numax_policy::legacy::ENTRY_POINTS;
 use wasmtime::{ExternType, InstancePre, Result, Store, bail};
-use wasmtime_wasi::p1::WasiP1Ctx;
 use wasmtime_wasi::{WasiCtxBuilder, WasiView};
 
 /// A linked core module.
 pub(crate) struct Program {
     pre: InstancePre<Data>,
     entry: &'static str,
-    settings: Settings,
-}
-
-/// What the ABI needs to know beside the policy.
-#[derive(Clone, Default)]
-pub(crate) struct Settings {
-    /// The answer of `module_id`.
-    pub(crate) id: String,
-    /// Whether `host_log` makes a log record instead of a line on standard error.
-    pub(crate) structured_log: bool,
-}
-
-/// The shim's part of a store.
-pub(crate) struct State {
-    wasi: WasiP1Ctx,
-    settings: Settings,
-    /// The monotonic clock at the first call of `time_monotonic`, in nanoseconds.
-    first_reading: Option<u64>,
+    settings: LegacySettings,
 }
 
 impl Data {
     /// The shim's state. The first call moves the store's WASI context into it, because preview 1 must own that.
-    fn legacy(&mut self) -> &mut State {
+    fn legacy(&mut self) -> &mut LegacyState {
         self.legacy.get_or_insert_with(|| {
             let mut wasi = WasiCtxBuilder::new().build_p1();
             std::mem::swap(wasi.ctx().ctx, &mut self.wasi);
-            Box::new(State { wasi, settings: Settings::default(), first_reading: None })
+            Box::new(LegacyState { wasi, settings: LegacySettings::default(), first_reading: None })
         })
     }
 }
 
 impl Program {
     /// Links a module and finds its entry point.
-    pub(crate) fn link(module: &wasmtime::Module, settings: Settings) -> Result<Program> {
+    pub(crate) fn link(module: &wasmtime::Module, settings: LegacySettings) -> Result<Program> {
         let pre = linker::build(module.engine())?.instantiate_pre(module)?;
         let fits = |name: &&str| match module.get_export(name) {
             Some(ExternType::Func(ty)) => ty.params().len() == 0 && ty.results().len() == 0,

@@ -3,8 +3,8 @@
 //! Clocks and random bytes come from the WASI context, so that a deterministic run controls them.
 
 use super::call::{Answer, Call, Failure, INTERNAL, Listing, MAX_BUFFER, Span, invalid, with_room};
-use crate::backend::PeerState;
-use crate::bindings::host::{info, messaging};
+use crate::api::bindings::host::{info, messaging};
+use crate::bus::PeerState;
 use crate::grant::Cost;
 use crate::instance::Data;
 use numax_policy::{Capability, legacy};

@@ -1,13 +1,15 @@
 //! What a module is made of: what was checked is what runs.
 
+use super::engine::Engine;
 use super::inspect;
+use super::state::ModuleState;
 use super::{Exports, Inner, Module, ModuleOptions};
-use crate::engine::Engine;
-use crate::engine::source::{self, Gone, Source};
 use crate::error::{ImportReport, LoadError};
 use crate::grant::ModuleGrant;
-use crate::instance::DEFAULT_MEMORY;
-use crate::legacy::{Program, Settings};
+use crate::instance::LegacySettings;
+use crate::legacy::Program;
+use crate::session::DEFAULT_MEMORY;
+use numax_engine::{Gone, Source, read_module};
 use numax_os::files::with_real_parent;
 use numax_policy::{Handler, NotWasm, Policy, Surface, WasiVersion, init};
 use std::path::{Path, PathBuf};
@@ -43,7 +45,7 @@ impl Artifact {
     /// # Errors
     /// If there is no such file.
     pub fn read_bytes(path: &Path) -> Result<Vec<u8>, LoadError> {
-        source::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })
+        read_module(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })
     }
 
     /// Its second half.
@@ -189,10 +191,11 @@ impl Artifact {
     /// Compiles and links a core module, and says whether the cache had it.
     fn link_legacy(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let (module, cached) = engine.compile_core(source).map_err(|e| not_loaded(name.clone(), e))?;
+        let (module, cached) = engine.wasm().compile_core(source).map_err(|e| not_loaded(name.clone(), e))?;
         let id = self.path.as_ref().map_or_else(|| name.clone(), |path| path.to_string_lossy().into_owned());
-        let program = Program::link(&module, Settings { id, structured_log: self.options.structured_log })
-            .map_err(|e| LoadError::CoreModule { module: name.clone(), detail: format!("{e:#}") })?;
+        let program =
+            Program::link(&module, LegacySettings { id, structured_log: self.options.structured_log })
+                .map_err(|e| LoadError::CoreModule { module: name.clone(), detail: format!("{e:#}") })?;
         tracing::warn!(
             module = %name,
             "core modules are maintained through numax 0.2.x and deprecated in 0.3.0; docs/guides/legacy.md shows what \
@@ -204,8 +207,8 @@ impl Artifact {
     /// The same for a component.
     fn link(&self, engine: &Engine, source: &mut Source) -> Result<(Exports, bool), LoadError> {
         let name = &self.options.name;
-        let (compiled, loaded) = engine.component(source).map_err(|e| not_loaded(name.clone(), e))?;
-        if let Some(profiles) = engine.profiles() {
+        let (compiled, loaded) = engine.wasm().component(source).map_err(|e| not_loaded(name.clone(), e))?;
+        if let Some(profiles) = engine.wasm().profiles() {
             profiles.begin(&self.options.name, &compiled);
         }
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
@@ -215,7 +218,7 @@ impl Artifact {
         #[cfg(feature = "experimental-crdts")]
         if exports.crdt.is_some() {
             let checked = compiled.isolate().and_then(|alone| {
-                crate::crdts::check(&alone, engine.call_cpu(), self.policy.quotas().memory_max_mb)
+                crate::crdts::check(&alone, engine.config().call_cpu, self.policy.quotas().memory_max_mb)
             });
             checked
                 .map_err(|e| LoadError::Laws { module: name.clone(), detail: e.root_cause().to_string() })?;
@@ -230,9 +233,11 @@ impl Artifact {
     pub fn load(mut self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
         self.check_memory()?;
-        let _paths = engine.borders().admit(&self.options.name, &self.policy, &self.options.guarded)?;
+        let _paths =
+            engine.protected_paths().admit(&self.options.name, &self.policy, &self.options.guarded)?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.options.name, &self.policy);
+        let uses_spin_headers = super::spin::uses_headers(&self.component);
         let source = &mut Source::new(
             std::mem::take(&mut self.component),
             self.path.clone(),
@@ -248,17 +253,18 @@ impl Artifact {
         let mut kind = exports.kind();
         kind.http |= files.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
-        let grant = ModuleGrant::new(name, policy, engine.deterministic().cloned())
-            .sure_of(guarantee)
+        let grant = ModuleGrant::new(name, policy, engine.config().deterministic.clone())
+            .with_guarantee(guarantee)
             .audited(engine.audit().cloned())
             .beside(engine.folder_disks().clone());
-        let grant = match before {
+        let grant = Arc::new(match &before {
             Some(before) => grant.after(before.grant()),
             None => grant,
-        };
+        });
         let inner = Inner {
             code: source.hash,
-            grant: Arc::new(grant),
+            state: ModuleState::new(grant.clone(), before.as_ref().map(Module::state)),
+            grant,
             env,
             args,
             files,
@@ -267,6 +273,7 @@ impl Artifact {
             kind,
             overhead: surface.overhead,
             cached,
+            uses_spin_headers,
             engine: engine.clone(),
             exports,
         };

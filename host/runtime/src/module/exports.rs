@@ -1,11 +1,11 @@
 //! The exports that numax calls: each optional, each with bindings of its own.
 
 use super::ModuleKind;
-use crate::bindings::{CommandPre, ProxyPre, change, lifecycle, message, peer, tick};
+use crate::api::bindings::{CommandPre, ProxyPre, change, lifecycle, message, peer, tick};
 use crate::compat::keyvalue::WatcherIndices;
-use crate::engine::Loaded;
 use crate::instance::Data;
 use crate::legacy::Program;
+use numax_engine::Loaded;
 use numax_policy::Handler;
 use wasmtime::Store;
 use wasmtime::component::InstancePre;

@@ -1,7 +1,7 @@
 //! Looking at a component from outside: what it is, what it imports, what it exports.
 
 use crate::error::{ImportReport, ImportStatus};
-use crate::turn::table::{self, Interface, Needs};
+use crate::import_table::{self, Interface, Needs};
 use numax_policy::text::suggest;
 use numax_policy::{Capability, Policy, Surface, denial};
 use std::collections::HashMap;
@@ -56,11 +56,12 @@ pub(super) fn imports(surface: &Surface, policy: &Policy) -> Vec<ImportReport> {
 
 fn status(name: &str, functions: &[&str], policy: &Policy) -> ImportStatus {
     let wanted = Named::parse(name);
-    let types = table::TYPES_ONLY.iter().map(|&(name, version)| Interface { name, version, functions: &[] });
+    let types =
+        import_table::TYPES_ONLY.iter().map(|&(name, version)| Interface { name, version, functions: &[] });
     let versions: Vec<_> =
-        table::interfaces().copied().chain(types).filter(|i| i.name == wanted.interface).collect();
+        import_table::interfaces().copied().chain(types).filter(|i| i.name == wanted.interface).collect();
     let Some(newest) = versions.last() else {
-        let known: Vec<_> = table::interfaces().map(|interface| interface.name).collect();
+        let known: Vec<_> = import_table::interfaces().map(|interface| interface.name).collect();
         return ImportStatus::Unknown { meant: suggest(wanted.interface, &known) };
     };
     let version = compatibility(wanted.version.unwrap_or_default());

@@ -1,22 +1,29 @@
 //! Modules: a component, its policy, and what its exports make of it.
 
 mod artifact;
+mod engine;
+mod engine_config;
 mod exports;
 mod inspect;
 mod quotas;
+mod spin;
+mod state;
 
-use crate::engine::Engine;
 use crate::error::LoadError;
 use crate::grant::ModuleGrant;
-use crate::guarantee::Guarantee;
 use crate::wasi::{Guarded, Paths};
+use numax_limits::Guarantee;
 use numax_policy::Policy;
+use state::ModuleState;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use wasmtime_wasi::filesystem::WasiFilesystemCtx;
 
 pub use artifact::Artifact;
+pub use engine::Engine;
+pub use engine_config::EngineConfig;
 pub(crate) use exports::Exports;
+pub(crate) use quotas::MAX_WAITING_CHANGES;
 
 /// What a module is given beside its policy.
 #[derive(Clone, Debug, Default)]
@@ -73,6 +80,7 @@ pub struct Module {
 
 struct Inner {
     grant: Arc<ModuleGrant>,
+    state: ModuleState,
     env: Vec<(String, String)>,
     args: Vec<String>,
     files: Option<PathBuf>,
@@ -82,6 +90,7 @@ struct Inner {
     /// See [`Surface::overhead`](numax_policy::Surface::overhead).
     overhead: u64,
     cached: bool,
+    uses_spin_headers: bool,
     code: blake3::Hash,
     engine: Engine,
     exports: Exports,
@@ -144,9 +153,18 @@ impl Module {
         self.inner.files.as_deref()
     }
 
+    /// Whether it reads the request headers that Spin adds.
+    pub(crate) fn uses_spin_headers(&self) -> bool {
+        self.inner.uses_spin_headers
+    }
+
     /// The folders that its policy shows to it.
     pub(crate) fn folders(&self) -> &WasiFilesystemCtx {
         &self.inner.folders
+    }
+
+    pub(crate) fn state(&self) -> &ModuleState {
+        &self.inner.state
     }
 
     pub(crate) fn engine(&self) -> &Engine {

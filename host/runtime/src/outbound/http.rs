@@ -1,11 +1,9 @@
 //! Requests of guests, in HTTP/1.1, each on a connection of its own.
 
-use super::pacing::{Paced, Pacer};
-use super::{Lingering, Network, Port};
+use super::pacing::Paced;
+use super::{Lingering, Network};
+use crate::gate::Gate;
 use crate::grant::Cost;
-use crate::sips::Sips;
-use crate::turn::Gate;
-use crate::wasi::heads::HEADERS;
 use bytes::Bytes;
 use http::header::{CONNECTION, HeaderValue};
 use http::{Request, Response, Uri};
@@ -14,6 +12,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use numax_http::ReadBudget;
 use numax_policy::Capability;
 use numax_policy::network::{Host, Outbound, is_public};
 use std::io::ErrorKind;
@@ -29,6 +28,9 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
+
+/// Bytes of a set of headers, with what the host needs to keep them apart.
+pub(crate) const HEADERS: usize = 64 << 10;
 
 /// How long a server may be silent, before its answer and within it, unless the guest says otherwise.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -49,25 +51,26 @@ pub(crate) fn send(
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
         // Whoever closes first cannot use that pair of ports for a minute, and a machine has few for its calls of one server.
         request.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-        Ok((origin, request, network.room().ok_or(Error::ConnectionLimitReached)?))
+        Ok((origin, request, network.socket_permit().ok_or(Error::ConnectionLimitReached)?))
     });
     async move {
         if !gate.wait(tag).await {
             return Err(Error::InternalError(Some("the log failed".to_owned())));
         }
-        let (origin, mut request, room) = admitted?;
+        let (origin, mut request, permit) = admitted?;
         let deadline = total(&options).and_then(|total| Instant::now().checked_add(total));
         let end = Instant::now() + options.connect_timeout.unwrap_or(Duration::MAX).min(network.timeout());
         let addresses =
             timeout_at(end, addresses(&network, &origin)).await.map_err(|_| Error::DnsTimeout)??;
-        let mut room = Lingering::new(room, Port::default());
-        let (input, output) = connect(&network, &addresses, end, &mut room).await?.into_split();
-        let output = match Pacer::new(&network.grant, output.local_addr().ok().zip(output.peer_addr().ok())) {
-            Some(pacer) => Either::Left(Paced::new(output, pacer, network.cpu.client())),
-            None => Either::Right(output),
+        let (stream, remote) = connect(&network, &addresses, end).await?;
+        let local = stream.local_addr().map_err(|_| Error::ConnectionTerminated)?;
+        let permit = Arc::new(Lingering::new(permit, local, remote));
+        let (input, output) = stream.into_split();
+        let output = match network.grant.has_send_quota() {
+            true => Either::Left(Paced::new(output, network.grant.clone())),
+            false => Either::Right(output),
         };
-        let room = Arc::new(room);
-        let stream = tokio::io::join(Sips::of(input), output);
+        let stream = tokio::io::join(ReadBudget::new(input), output);
         let stream = if origin.tls {
             let secure = network.uplink.tls.secure(&network, &origin.host, stream);
             Either::Left(timeout_at(end, secure).await.map_err(|_| Error::ConnectionTimeout)??)
@@ -77,9 +80,9 @@ pub(crate) fn send(
         let (mut sender, connection) =
             http1::Builder::new().max_buf_size(HEADERS).handshake(TokioIo::new(stream)).await?;
         // Errors of the connection show in the answer or in its body.
-        let connection = network.grant.processors().clone().beside(network.cpu.client(), connection);
+        let connection = network.grant.processors().clone().beside(connection);
         // On another thread it can still write when the guest has let go.
-        let of_task = room.clone();
+        let of_task = permit.clone();
         let connection = AbortOnDropHandle::new(tokio::spawn(async move { (connection.await, of_task).0 }));
         let chatter = too_many_interim_answers(&mut request);
         let answer = timeout(within(deadline, options.first_byte_timeout), sender.send_request(request));
@@ -91,7 +94,7 @@ pub(crate) fn send(
         let answer = answer.map_err(|_| Error::HttpResponseTimeout)??;
         let silence = options.between_bytes_timeout;
         let held = async move {
-            let _held = (connection, room);
+            let _held = (connection, permit);
             std::future::pending().await
         };
         Ok((
@@ -174,25 +177,16 @@ async fn connect(
     network: &Network,
     addresses: &[SocketAddr],
     end: Instant,
-    room: &mut Lingering,
-) -> Result<TcpStream, Error> {
+) -> Result<(TcpStream, SocketAddr), Error> {
     let mut error = Error::DestinationNotFound;
     for address in addresses {
         let left = end.saturating_duration_since(Instant::now());
         let time = if Some(address) == addresses.last() { left } else { left / 2 };
-        let Some(port) = network.port(*address) else {
-            error = Error::ConnectionLimitReached;
-            continue;
-        };
-        room.connects(port);
         let attempt = async {
-            network.before_connect(*address).await;
+            network.grant.pace_connect(*address).await;
             TcpStream::connect(address).await
         };
-        let attempt = timeout(time, attempt).await;
-        let stream = attempt.as_ref().ok().and_then(|stream| stream.as_ref().ok());
-        room.connected(stream.and_then(|stream| stream.local_addr().ok().zip(stream.peer_addr().ok())));
-        error = match attempt {
+        error = match timeout(time, attempt).await {
             Ok(Ok(stream)) => {
                 // The system would hold megabytes for a server that does not read.
                 let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(128 << 10);
@@ -200,7 +194,7 @@ async fn connect(
                 let _ = socket2::SockRef::from(&stream).set_recv_buffer_size(128 << 10);
                 // Without it a body waits for the acknowledgement of its head; if it fails, it does.
                 let _ = stream.set_nodelay(true);
-                return Ok(stream);
+                return Ok((stream, *address));
             }
             Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused => Error::ConnectionRefused,
             Ok(Err(e)) if e.kind() == ErrorKind::AddrNotAvailable => Error::ConnectionLimitReached,

@@ -6,28 +6,20 @@
 
 mod http;
 mod lingering;
-pub(crate) mod lookup;
 mod pacing;
-mod ports;
-mod recent;
 mod resolver;
 pub(crate) mod sockets;
-mod tables;
 mod tls;
 
-pub(crate) use http::{Exchange, send};
+pub(crate) use http::{Exchange, HEADERS, send};
 pub(crate) use lingering::Lingering;
-pub(crate) use pacing::{PACKET_HEADERS, Pacer};
-pub(crate) use ports::{Port, Ports};
+pub(crate) use pacing::pace_write;
 pub(crate) use resolver::Resolver;
-pub(crate) use tables::{TableShare, Tables};
 pub(crate) use tls::Tls;
 
 use crate::backend::Backend;
-use crate::cpu::CpuMeter;
 use crate::grant::ModuleGrant;
-use crate::shares::{Open, Shares};
-use crate::wired::Wired;
+use numax_limits::{FilePermit, Pools};
 use numax_os::ports::{Protocol, is_own};
 use numax_policy::Capability;
 use std::net::SocketAddr;
@@ -37,9 +29,7 @@ use std::time::Duration;
 /// What the modules of a node share on their way out.
 pub(crate) struct Uplink {
     pub(crate) backend: Arc<dyn Backend>,
-    pub(crate) shares: Arc<Shares>,
-    pub(crate) ports: Ports,
-    pub(crate) tables: Tables,
+    pub(crate) pools: Arc<Pools>,
     pub(crate) tls: Tls,
     /// For a look-up, and for connecting.
     pub(crate) timeout: Duration,
@@ -51,14 +41,12 @@ pub(crate) struct Uplink {
 pub(crate) struct Network {
     pub(crate) uplink: Arc<Uplink>,
     pub(crate) grant: Arc<ModuleGrant>,
-    /// It knows whom the instance serves.
-    pub(crate) cpu: Arc<CpuMeter>,
-    pub(crate) wired: Wired,
+    pub(crate) resolver: Arc<Resolver>,
 }
 
 impl Network {
     /// Whether there is a network at all; if not, the denial is noted.
-    fn exists(&self) -> bool {
+    pub(crate) fn exists(&self) -> bool {
         let repeats = self.uplink.deterministic;
         if repeats {
             self.grant.refuse("uses the network, which a deterministic run does not have");
@@ -77,23 +65,12 @@ impl Network {
         own
     }
 
-    fn room(&self) -> Option<Open> {
-        self.uplink.shares.open(&self.grant, self.cpu.client(), &self.wired, 0)
+    pub(crate) fn socket_permit(&self) -> Option<FilePermit> {
+        self.grant.open_file(&self.uplink.pools, 0)
     }
 
-    fn port(&self, server: SocketAddr) -> Option<Port> {
-        self.uplink.ports.take(&self.grant, server)
-    }
-
-    fn timeout(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         self.uplink.timeout
-    }
-
-    /// Waits until a connection may be attempted.
-    pub(crate) async fn before_connect(&self, server: SocketAddr) {
-        pacing::pace_connect(&self.grant, self.cpu.client(), server).await;
-        self.room_for_flow().await;
-        self.room_for_address(server.ip()).await;
     }
 }
 

@@ -1,10 +1,7 @@
 //! A module's look-ups. Name servers refuse a machine that asks too much, and with it the module's neighbours.
 
 use super::Network;
-use super::recent::Recent;
-use crate::fair::{ClientId, FairQueue};
-use crate::grant::SENT_BYTES_PER_SECOND;
-use crate::in_use::InUse;
+use numax_limits::{Permits, WeakMap};
 use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::ops::ControlFlow;
@@ -24,18 +21,12 @@ const FAILURE_KEPT: Duration = Duration::from_millis(500);
 /// Answers that are kept.
 const MAX_ANSWERS: usize = 256;
 
-/// The system is asked so often in about that time. `bytes_sent_per_sec` changes it in proportion, down to a tenth.
-const ASKED: (u32, Duration) = (200, Duration::from_secs(10));
-
-const WAITS: &str = "the module's look-ups wait: it asks for more than 20 names a second for each 512 KiB of its bytes_sent_per_sec; set or raise that under [quotas] in its policy";
-
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Resolver {
     /// The newest first.
     answers: Mutex<VecDeque<Answer>>,
-    asked: Recent,
     /// Locked for writing while the system is asked for a name.
-    asking: InUse<String, RwLock<()>>,
+    asking: WeakMap<String, RwLock<()>>,
 }
 
 #[derive(Debug)]
@@ -43,12 +34,6 @@ struct Answer {
     at: Instant,
     name: String,
     addresses: Vec<IpAddr>,
-}
-
-impl Default for Resolver {
-    fn default() -> Self {
-        Resolver { answers: Mutex::default(), asked: Recent::new(ASKED.1), asking: InUse::default() }
-    }
 }
 
 impl Resolver {
@@ -66,18 +51,13 @@ impl Resolver {
     }
 
     /// The right to ask the system for a name, or the answer that somebody else has got meanwhile. Neither the name nor the turn is held
-    /// while the other is waited for: a silent name would take all turns, and a client with a long queue would keep a name from the others.
-    async fn turn(
-        &self,
-        name: &str,
-        turns: &FairQueue,
-        client: ClientId,
-    ) -> ControlFlow<Vec<IpAddr>, impl Send + use<>> {
+    /// while the other is waited for: a silent name would take all turns.
+    async fn turn(&self, name: &str, turns: &Permits) -> ControlFlow<Vec<IpAddr>, impl Send + use<>> {
         let unknown = || self.known(name).map_or(ControlFlow::Continue(()), ControlFlow::Break);
         loop {
             self.asking.get(name.to_owned(), RwLock::default).read_owned().await;
             unknown()?;
-            let turn = turns.acquire(client).await;
+            let turn = turns.acquire().await;
             if let Ok(asking) = self.asking.get(name.to_owned(), RwLock::default).try_write_owned() {
                 unknown()?;
                 return ControlFlow::Continue((asking, turn));
@@ -95,18 +75,13 @@ impl Resolver {
 
 impl Network {
     /// The addresses of a name that was authorised. None if that fails.
-    pub(super) async fn resolve(&self, name: String) -> Vec<IpAddr> {
-        let (grant, backend, client) = (self.grant.clone(), self.uplink.backend.clone(), self.cpu.client());
-        let turn = match grant.resolver().turn(&name, &grant.queues().lookups, client).await {
+    pub(crate) async fn resolve(&self, name: String) -> Vec<IpAddr> {
+        let (resolver, backend) = (self.resolver.clone(), self.uplink.backend.clone());
+        let turn = match resolver.turn(&name, &self.grant.blocking().lookups).await {
             ControlFlow::Continue(turn) => turn,
             ControlFlow::Break(known) => return known,
         };
-        let rate = grant.policy().quotas().bytes_sent_per_sec.unwrap_or(SENT_BYTES_PER_SECOND);
-        let most = u32::try_from(rate.saturating_mul(ASKED.0.into()) / SENT_BYTES_PER_SECOND)
-            .unwrap_or(u32::MAX)
-            .max(ASKED.0 / 10);
-        grant.resolver().asked.wait(client, |_| most, || grant.flow_waits(WAITS)).await;
-        self.room_for_flow().await;
+        self.grant.pace_lookup().await;
         let (tell, found) = tokio::sync::oneshot::channel();
         // Not one of the threads that read rows: a name server that is silent for a dozen modules would take them all. If none starts, the look-up fails.
         let _ = std::thread::Builder::new().name("numax-lookup".to_owned()).spawn(move || {
@@ -114,7 +89,7 @@ impl Network {
             let _turn = turn;
             let found = backend.resolve(&name).unwrap_or_default();
             let found = Vec::from_iter(found.iter().take(MAX_ADDRESSES).map(IpAddr::to_canonical));
-            grant.resolver().learn(name, found.clone());
+            resolver.learn(name, found.clone());
             let _ = tell.send(found);
         });
         found.await.unwrap_or_default()
@@ -127,12 +102,11 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     #[test]
-    fn a_name_at_the_end_of_one_client_s_queue_is_asked_for_another_and_only_once() {
+    fn concurrent_lookups_of_a_name_share_one_query() {
         let (resolver, turns, cx) =
-            (Resolver::default(), FairQueue::new(1), &mut Context::from_waker(Waker::noop()));
+            (Resolver::default(), Permits::new(1), &mut Context::from_waker(Waker::noop()));
         let mut calls = Vec::from(
-            [("a", 1), ("b", 1), ("c", 1), ("d", 1), ("api", 1), ("api", 2)]
-                .map(|(name, client)| (name, Box::pin(resolver.turn(name, &turns, ClientId(client))))),
+            ["api", "a", "api", "b", "a"].map(|name| (name, Box::pin(resolver.turn(name, &turns)))),
         );
         let mut asked = Vec::new();
         while !calls.is_empty() {
@@ -147,6 +121,6 @@ mod tests {
                 asked.push(name);
             }
         }
-        assert_eq!(asked, ["a", "b", "api", "c", "d"]);
+        assert_eq!(asked, ["api", "a", "b"]);
     }
 }

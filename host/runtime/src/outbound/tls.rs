@@ -2,7 +2,7 @@
 
 use super::Network;
 use crate::backend::Backend;
-use crate::bounded_tls::BoundedTls;
+use numax_http::BoundedTls;
 use numax_policy::network::Host;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
@@ -31,12 +31,8 @@ impl Tls {
         };
         let connector = self.0.get_or_try_init(|| connector(network.uplink.backend.clone())).await?;
         // A server can send certificates among which the search for a chain takes many seconds.
-        let secured = network
-            .grant
-            .processors()
-            .clone()
-            .handshake(network.cpu.client(), connector.connect(name, stream));
-        secured.await.ok_or(Error::TlsProtocolError)?.map(BoundedTls::of).map_err(|error| match error.downcast() {
+        let secured = network.grant.processors().clone().handshake(connector.connect(name, stream));
+        secured.await.ok_or(Error::TlsProtocolError)?.map(BoundedTls::new).map_err(|error| match error.downcast() {
             Ok(rustls::Error::InvalidCertificate(why)) => {
                 // The guest's error has no place for it. It can list all names that the server claims.
                 let why: String = why.to_string().chars().take(200).collect();

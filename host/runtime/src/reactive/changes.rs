@@ -2,8 +2,8 @@
 
 use super::mailbox::{Letter, Mailbox};
 use crate::compat::keyvalue;
+use crate::session::stretch::{after, stretch};
 use crate::session::{ModuleGrant, Registrations, Watch};
-use crate::stretch::{after, stretch};
 use numax_crdt::limits::RESERVED_PREFIX;
 use numax_crdt::{Kind, Range};
 use numax_os::process::thread_time;

@@ -1,18 +1,18 @@
 //! The instance of a reactive module, and the calls to it.
 
 use super::mailbox::Letter;
-use crate::bindings::host::changes::Change;
-use crate::bindings::host::{cluster::Peer, messaging};
-use crate::bindings::{change, lifecycle, message, peer, tick};
+use crate::api::bindings::host::changes::Change;
+use crate::api::bindings::host::{cluster::Peer, messaging};
+use crate::api::bindings::{change, lifecycle, message, peer, tick};
 use crate::bus::Message;
 use crate::compat::keyvalue::{self, Watcher};
-use crate::cpu::metered;
 use crate::error::RunError;
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
 use crate::session::Registrations;
 use bytes::Bytes;
 use numax_crdt::{Kind, Position};
+use numax_limits::metered;
 use numax_replica::WriterId;
 use std::convert::Infallible;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -76,7 +76,7 @@ macro_rules! handler {
 impl Instance {
     /// Makes an instance. Nothing of it has been called yet.
     pub(super) async fn new(runtime: &Runtime, module: &Module) -> Result<Instance, RunError> {
-        let mut slot = runtime.resident_slot(module)?;
+        let mut slot = runtime.handler_slot(module)?;
         let exports = module.exports();
         let meter = slot.store.data().cpu.clone();
         let store = &mut slot.store;

@@ -4,15 +4,13 @@
 //! of them, at the place of the first; beyond the bound all are dropped and marked as missed, and then the handler
 //! gets every value that it watches.
 
+use crate::module::MAX_WAITING_CHANGES;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, NodeId};
 use numax_replica::{Change, WriterId};
 use std::collections::{BTreeMap, VecDeque, btree_map::Entry};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
-
-/// Values that can wait.
-pub(crate) const MAX_WAITING: usize = 10_000;
 
 /// Bytes of keys and of their entries' names that they may have together.
 const MAX_BYTES: usize = 16 << 20;
@@ -86,7 +84,7 @@ impl Mailbox {
 
     pub(super) fn is_half_full(&self) -> bool {
         let inner = self.inner();
-        inner.letters.len() > MAX_WAITING / 2 || inner.bytes > MAX_BYTES / 2
+        inner.letters.len() > MAX_WAITING_CHANGES / 2 || inner.bytes > MAX_BYTES / 2
     }
 
     /// Puts a change in.
@@ -128,7 +126,7 @@ impl Inner {
                 earlier.bytes()
             }
         };
-        if self.letters.len() > MAX_WAITING || self.bytes > MAX_BYTES {
+        if self.letters.len() > MAX_WAITING_CHANGES || self.bytes > MAX_BYTES {
             *self = Inner::default();
             self.miss();
         }
@@ -191,7 +189,7 @@ pub(super) mod tests {
     #[tokio::test]
     async fn too_many_are_missed_and_said_once() {
         let m = Mailbox::default();
-        for n in 0..=MAX_WAITING {
+        for n in 0..=MAX_WAITING_CHANGES {
             m.put(letter(n.to_string(), OpKind::Add));
         }
         assert_eq!(m.take(10).await, Mail::Missed);

@@ -12,18 +12,17 @@ mod mailbox;
 mod peers;
 mod schedule;
 
-use crate::backend::{Backend, PeerView};
-use crate::bus::{Candidacy, Inbox, Message};
+use crate::backend::Backend;
+use crate::bus::{Candidacy, Inbox, Message, PeerView};
 use crate::error::RunError;
+use crate::gate::Gate;
 use crate::grant::Quota;
 use crate::module::Module;
 use crate::runtime::Runtime;
 use crate::session::{Cost, Registrations, Watch};
-use crate::turn::Gate;
 use changes::{Watches, feed};
 use delivery::{Delivery, Fate, MAX_ATTEMPTS, Outcome};
 use instance::Instance;
-pub(crate) use mailbox::MAX_WAITING;
 use mailbox::{Letter, Mail, Mailbox};
 use numax_crdt::Range;
 use numax_policy::Capability;
@@ -279,9 +278,9 @@ impl Reactive {
 
     async fn handle(&mut self, current: &mut Prepared, event: Event) -> Result<(), RunError> {
         let Prepared { instance, schedule, candidacy, .. } = current;
-        let held = instance.module().grant().held();
-        held.changes.store(self.waiting() as u64, Relaxed);
-        held.messages.store(self.inbox.bytes() as u64, Relaxed);
+        let gauges = instance.module().grant().gauges();
+        gauges.waiting_changes.store(self.waiting() as u64, Relaxed);
+        gauges.waiting_message_bytes.store(self.inbox.bytes() as u64, Relaxed);
         match event {
             Event::Timer(index) => {
                 let backend = self.runtime.backend();
@@ -332,7 +331,7 @@ impl Reactive {
         let outcome = match &result {
             Ok(true) => Outcome::Handled,
             // Memory that may never be there would keep the handler from all other changes.
-            Err(RunError::Busy(_) | RunError::Wired { .. }) => Outcome::Transient,
+            Err(RunError::Busy(_)) => Outcome::Transient,
             Err(RunError::Commit(_)) if instance.has_lost_turn() => Outcome::Transient,
             Err(RunError::Commit(_) | RunError::Unavailable(_)) => Outcome::NodeFailed,
             _ if instance.take_unavailable() || refusals() != before => Outcome::Transient,

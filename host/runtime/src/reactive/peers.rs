@@ -1,7 +1,6 @@
 //! Which member an instance is told of next. There is no queue: it hears how things are when it has time.
 
-use crate::backend::{PeerState, PeerView};
-use crate::bus::Members;
+use crate::bus::{Members, PeerState, PeerView};
 use numax_crdt::NodeId;
 use std::collections::BTreeMap;
 use tokio::sync::watch;

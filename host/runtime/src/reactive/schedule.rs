@@ -123,7 +123,7 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cron::Cron;
+    use crate::session::cron::Cron;
 
     fn timer(when: When) -> Timer {
         Timer { name: String::new(), when, one_node: false }

@@ -7,16 +7,15 @@ pub(crate) use stack::FRAME;
 pub(crate) use store::{begin_call, classify};
 
 use crate::backend::Backend;
-use crate::cpu::metered;
-use crate::engine::Engine;
 use crate::error::RunError;
-use crate::instance::{Data, Resident};
-use crate::module::Module;
-use crate::outbound::{Ports, Tables, Tls, Uplink};
-use crate::shares::{Place, Shares};
+use crate::grant::ModuleGrant;
+use crate::instance::Data;
+use crate::module::{Engine, Module};
+use crate::outbound::{Tls, Uplink};
+use crate::session::NodeState;
 use crate::wasi::{DiskReserve, Stdio};
-use crate::wired::Wired;
 use bytes::Bytes;
+use numax_limits::{InstancePermit, Pools, Quota, Role, metered};
 use std::sync::Arc;
 use store::new_store;
 use tokio::sync::mpsc::Sender;
@@ -30,7 +29,7 @@ pub struct Runtime {
 struct Inner {
     engine: Engine,
     backend: Arc<dyn Backend>,
-    shares: Arc<Shares>,
+    node: Arc<NodeState>,
     uplink: Arc<Uplink>,
     disk_reserve: DiskReserve,
 }
@@ -38,19 +37,20 @@ struct Inner {
 impl Runtime {
     /// A runtime on an engine and a node.
     pub fn new(engine: Engine, backend: Arc<dyn Backend>) -> Runtime {
-        let shares = Arc::new(Shares::of(&engine));
+        let node = NodeState::new(engine.new_pools());
         let uplink = Arc::new(Uplink {
             backend: backend.clone(),
-            shares: shares.clone(),
-            ports: Ports::default(),
-            tables: Tables::default(),
+            pools: node.pools.clone(),
             tls: Tls::default(),
-            timeout: engine.connect_timeout(),
-            deterministic: engine.deterministic().is_some(),
+            timeout: engine.config().connect_timeout,
+            deterministic: engine.config().deterministic.is_some(),
         });
-        let disk_reserve =
-            DiskReserve { set: engine.disk_reserve(), datastore: backend.disk(), stored: backend.stored() };
-        Runtime { inner: Arc::new(Inner { engine, backend, shares, uplink, disk_reserve }) }
+        let disk_reserve = DiskReserve {
+            set: engine.config().disk_reserve,
+            datastore: backend.disk(),
+            stored: backend.stored(),
+        };
+        Runtime { inner: Arc::new(Inner { engine, backend, node, uplink, disk_reserve }) }
     }
 
     /// The engine.
@@ -65,40 +65,59 @@ impl Runtime {
 
     /// How many instances live now, of all modules: those that run and those that wait for their next request.
     pub fn instances(&self) -> usize {
-        usize::try_from(self.inner.shares.instances()).unwrap_or(usize::MAX)
+        usize::try_from(self.pools().live_instances()).unwrap_or(usize::MAX)
     }
 
-    /// What all instances share.
-    pub(crate) fn shares(&self) -> &Arc<Shares> {
-        &self.inner.shares
+    /// The pools that all modules share.
+    pub(crate) fn pools(&self) -> &Arc<Pools> {
+        &self.inner.node.pools
     }
 
-    /// A store for an instance of a module.
-    pub(crate) fn slot(&self, module: &Module, stdio: Stdio) -> Result<Slot, RunError> {
-        // Those are commands beside other modules.
-        let wires = matches!(stdio, Stdio::Shared | Stdio::To(_));
-        self.slot_in(self.inner.shares.place(module.grant()), module, stdio, wires)
+    /// Calls `attempt` until it gets an instance for a request, in the module's queue.
+    ///
+    /// # Errors
+    /// [`RunError::Busy`] after the queue timeout, and any other error of `attempt` at once.
+    pub(crate) async fn admit<T, F: Future<Output = Result<T, RunError>>>(
+        &self,
+        grant: &ModuleGrant,
+        attempt: impl FnMut() -> F,
+    ) -> Result<T, RunError> {
+        let is_full = |result: &_| matches!(result, Err(RunError::Busy(_)));
+        let admitted = numax_limits::admit(self.pools(), grant.account(), attempt, is_full).await;
+        admitted.unwrap_or_else(|| Err(self.full(grant)))
     }
 
-    /// The same for the one that has its timers and handlers.
-    pub(crate) fn resident_slot(&self, module: &Module) -> Result<Slot, RunError> {
-        let mut slot =
-            self.slot_in(self.inner.shares.resident_place(module.grant()), module, Stdio::Log, true)?;
-        slot.store.data_mut().session.make_resident();
-        slot.store.data_mut().session.memory.set_caller(Some(Resident::of(module.grant())));
+    /// A store for an instance that serves requests, unless the module is full.
+    pub(crate) fn request_slot(&self, module: &Module) -> Result<Slot, RunError> {
+        let permit = InstancePermit::for_request(self.pools(), module.grant().account());
+        self.slot(permit, module, Stdio::Log, Role::Starting)
+    }
+
+    /// A store for the instance that runs a module's handlers.
+    pub(crate) fn handler_slot(&self, module: &Module) -> Result<Slot, RunError> {
+        let permit = InstancePermit::for_handlers(self.pools(), module.grant().account());
+        let mut slot = self.slot(permit, module, Stdio::Log, Role::LongLived)?;
+        slot.store.data_mut().session.grant_handler_allowance();
         Ok(slot)
     }
 
-    fn slot_in(
+    fn slot(
         &self,
-        place: Option<Place>,
+        permit: Option<InstancePermit>,
         module: &Module,
         stdio: Stdio,
-        wires: bool,
+        role: Role,
     ) -> Result<Slot, RunError> {
-        let place = place.ok_or_else(|| too_many_instances(&self.inner.engine))?;
-        let wired = if wires { self.inner.shares.wire(module.grant()) } else { Wired::default() };
-        Ok(Slot { store: new_store(self, module, stdio, wired)?, _place: place })
+        let permit = permit.ok_or_else(|| self.full(module.grant()))?;
+        Ok(Slot { store: new_store(self, module, stdio, role)?, _permit: permit })
+    }
+
+    /// The error for a module that cannot start another instance.
+    fn full(&self, grant: &ModuleGrant) -> RunError {
+        match self.pools().bottleneck(grant.account()) {
+            Quota::Instances => too_many_instances(self.engine()),
+            _ => RunError::out_of_memory(self.pools().total_memory()),
+        }
     }
 
     /// Runs a command to its end and returns its exit code. Its output is this process's own.
@@ -136,9 +155,9 @@ impl Runtime {
         let Some(command) = &module.exports().command else {
             return Err(RunError::NoExport { module: module.name().to_owned(), export: "wasi:cli/run" });
         };
-        let mut slot = self.slot(module, stdio)?;
+        let permit = InstancePermit::acquire(self.pools(), module.grant().account());
+        let mut slot = self.slot(permit, module, stdio, Role::LongLived)?;
         let store = &mut slot.store;
-        store.data_mut().session.memory.set_caller(Some(Resident::of(module.grant())));
         let (meter, gate) = (store.data().cpu.clone(), store.data().session.gate().clone());
         let run = Box::pin(async {
             match command.run(store).await? {
@@ -166,14 +185,14 @@ impl Runtime {
     }
 }
 
-/// A store with its place among the node's instances.
+/// A store with its instance permit.
 pub(crate) struct Slot {
     pub(crate) store: wasmtime::Store<Data>,
-    // Free when the store is gone.
-    _place: Place,
+    // Released after the store is dropped.
+    _permit: InstancePermit,
 }
 
-/// There is no place for another instance.
+/// There is no permit for another instance.
 fn too_many_instances(engine: &Engine) -> RunError {
     RunError::Busy(format!("{} instances", engine.max_instances()))
 }

@@ -2,7 +2,6 @@
 
 use super::stack::describe;
 use super::{Runtime, too_many_instances};
-use crate::cpu::CpuMeter;
 use crate::deterministic::FUEL_PER_MS;
 use crate::error::RunError;
 use crate::instance::{Data, Handles, MAX_HANDLES, Outputs, Preempt};
@@ -10,7 +9,7 @@ use crate::module::Module;
 use crate::outbound::{Network, sockets::Sockets};
 use crate::session::{Quota, Session};
 use crate::wasi::{self, Hooks, LineLog, Stdio};
-use crate::wired::Wired;
+use numax_limits::{CpuMeter, Role};
 use std::sync::Arc;
 use std::time::Duration;
 use wasmtime::component::{ResourceTable, ResourceTableError};
@@ -31,24 +30,23 @@ pub(super) fn new_store(
     runtime: &Runtime,
     module: &Module,
     stdio: Stdio,
-    wired: Wired,
+    role: Role,
 ) -> Result<Store<Data>, RunError> {
     let engine = runtime.engine();
-    let deterministic = engine.deterministic().cloned();
+    let deterministic = engine.config().deterministic.clone();
     let grant = module.grant();
     let quota = grant.policy().quotas().cpu_ms_per_run.map(Duration::from_millis);
     // A command is started by the operator, who sees how long it takes. All else is asked for by others.
-    let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.call_cpu()));
-    let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.ticks()));
+    let quota = quota.or_else(|| matches!(stdio, Stdio::Log).then(|| engine.config().call_cpu));
+    let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), engine.wasm().ticks()));
     let mut session =
-        Session::new(grant.clone(), runtime.backend().clone(), runtime.shares().clone(), cpu.clone(), wired);
+        Session::new(grant.clone(), runtime.backend().clone(), runtime.inner.node.clone(), cpu.clone(), role);
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_HANDLES);
     let network = Network {
         uplink: runtime.inner.uplink.clone(),
         grant: grant.clone(),
-        cpu: cpu.clone(),
-        wired: session.memory.wired.for_host(),
+        resolver: module.state().resolver.clone(),
     };
     let errors = LineLog::new(grant.clone(), "stderr");
     let mut context = wasi::context(grant, stdio, &errors, deterministic.as_ref());
@@ -61,7 +59,7 @@ pub(super) fn new_store(
         table,
         handles: Handles::default(),
         wasi: context,
-        http: wasi::heads::context(),
+        http: crate::linker::headers::context(),
         hooks: Hooks { gate: session.gate().clone(), network },
         sockets,
         session,
@@ -71,14 +69,15 @@ pub(super) fn new_store(
             .exports()
             .crdt
             .clone()
-            .map(|component| crate::crdts::Merger::Linked { component, overhead: module.overhead() }),
+            .map(|component| crate::instance::Merger::Linked { component, overhead: module.overhead() }),
         outputs: Outputs::default(),
         errors,
+        disk: module.state().disk.clone(),
         disk_reserve: runtime.inner.disk_reserve,
         cpu: cpu.clone(),
         deterministic,
     };
-    let mut store = Store::new(engine.wasmtime(), data);
+    let mut store = Store::new(engine.wasm().wasmtime(), data);
     store.limiter_async(|data| &mut data.session.memory);
     // With room for resources of the guest's own, so that the host's table is full first and says why.
     store.set_max_component_handles(2 * MAX_HANDLES);
@@ -87,7 +86,7 @@ pub(super) fn new_store(
         store.call_hook_async(Preempt);
         let engine = engine.clone();
         store.epoch_deadline_callback(move |store| {
-            if let Some(profiles) = engine.profiles() {
+            if let Some(profiles) = engine.wasm().profiles() {
                 profiles.sample(store.data().session.grant().name(), &store);
             }
             let slice = cpu.tick().map_err(|quota| store.data().session.out_of_cpu(quota))?;
@@ -111,8 +110,14 @@ pub(crate) fn begin_call(store: &mut Store<Data>) -> Result<(), RunError> {
     set.map_err(|e| RunError::Unavailable(format!("the engine does not count instructions: {e}")))
 }
 
-/// How a call ended that did not end well.
+/// Says why a call failed, and counts its trap.
 pub(crate) fn classify(error: wasmtime::Error, module: &Module) -> RunError {
+    let error = cause(error, module);
+    module.grant().count_trap(&error);
+    error
+}
+
+fn cause(error: wasmtime::Error, module: &Module) -> RunError {
     if error.downcast_ref::<wasmtime::PoolConcurrencyLimitError>().is_some() {
         return too_many_instances(module.engine());
     }

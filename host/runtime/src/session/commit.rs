@@ -1,12 +1,13 @@
 //! How a turn's batch gets to the committer.
 
-use super::{SMALL_BATCH, Session, SessionError};
+use super::accounting::SMALL_BATCH;
+use super::{Session, SessionError};
 use crate::bus::Pace;
-use crate::cpu::Size;
 use crate::error::RunError;
-use crate::grant::{Holder, Quota};
+use crate::grant::Quota;
 use bytes::Bytes;
 use numax_crdt::{Key, Kind, Op};
+use numax_limits::Size;
 use numax_replica::{CommitTicket, Draft, LocalBatch, Reader};
 use std::sync::Once;
 use std::time::Instant;
@@ -55,7 +56,9 @@ impl Session {
     }
 
     async fn commit_batch(&mut self, held: impl Send + 'static) -> Result<(), RunError> {
-        let (holder, locks) = (self.holder.take(), std::mem::take(&mut self.locks));
+        let locks = std::mem::take(&mut self.locks);
+        self.memory.holds_lock = false;
+        self.grant.flush_calls(&mut self.calls);
         let charged = self.settle();
         self.answer.0.resize(0);
         let Some(open) = &mut self.open else {
@@ -77,7 +80,7 @@ impl Session {
             return Ok(());
         }
         // Boxed, since every commit point holds this future and most have nothing to commit.
-        Box::pin(self.append(holder, charged, (locks, held))).await
+        Box::pin(self.append(charged, (locks, held))).await
     }
 
     /// Charges what its batch has beyond what the guest has passed in. Were that left to the commit, any number of turns could grow at once.
@@ -94,12 +97,7 @@ impl Session {
         std::mem::take(self.charged.get_mut())
     }
 
-    async fn append(
-        &mut self,
-        holder: Option<Holder>,
-        charged: usize,
-        held: impl Send + 'static,
-    ) -> Result<(), RunError> {
+    async fn append(&mut self, charged: usize, held: impl Send + 'static) -> Result<(), RunError> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let (stored, weight) = (open.draft.stored(), open.draft.weight());
         let added_at = open.draft.stored_at_last_addition();
@@ -117,7 +115,6 @@ impl Session {
         // Only now, or all commits of the module would wait for this one's turn on another thread.
         let room = self.room_to_commit(measures).await;
         let room = room.map_err(|error| self.stopped(&error.to_string()))?;
-        drop(holder);
         self.keep_outbox_memory();
         let Some(open) = &self.open else { return Ok(()) };
         let committed = open.replica.commit_then(batch, holding(held, room)).await;
@@ -182,7 +179,7 @@ impl Session {
                 (load.max(PACED_BATCH) * times).div_ceil(paced.max(1))
             }
         };
-        let room = self.grant.room_to_commit(self.cpu.client(), paced, weight, price).await;
+        let room = self.grant.room_to_commit(paced, weight, price).await;
         if let Some(stored) = added_at {
             self.may_add_to(stored).await?;
         }

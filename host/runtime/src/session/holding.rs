@@ -1,11 +1,9 @@
 //! How a turn gets what only one can hold at a time: locks and documents. Both are given in order of arrival.
 
-use super::{Lost, ModuleGrant, Session, SessionError, fits};
-use crate::cpu::Size;
-use crate::deadlocks::Exclusive;
-use crate::grant::BlockedGuest;
-use crate::shares::Shares;
+use super::{Lost, NodeState, Session, SessionError, fits};
+use crate::grant::deadlocks::Exclusive;
 use numax_crdt::Key;
+use numax_limits::{Account, Role, Size};
 use numax_replica::{Busy, Draft, DraftError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,35 +12,34 @@ use std::time::{Duration, Instant};
 /// How long a turn waits for a document that others edit, or for a lock. Nobody holds one while waiting for the outside, so
 /// this is many turns' worth; what may take longer is a turn that computes on, up to its CPU quota, and then it is better to
 /// say so.
-const PATIENCE: Duration = Duration::from_secs(10);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Locks that one turn may hold. They are the host's memory and not the guest's.
 const MAX_LOCKS: usize = 100;
 
 /// A turn that is about to wait for something that others hold.
 struct Waiter<'a> {
-    shares: Arc<Shares>,
+    node: Arc<NodeState>,
     /// Its module, if it serves a request: then it may have to give up for its memory. That of handlers would not become free.
-    request: Option<Arc<ModuleGrant>>,
+    request: Option<Arc<Account>>,
     holds: BTreeSet<Exclusive>,
     wants: Exclusive,
-    guest: BlockedGuest,
     name: &'a str,
 }
 
 impl Waiter<'_> {
-    async fn patiently<T>(self, wait: impl Future<Output = T>) -> Result<T, SessionError> {
-        let Waiter { shares, request, holds, wants, guest, name } = self;
-        let waiting = shares.waits.begin(holds, wants);
+    async fn wait<T>(self, wait: impl Future<Output = T>) -> Result<T, SessionError> {
+        let Waiter { node, request, holds, wants, name } = self;
+        let waiting = node.waits.begin(holds, wants);
         let why = tokio::select! {
             biased;
             got = wait => return Ok(got),
             () = waiting.refused() => ": its holder waits for what is held here; take locks and edit documents in the same order everywhere".to_owned(),
-            () = tokio::time::sleep(PATIENCE) => format!(" for {} s: others hold it, or this client holds too many; try again", PATIENCE.as_secs()),
+            () = tokio::time::sleep(LOCK_TIMEOUT) => format!(" for {} s: others hold it; try again", LOCK_TIMEOUT.as_secs()),
             Some(()) = async {
-                request?.held().blocked.until_turned_away(guest).await;
+                request?.lock_wait_cancelled().await;
                 Some(())
-            } => ": those who wait take the memory that its holder or other requests need; try again".to_owned(),
+            } => ": those who wait take the memory that its holder needs; try again".to_owned(),
         };
         let what = if matches!(wants, Exclusive::Lock { .. }) { "lock" } else { "document" };
         Err(SessionError::Unavailable(format!("the {what} {name:?} was not to be had{why}")))
@@ -68,12 +65,9 @@ impl Session {
 
     async fn take(&mut self, lock: Exclusive, name: &str) -> Result<(), SessionError> {
         let (grant, waiter) = (self.grant.clone(), self.waiter(lock, name));
-        let taking = async {
-            self.admit(name).await;
-            grant.locks().acquire(lock, 1).await
-        };
-        let permit = waiter.patiently(taking).await?;
+        let permit = waiter.wait(grant.locks().lock(lock)).await?;
         self.locks.insert(lock, permit);
+        self.memory.holds_lock = true;
         Ok(())
     }
 
@@ -82,7 +76,7 @@ impl Session {
         let key = busy.key().clone();
         let permit = self
             .waiter(Exclusive::document(&key), key.as_str().unwrap_or_default())
-            .patiently(busy.wait())
+            .wait(busy.wait())
             .await?;
         self.open().await?.draft.admit(permit);
         Ok(())
@@ -97,7 +91,7 @@ impl Session {
         self.open.iter().flat_map(|open| open.draft.held_texts()).map(Exclusive::document)
     }
 
-    /// Takes hold of a document, behind the lock of [contested](crate::deadlocks::Contested) ones if the turn begins with such a one.
+    /// Takes hold of a document, behind the lock of [contested](crate::grant::deadlocks::Contested) ones if the turn begins with such a one.
     async fn hold_document(&mut self, key: &Key) -> Result<(), SessionError> {
         let (name, grant) = (key.as_str().unwrap_or_default(), self.grant.clone());
         let is_first = self.open.as_ref().is_none_or(|open| !open.draft.holds_texts());
@@ -105,10 +99,8 @@ impl Session {
             let (document, lock) =
                 (Exclusive::document(key), Exclusive::Contested { module: grant.identity() });
             // Only for a turn that holds nothing, or that lock could itself be part of a circle.
-            if self.locks.is_empty() && grant.held().contested.has(document, Instant::now) {
+            if self.locks.is_empty() && grant.contested().has(document, Instant::now) {
                 self.take(lock, name).await?;
-            } else if self.holder.is_none() {
-                self.waiter(document, name).patiently(self.admit(name)).await?;
             }
         }
         let mut is_circle = false;
@@ -116,24 +108,22 @@ impl Session {
             draft.text_hold(key).inspect_err(|error| is_circle = matches!(error, DraftError::Unavailable(_)))
         };
         let held = self.step(hold).await;
+        self.memory.holds_lock |= held.is_ok();
         if is_circle {
-            grant.held().contested.add(self.documents().chain([Exclusive::document(key)]), Instant::now());
+            grant.contested().add(self.documents().chain([Exclusive::document(key)]), Instant::now());
         }
         held
     }
 
     fn waiter<'a>(&self, wants: Exclusive, name: &'a str) -> Waiter<'a> {
         let holds = self.documents().chain(self.locks.keys().copied()).collect();
-        let request = self.cpu.has_client().then(|| self.grant.clone());
-        let guest = BlockedGuest { client: self.cpu.client().itself(), memory: self.memory.used() };
-        Waiter { shares: self.memory.shares.clone(), request, holds, wants, guest, name }
+        let request = (self.memory.role() != Role::LongLived).then(|| self.grant.account().clone());
+        Waiter { node: self.node.clone(), request, holds, wants, name }
     }
 
-    /// Waits until the turn may ask for something of this name that others need too.
-    async fn admit(&mut self, name: &str) {
-        if self.holder.is_none() {
-            self.holder = Some(self.grant.holders().admit(&self.cpu, name).await);
-        }
+    /// Whether the open turn holds a lock or a document.
+    pub(crate) fn holds_lock(&self) -> bool {
+        self.memory.holds_lock
     }
 
     /// A [step](Session::step_apart) that edits a document.

@@ -5,27 +5,31 @@
 //! for in here (a row that is not in memory, a quota) is never one, so how much memory the node has does not change
 //! what ends up in one batch.
 
+mod accounting;
 mod commit;
+pub(crate) mod cron;
 mod holding;
+mod memory;
+mod node_state;
 mod outbox;
 mod registrations;
+pub(crate) mod stretch;
 
 pub(crate) use crate::grant::{Cost, ModuleGrant, Quota, SessionError, fits};
-pub(crate) use outbox::MAX_TOPIC;
+pub(crate) use accounting::{CallMemory, no_memory};
+pub(crate) use memory::{DEFAULT_MEMORY, MemoryLimit};
+pub(crate) use node_state::NodeState;
 pub use registrations::{Registrations, Timer, Watch, When};
 
 use crate::backend::Backend;
 use crate::bus::Message;
-use crate::cpu::{CpuMeter, Size};
-use crate::deadlocks::Exclusive;
 use crate::error::RunError;
-use crate::grant::Holder;
-use crate::instance::MemoryLimit;
-use crate::shares::{Lent, Shares};
-use crate::turn::Gate;
-use crate::wired::Wired;
+use crate::gate::Gate;
+use crate::grant::CallCounts;
+use crate::grant::deadlocks::Exclusive;
 use numax_crdt::Key;
 use numax_crdt::limits::RESERVED_PREFIX;
+use numax_limits::{CpuMeter, Reservation, Role, Size};
 use numax_os::process::thread_time;
 use numax_policy::{Capability, KeyPattern, Subject, Values};
 use numax_replica::{Draft, DraftError, Mark, Reader, Replica, WriterId};
@@ -34,13 +38,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
-
-/// Bytes in which a batch is counted as memory, so that the usual turn need not ask for any.
-const SMALL_BATCH: usize = 64 << 10;
-
-/// Bytes of its turn, of arguments and of an answer that the instance with a module's handlers has beside the module's share: room
-/// for the largest value or page. There is one such instance, two during a reload, and requests must not take that from it.
-const RESIDENT: u64 = 2 << 20;
 
 /// Bytes of rows that a turn keeps of those that were loaded for it, between two calls.
 const KEPT_PAGES: usize = 256 << 10;
@@ -60,15 +57,11 @@ fn next_writer() -> WriterId {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Not `quota`: no policy sets this limit, and reads meet it too.
-pub(crate) fn no_memory() -> SessionError {
-    SessionError::Unavailable("the module's share of the node's memory is used up; try again".to_owned())
-}
-
 /// One instance's way to everything that numax offers.
 pub struct Session {
     grant: Arc<ModuleGrant>,
     backend: Arc<dyn Backend>,
+    node: Arc<NodeState>,
     gate: Arc<Gate>,
     writer: WriterId,
     /// The replica and the batch; there from the first call that needs them.
@@ -76,14 +69,12 @@ pub struct Session {
     /// That of its instance.
     pub(crate) memory: MemoryLimit,
     /// The batch counts as the module's memory.
-    turn_memory: Lent,
+    turn_memory: Reservation,
     /// So does the last [answer](Session::hold_answer).
     answer: CallMemory,
     /// What the turn has published.
     outbox: Vec<Message>,
     cpu: Arc<CpuMeter>,
-    /// There from the turn's first lock or edit of a document, until its batch is handed over.
-    holder: Option<Holder>,
     /// What the turn has locked.
     locks: BTreeMap<Exclusive, Option<OwnedSemaphorePermit>>,
     /// There while `lifecycle.init` runs.
@@ -95,15 +86,8 @@ pub struct Session {
     charged: AtomicUsize,
     /// How many writes those are.
     writes: AtomicUsize,
-}
-
-/// Memory that the host holds for a call.
-pub(crate) struct CallMemory(Lent);
-
-impl CallMemory {
-    pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), SessionError> {
-        if self.0.resize((bytes - bytes % SMALL_BATCH) as u64) { Ok(()) } else { Err(no_memory()) }
-    }
+    /// Host calls since the last commit point.
+    calls: CallCounts,
 }
 
 struct Open {
@@ -117,15 +101,16 @@ impl Session {
     pub(crate) fn new(
         grant: Arc<ModuleGrant>,
         backend: Arc<dyn Backend>,
-        shares: Arc<Shares>,
+        node: Arc<NodeState>,
         cpu: Arc<CpuMeter>,
-        wired: Wired,
+        role: Role,
     ) -> Session {
         grant.log_room().on(&backend);
         let (gate, writer) = (Gate::new(), next_writer());
-        let turn_memory = Lent::nothing(shares.clone(), grant.clone(), &wired);
+        let turn_memory = Reservation::new(node.pools.clone(), grant.account().clone());
         Session {
-            memory: MemoryLimit::new(shares, grant.clone(), wired),
+            memory: MemoryLimit::new(node.pools.clone(), grant.clone(), role),
+            node,
             answer: CallMemory(turn_memory.another()),
             turn_memory,
             grant,
@@ -135,20 +120,14 @@ impl Session {
             writer,
             open: None,
             outbox: Vec::new(),
-            holder: None,
             locks: BTreeMap::new(),
             registrations: None,
             was_unavailable: false,
             lost: None,
             charged: 0.into(),
             writes: 0.into(),
+            calls: CallCounts::default(),
         }
-    }
-
-    /// It is that of the instance with the module's handlers, and has not done anything yet.
-    pub(crate) fn make_resident(&mut self) {
-        self.turn_memory = self.turn_memory.another_with(RESIDENT);
-        self.answer = self.hold();
     }
 
     /// What this session's module is granted.
@@ -166,6 +145,7 @@ impl Session {
         self.writer
     }
 
+    #[cfg(test)]
     pub(crate) fn cpu(&self) -> &Arc<CpuMeter> {
         &self.cpu
     }
@@ -244,7 +224,7 @@ impl Session {
 
     /// Authorises a listing: the module may read some of the keys with this prefix. The caller leaves out the others.
     pub(crate) fn listable(&self, values: Values, prefix: &str) -> Result<(), SessionError> {
-        self.grant.authorise(Capability::Read(values), Subject::Keys(&KeyPattern::below(prefix)), Cost::Free)
+        self.authorise(Capability::Read(values), Subject::Keys(&KeyPattern::below(prefix)), Cost::Free)
     }
 
     /// The key of a value that the module may read.
@@ -418,84 +398,6 @@ impl Session {
         RunError::CpuQuota { quota }
     }
 
-    /// Counts what the turn has loaded, written and published as the module's memory.
-    fn count_memory(&mut self) -> Result<(), SessionError> {
-        if self.turn_memory.resize(self.turn_bytes()) { Ok(()) } else { Err(no_memory()) }
-    }
-
-    /// The same, but a turn with a lock or a document gets room as its guest would to grow: all who wait for it would fail alike. Others
-    /// do not, since they may wait for seconds, and what they have is in no count meanwhile.
-    async fn wait_for_memory(&mut self) -> Result<(), SessionError> {
-        if self.count_memory().is_ok() {
-            return Ok(());
-        }
-        loop {
-            let more = self.turn_memory.short_of(self.turn_bytes());
-            // Boxed, since every call holds this future and few come here.
-            if self.holder.is_none() || !Box::pin(self.memory.wait_for(more)).await {
-                return Err(no_memory());
-            }
-            if self.count_memory().is_ok() {
-                self.memory.end_wait();
-                return Ok(());
-            }
-        }
-    }
-
-    fn turn_bytes(&self) -> u64 {
-        let rows = self.open.as_ref().map_or(0, |open| open.draft.memory());
-        let bytes = rows + self.outbox_memory();
-        let texts = self.open.as_ref().map_or(0, |open| open.draft.texts_memory());
-        texts + (bytes - bytes % SMALL_BATCH) as u64
-    }
-
-    /// Counts a call's list of arguments as the module's memory while this is held: its entries can all be one place in the guest's.
-    ///
-    /// # Errors
-    /// If the module has no room for it.
-    pub(crate) fn hold_list(&self, entries: impl Iterator<Item = usize>) -> Result<CallMemory, SessionError> {
-        // An entry has its place in the list, and may be copied once more.
-        let bytes: usize = entries.map(|bytes| 2 * (bytes + size_of::<String>())).sum();
-        let mut held = self.hold();
-        held.resize(bytes).map(|()| held)
-    }
-
-    /// The same for arguments of so many bytes, if those are more than a few: their call may wait, in each instance of the module.
-    ///
-    /// # Errors
-    /// If the module has no room for them.
-    pub(crate) fn hold_bytes(&self, bytes: usize) -> Result<Option<CallMemory>, SessionError> {
-        if bytes <= SMALL_BATCH {
-            return Ok(None);
-        }
-        let mut held = self.hold();
-        held.resize(bytes).map(|()| Some(held))
-    }
-
-    /// The same for what grows while its call waits.
-    pub(crate) fn hold(&self) -> CallMemory {
-        CallMemory(self.turn_memory.another())
-    }
-
-    /// Counts an answer of so many bytes as the module's memory, until the next one or the turn's end. The host still has it while the
-    /// guest's allocator makes room for it, and that can compute or wait, in each instance of the module.
-    ///
-    /// # Errors
-    /// If the module has no room for it.
-    pub(crate) fn hold_answer(&mut self, bytes: usize) -> Result<(), SessionError> {
-        self.answer.resize(bytes)
-    }
-
-    /// The same for a call that has no error to answer with: its guest ends.
-    pub(crate) fn must_hold_answer(&mut self, bytes: usize) -> Result<(), RunError> {
-        self.hold_answer(bytes).map_err(|_| self.turn_memory.used_up())
-    }
-
-    /// The same for an answer that is these bytes.
-    pub(crate) fn give<T: AsRef<[u8]>>(&mut self, answer: T) -> Result<T, SessionError> {
-        self.hold_answer(answer.as_ref().len()).map(|()| answer)
-    }
-
     /// Finds out whether the turn may add to a batch of so many bytes.
     async fn may_add_to(&mut self, stored: usize) -> Result<(), SessionError> {
         let lacking = self.grant.storage().filter(|storage| !storage.has_allowance(stored as u64));
@@ -503,7 +405,7 @@ impl Session {
         let reader = self.open().await?.reader.clone();
         let (backend, folders) = (self.backend.clone(), self.grant.folder_disks().clone());
         let disk = move || Some(folders.left_for_rows(backend.disk()?));
-        let allowed = storage.renew(reader, self.memory.shares.rows.clone(), disk, stored as u64).await;
+        let allowed = storage.renew(reader, self.node.rows.clone(), disk, stored as u64).await;
         if let Err(SessionError::Quota(_)) = allowed {
             self.grant.exceeded(Quota::Storage);
         }
@@ -518,7 +420,7 @@ impl Session {
         }
         let held =
             self.hold_bytes(if let DraftError::Miss(miss) = &error { miss.further_bytes() } else { 0 })?;
-        let (grant, client) = (self.grant.clone(), self.cpu.client());
+        let grant = self.grant.clone();
         let draft = &mut self.open().await?.draft;
         match error {
             DraftError::Full => {
@@ -530,8 +432,8 @@ impl Session {
             DraftError::Miss(miss) => {
                 let unavailable =
                     |error: &dyn std::fmt::Display| SessionError::Unavailable(error.to_string());
-                let place = grant.queues().loads.acquire(client).await;
-                let loaded = grant.processors().load(client, move || (miss.load(), (place, held))).await;
+                let permit = grant.blocking().loads.acquire().await;
+                let loaded = grant.processors().load(move || (miss.load(), (permit, held))).await;
                 draft.supply(loaded.map_err(|e| unavailable(&e))?.0.map_err(|e| unavailable(&e))?);
                 self.wait_for_memory().await?;
             }
@@ -549,6 +451,7 @@ impl Session {
         cost: Cost,
     ) -> Result<(), SessionError> {
         tracing::trace!(needs = ?capability, "guest call");
+        self.calls.count(capability);
         self.grant.authorise(capability, subject, cost)?;
         if let Cost::Write(bytes) = cost
             && capability != Capability::Publish
@@ -570,6 +473,7 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
+        self.grant.flush_calls(&mut self.calls);
         self.refund();
     }
 }

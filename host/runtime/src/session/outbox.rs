@@ -1,12 +1,9 @@
 //! Messages belong to their turn: they leave when it is committed and durable, and not at all when it is taken back.
 
 use super::{Cost, Session, SessionError, fits};
-use crate::bus::Message;
+use crate::bus::{MAX_TOPIC, Message};
 use bytes::Bytes;
 use numax_policy::{Capability, TopicPattern};
-
-/// Bytes of a topic or a pattern.
-pub(crate) const MAX_TOPIC: usize = 255;
 
 /// Bytes of a payload: what the protocol between nodes carries.
 const MAX_PAYLOAD: usize = 64 * 1024;
@@ -83,9 +80,7 @@ impl Session {
             for message in messages {
                 if self.backend.bus().is_clustered() {
                     let bus = self.backend.bus();
-                    self.grant
-                        .pace_message(self.cpu.client(), message.cost(), || bus.holds_back(message.module))
-                        .await;
+                    self.grant.pace_message(message.cost(), || bus.holds_back(message.module)).await;
                 }
                 self.backend.bus().publish(message).await;
                 // Each is compared with all subscriptions of the node.

@@ -1,7 +1,7 @@
 //! What a module asks to hear of.
 
+use super::cron::Cron;
 use super::{Cost, Session, SessionError, fits, outbox};
-use crate::cron::Cron;
 use numax_crdt::Kind;
 use numax_crdt::limits::MAX_KEY;
 use numax_policy::{Capability, KeyPattern, Subject, TopicPattern};

@@ -3,20 +3,15 @@
 //! The file system is asked how much is free: a count of bytes would miss files that are removed and still open. Only what a module's
 //! folders hold before it first changes them is counted, or each start would give it half of the rest. Modules have [shares](super::folder_share) of that room.
 
-use super::folder_share::{Count, Standing, usage};
+use super::folder_share::{Count, FilesInUse, Standing, usage};
 use crate::backend::Backend;
-use crate::grant::{ModuleGrant, Quota, REST};
-use crate::supply::quota_of;
+use crate::grant::{ModuleGrant, Quota, REST, by_disk, usual_reserve, writable_folders};
 use numax_os::files::{Space, files_left, is_copy_on_write, sync_file_system};
 use numax_os::usage::Usage;
-use numax_policy::Policy;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
-
-/// The most that is kept free unless the operator says otherwise: room for a full log and for rewriting rows.
-const RESERVE: u64 = 4 << 30;
 
 /// Files that can still be made. Empty ones use these up, and no bytes.
 const FILES: u64 = 1000;
@@ -58,72 +53,9 @@ impl DiskReserve {
     }
 }
 
-/// Bytes that guests leave free on any disk. An eighth is twice what a datastore keeps free of a small one.
-pub(crate) fn usual_reserve(disk: Space) -> u64 {
-    RESERVE.min(disk.total / 8)
-}
-
-/// The disks of these folders, each with those on it that lie in no other. Blocking.
-fn by_disk(folders: &[PathBuf]) -> BTreeMap<u64, (Space, Vec<PathBuf>)> {
-    let mut disks = BTreeMap::new();
-    for folder in BTreeSet::from_iter(folders) {
-        // It may have been renamed.
-        let Some(disk) = folder.ancestors().find_map(|path| Space::of(path).ok()) else { continue };
-        let (_, there) = disks.entry(disk.device).or_insert((disk, Vec::new()));
-        if there.last().is_none_or(|outer| !folder.starts_with(outer)) {
-            there.push(folder.clone());
-        }
-    }
-    disks
-}
-
-/// The disks on which modules of this process have had folders to write in, with the names of those.
-#[derive(Debug, Default)]
-pub(crate) struct FolderDisks {
-    writers: Mutex<BTreeMap<u64, BTreeSet<String>>>,
-    /// Those of the node. A reload can give any of them a folder.
-    modules: usize,
-}
-
-impl FolderDisks {
-    pub(crate) fn of(modules: usize) -> FolderDisks {
-        FolderDisks { modules, ..FolderDisks::default() }
-    }
-
-    /// Blocking.
-    pub(crate) fn add(&self, module: &str, policy: &Policy) {
-        for (device, (_, folders)) in by_disk(&writable(policy)) {
-            let mut disks = self.writers.lock().unwrap_or_else(PoisonError::into_inner);
-            let writers = disks.entry(device).or_default();
-            if writers.insert(module.to_owned())
-                && writers.len() == 2
-                && let Some(folder) = folders.iter().find(|folder| is_copy_on_write(folder))
-            {
-                tracing::warn!(
-                    "several modules write to the disk of {}, where parts of files that were cut off or overwritten count in no share; give each folder a quota of the file system",
-                    folder.display()
-                );
-            }
-        }
-    }
-
-    fn is_empty(&self) -> bool {
-        self.writers.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
-    }
-
-    fn writers(&self, disk: Space) -> usize {
-        self.writers.lock().unwrap_or_else(PoisonError::into_inner).get(&disk.device).map_or(0, BTreeSet::len)
-    }
-
-    /// Bytes of the datastore's disk that are not given to files.
-    pub(crate) fn left_for_rows(&self, disk: Space) -> u64 {
-        if self.writers(disk) > 0 { disk.total / 2 } else { disk.total }
-    }
-}
-
 /// What is known of one module's folders.
 #[derive(Debug, Default)]
-pub(crate) struct DiskShare {
+struct DiskShare {
     /// [`DiskReserve::shared`].
     bytes: OnceLock<u64>,
     /// Bytes of the datastore, and until when they are not counted again.
@@ -161,81 +93,92 @@ impl DiskShare {
     }
 }
 
-fn writable(policy: &Policy) -> Vec<PathBuf> {
-    policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()).collect()
+/// What one version of a module uses of the disks of its folders.
+pub(crate) struct DiskUsage {
+    grant: Arc<ModuleGrant>,
+    share: DiskShare,
+    /// Shared by all versions.
+    pub(crate) files: Arc<FilesInUse>,
+}
+
+impl DiskUsage {
+    pub(crate) fn new(grant: Arc<ModuleGrant>, files: Arc<FilesInUse>) -> DiskUsage {
+        DiskUsage { grant, share: DiskShare::default(), files }
+    }
 }
 
 /// [`DiskReserve::shared`] for a module, counted when that is first asked. Until a count succeeds it leaves no room.
-pub(super) async fn shared(grant: &Arc<ModuleGrant>, reserve: DiskReserve) -> u64 {
-    if let Some(bytes) = grant.disk_share().bytes.get() {
+pub(crate) async fn shared(module: &Arc<DiskUsage>, reserve: DiskReserve) -> u64 {
+    if let Some(bytes) = module.share.bytes.get() {
         return *bytes;
     }
-    let count = move |grant: &ModuleGrant| {
-        let known = &grant.disk_share().bytes;
-        let bytes = known.get().copied().or_else(|| reserve.shared(&writable(grant.policy())))?;
+    let count = move |module: &DiskUsage| {
+        let known = &module.share.bytes;
+        let bytes =
+            known.get().copied().or_else(|| reserve.shared(&writable_folders(module.grant.policy())))?;
         Some(*known.get_or_init(|| bytes))
     };
-    counting(grant.clone(), count).await.flatten().unwrap_or(u64::MAX)
+    counting(module.clone(), count).await.flatten().unwrap_or(u64::MAX)
 }
 
 /// Counts a module's files while it moves none. Its calls wait for the lock, and not on threads; the count holds that, since it goes on
 /// when its call is dropped.
 async fn counting<T: Send + 'static>(
-    grant: Arc<ModuleGrant>,
-    count: impl FnOnce(&ModuleGrant) -> T + Send + 'static,
+    module: Arc<DiskUsage>,
+    count: impl FnOnce(&DiskUsage) -> T + Send + 'static,
 ) -> Option<T> {
-    let still = grant.held().files.changing.clone().write_owned().await;
+    let still = module.files.changing.clone().write_owned().await;
     let count = move || {
         let _still = still;
-        count(&grant)
+        count(&module)
     };
     tokio::task::spawn_blocking(count).await.ok()
 }
 
 /// Whether the module may add to its folders. A handle does not say which of them it is in, so all must have room.
-pub(super) async fn has_room(
-    grant: Arc<ModuleGrant>,
+pub(crate) async fn has_room(
+    module: Arc<DiskUsage>,
     backend: Arc<dyn Backend>,
     reserve: DiskReserve,
 ) -> bool {
-    let shared = shared(&grant, reserve).await;
-    let look = move |of: &ModuleGrant, may_count| {
-        look(of, |disk| reserve.of(disk, shared, of.disk_share().stored(&*backend)), may_count)
+    let shared = shared(&module, reserve).await;
+    let look = move |of: &DiskUsage, may_count| {
+        look(of, |disk| reserve.of(disk, shared, of.share.stored(&*backend)), may_count)
     };
-    let (glance, of) = (look.clone(), grant.clone());
+    let (glance, of) = (look.clone(), module.clone());
     let has_room = match tokio::task::spawn_blocking(move || glance(&of, false)).await {
-        Ok(Err(Lack::Uncounted)) => counting(grant.clone(), move |of| look(of, true)).await == Some(Ok(())),
+        Ok(Err(Lack::Uncounted)) => counting(module.clone(), move |of| look(of, true)).await == Some(Ok(())),
         seen => matches!(seen, Ok(Ok(()))),
     };
     if !has_room {
-        grant.exceeded(Quota::Disk);
+        module.grant.exceeded(Quota::Disk);
     }
     has_room
 }
 
 /// Whether the module may open another file. By keeping each version of one that a neighbour replaces, a mere reader could fill the disk.
-pub(super) async fn may_keep_more(
-    grant: Arc<ModuleGrant>,
+pub(crate) async fn may_keep_more(
+    module: Arc<DiskUsage>,
     backend: Arc<dyn Backend>,
     reserve: DiskReserve,
 ) -> bool {
-    let read =
-        Vec::from_iter(grant.policy().fs().iter().filter(|folder| !folder.write).map(|folder| folder.path()));
-    if read.is_empty() || grant.folder_disks().is_empty() {
+    let read = Vec::from_iter(
+        module.grant.policy().fs().iter().filter(|folder| !folder.write).map(|folder| folder.path()),
+    );
+    if read.is_empty() || module.grant.folder_disks().is_empty() {
         return true;
     }
     let look = move || {
         let keeps_too_much = by_disk(&read)
             .into_values()
-            .filter(|(disk, _)| grant.folder_disks().writers(*disk) > 0)
+            .filter(|(disk, _)| module.grant.folder_disks().writers(*disk) > 0)
             .any(|(disk, _)| {
-                let kept = grant.held().files.count(&[], disk.device).unwrap_or_default().bytes;
+                let kept = module.files.count(&[], disk.device).unwrap_or_default().bytes;
                 kept > KEPT
-                    && kept
-                        > disk.free.saturating_sub(reserve.of(disk, 0, grant.disk_share().stored(&*backend)))
+                    && kept > disk.free.saturating_sub(reserve.of(disk, 0, module.share.stored(&*backend)))
             });
         if keeps_too_much {
-            grant.exceeded(Quota::Disk);
+            module.grant.exceeded(Quota::Disk);
         }
         !keeps_too_much
     };
@@ -251,22 +194,23 @@ enum Lack {
 }
 
 /// Whether all its folders are sure to have room. Blocking.
-fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) -> Result<(), Lack> {
-    let counts = || grant.disk_share().counts.lock().unwrap_or_else(PoisonError::into_inner);
-    for (device, (disk, folders)) in by_disk(&writable(grant.policy())) {
+fn look(module: &DiskUsage, reserve: impl Fn(Space) -> u64, may_count: bool) -> Result<(), Lack> {
+    let counts = || module.share.counts.lock().unwrap_or_else(PoisonError::into_inner);
+    for (device, (disk, folders)) in by_disk(&writable_folders(module.grant.policy())) {
         let files = folders.iter().find_map(|folder| files_left(folder)).unwrap_or(u64::MAX);
         let left = |disk: Space| disk.free.checked_sub(reserve(disk)).ok_or(Lack::Room);
         let sync = || match folders.iter().find(|folder| is_copy_on_write(folder)) {
             Some(folder) => sync_file_system(folder).and_then(|()| Space::of(folder)).ok(),
             None => Some(disk),
         };
-        let settled = grant.disk_share().settled(disk, left(disk)?, grant.held().files.booked().bytes, sync);
+        let settled = module.share.settled(disk, left(disk)?, module.files.booked().bytes, sync);
         let bytes = left(settled.ok_or(Lack::Room)?)?;
         let files = files.checked_sub(FILES).ok_or(Lack::Room)?;
-        let (own, quota) = (&grant.held().files, quota_of(grant, disk.total));
+        let (own, quota) = (&module.files, module.grant.account().cap(disk.total));
         let now = Standing { left: Usage { bytes, files }, booked: own.booked(), quota };
-        let is_alone =
-            quota == u64::MAX && grant.folder_disks().modules < 2 && grant.folder_disks().writers(disk) < 2;
+        let is_alone = quota == u64::MAX
+            && module.grant.folder_disks().modules < 2
+            && module.grant.folder_disks().writers(disk) < 2;
         let last = counts().get(&device).copied();
         if is_alone || last.is_some_and(|last| last.allows(now)) {
             continue;
@@ -291,6 +235,8 @@ fn look(grant: &ModuleGrant, reserve: impl Fn(Space) -> u64, may_count: bool) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::grant::FolderDisks;
+    use numax_policy::Policy;
 
     #[test]
     fn files_leave_the_datastore_half_of_what_was_free() {
@@ -336,24 +282,24 @@ mod tests {
     #[test]
     fn a_module_with_its_share_leaves_the_rest_to_its_neighbour() {
         let disks = Arc::<FolderDisks>::default();
-        let module = |name: &str, words: u64| {
+        let module = |name: &str, words: u64, disks: &Arc<FolderDisks>| {
             let folder = tempfile::tempdir().unwrap();
             let noise = Vec::from_iter((0..words).flat_map(|_| rand::random::<u64>().to_le_bytes()));
             std::fs::write(folder.path().join("file"), noise).unwrap();
             let grant = format!("fs = [{{ host = {:?}, guest = '/d', write = true }}]", folder.path());
             let policy = Policy::parse(&format!("[capabilities]\n{grant}"), "test").unwrap();
             disks.add(name, &policy);
-            (ModuleGrant::new(name.to_owned(), policy, None).beside(disks.clone()), folder)
+            let grant = ModuleGrant::new(name.to_owned(), policy, None).beside(disks.clone());
+            (DiskUsage::new(grant.into(), Arc::default()), folder)
         };
-        let has_room = |(grant, _): &(_, _)| look(grant, |disk| disk.free - 100_000, true).is_ok();
-        let large = module("large", 100_000);
+        let has_room = |(module, _): &(_, _)| look(module, |disk| disk.free - 100_000, true).is_ok();
+        let large = module("large", 100_000, &disks);
         assert!(has_room(&large), "it is alone");
-        let (again, folder) = module("large", 100_000);
-        assert!(!has_room(&(again.beside(FolderDisks::of(2).into()), folder)));
-        let small = module("small", 1000);
+        assert!(!has_room(&module("large", 100_000, &FolderDisks::of(2).into())));
+        let small = module("small", 1000, &disks);
         assert_eq!([&large, &small].map(has_room), [false, true]);
         // No count would make room on a full disk.
-        let (new, _folder) = module("new", 0);
+        let (new, _folder) = module("new", 0, &disks);
         assert_eq!(look(&new, |_| u64::MAX, false), Err(Lack::Room));
         assert_eq!(look(&new, |_| 0, false), Err(Lack::Uncounted));
     }

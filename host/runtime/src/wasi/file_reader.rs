@@ -1,7 +1,6 @@
 //! The input stream of a file. wasmtime's starts a read whenever a guest asks or polls, so one module could queue thousands on the threads
 //! that read the rows of all. Here each read has a permit of its module for as long as it has a thread.
 
-use crate::fair::ClientId;
 use crate::grant::ModuleGrant;
 use bytes::Bytes;
 use std::fs::File;
@@ -14,11 +13,10 @@ use wasmtime_wasi::p2::{InputStream, Pollable, StreamError, StreamResult};
 const MOST: usize = 64 << 10;
 const UNASKED: usize = 4096;
 
-pub(super) struct FileReader {
+pub(crate) struct FileReader {
     file: Arc<File>,
     position: u64,
     grant: Arc<ModuleGrant>,
-    client: ClientId,
     state: State,
 }
 
@@ -31,8 +29,8 @@ enum State {
 }
 
 impl FileReader {
-    pub(super) fn new(file: Arc<File>, position: u64, grant: Arc<ModuleGrant>, client: ClientId) -> Self {
-        FileReader { file, position, grant, client, state: State::Has(Bytes::new()) }
+    pub(crate) fn new(file: Arc<File>, position: u64, grant: Arc<ModuleGrant>) -> Self {
+        FileReader { file, position, grant, state: State::Has(Bytes::new()) }
     }
 
     /// Begins a read, unless there is something to take or to wait for.
@@ -42,9 +40,9 @@ impl FileReader {
         }
         // Weak, or a read that is given up could be the one to close the file, on a worker.
         let (file, position) = (Arc::downgrade(&self.file), self.position);
-        let (grant, client) = (self.grant.clone(), self.client);
+        let grant = self.grant.clone();
         self.state = State::Reading(AbortOnDropHandle::new(tokio::spawn(async move {
-            let permit = grant.queues().file_calls.acquire(client).await;
+            let permit = grant.blocking().file_calls.acquire().await;
             let read = move || {
                 let (_permit, mut bytes) = (permit, vec![0; size.min(MOST)]);
                 let file = file.upgrade().ok_or(io::ErrorKind::NotFound)?;
@@ -118,10 +116,10 @@ mod tests {
         let (mut file, mut permits, moment) =
             (tempfile::tempfile().unwrap(), Vec::new(), Duration::from_millis(50));
         file.write_all(b"content").unwrap();
-        while let Ok(permit) = timeout(moment, grant.queues().file_calls.acquire(ClientId(1))).await {
+        while let Ok(permit) = timeout(moment, grant.blocking().file_calls.acquire()).await {
             permits.push(permit);
         }
-        let mut reader = FileReader::new(Arc::new(file), 1, grant, ClientId(2));
+        let mut reader = FileReader::new(Arc::new(file), 1, grant);
         assert_eq!(reader.read(3).unwrap(), "");
         assert!(timeout(moment, reader.ready()).await.is_err());
         permits.pop();
@@ -137,7 +135,7 @@ mod tests {
     async fn a_stream_that_is_dropped_leaves_no_task() {
         let grant =
             Arc::new(ModuleGrant::new("test".to_owned(), numax_policy::Policy::default_denied(), None));
-        let mut reader = FileReader::new(Arc::new(tempfile::tempfile().unwrap()), 0, grant, ClientId(1));
+        let mut reader = FileReader::new(Arc::new(tempfile::tempfile().unwrap()), 0, grant);
         reader.read(1).unwrap();
         reader.cancel().await;
         assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), 0);

@@ -3,7 +3,7 @@
 //! Each call books the most that it can add, and no removal takes anything off. The folders are counted again when that would be too much.
 
 use crate::grant::REST;
-use crate::supply::largest_share;
+use numax_limits::largest_share;
 use numax_os::usage::{Usage, has_lost_its_name, of_folder, of_removed};
 use std::fs::File;
 use std::io::ErrorKind;
@@ -36,8 +36,8 @@ pub(crate) enum Growth {
 pub(crate) struct FilesInUse {
     /// Read by the calls that change its folders, written by the count.
     pub(crate) changing: Arc<RwLock<()>>,
-    /// Held while one of its folders is made, moved or removed; see [`nesting`](super::nesting).
-    pub(super) nesting: Arc<tokio::sync::Mutex<()>>,
+    /// Held while one of its folders is made, moved or removed; see `linker/nesting.rs`.
+    pub(crate) nesting: Arc<tokio::sync::Mutex<()>>,
     /// Held during a write of more than the grace.
     large_write: Arc<tokio::sync::Mutex<()>>,
     /// Each with what had been removed before, which it cannot keep.
@@ -54,7 +54,7 @@ impl FilesInUse {
         Some(self.large_write.clone().lock_owned().await)
     }
 
-    pub(super) fn book(&self, growth: Growth) {
+    pub(crate) fn book(&self, growth: Growth) {
         let more = match growth {
             Growth::Bytes(bytes) => Usage { bytes: bytes.saturating_add(BLOCKS), files: 0 },
             Growth::Name => Usage { bytes: BLOCKS, files: 1 },
@@ -68,7 +68,7 @@ impl FilesInUse {
     }
 
     /// A folder of so many bytes has been removed.
-    pub(super) fn removes(&self, bytes: u64) {
+    pub(crate) fn removes(&self, bytes: u64) {
         let mut removed = self.removed.lock().unwrap_or_else(PoisonError::into_inner);
         *removed = *removed + Usage { bytes, files: 1 };
     }
@@ -78,7 +78,7 @@ impl FilesInUse {
     }
 
     /// A file or folder that a guest has opened. A folder can be opened anew when it has long been removed.
-    pub(super) fn add(&self, file: &Arc<File>) {
+    pub(crate) fn add(&self, file: &Arc<File>) {
         let before =
             Some(self.removed()).filter(|all| all.files > 0 && !has_lost_its_name(file)).unwrap_or_default();
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,7 +1,7 @@
 //! What wasi:http leaves to its host.
 
+use crate::gate::Gate;
 use crate::outbound::{Exchange, Network, send};
-use crate::turn::Gate;
 use std::sync::Arc;
 use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};

@@ -11,26 +11,23 @@
 //! | clocks | stand still at zero; waiting for one traps. Standard libraries read clocks without being asked to, so reading must work; a wait that never ends must not |
 //! | standard output and error | granted: to the log |
 
-mod borders;
 mod clocks;
-pub(crate) mod denials;
-mod disk;
-pub(crate) mod file_call;
+pub(crate) mod disk;
 mod file_reader;
 mod folder_share;
 pub(crate) mod folders;
-pub(crate) mod heads;
 mod hooks;
-pub(crate) mod nesting;
 mod pipe;
+mod protected_paths;
 mod stdio;
 mod throttle;
 
-pub(crate) use borders::Borders;
-pub use borders::{Guarded, Paths};
-pub(crate) use disk::{DiskReserve, DiskShare, FolderDisks, usual_reserve};
+pub(crate) use disk::{DiskReserve, DiskUsage};
+pub(crate) use file_reader::FileReader;
 pub(crate) use folder_share::{FilesInUse, Growth};
 pub(crate) use hooks::{Hooks, WAITING};
+pub(crate) use protected_paths::ProtectedPaths;
+pub use protected_paths::{Guarded, Paths};
 pub(crate) use stdio::LineLog;
 
 use crate::deterministic::Deterministic;

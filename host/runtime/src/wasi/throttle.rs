@@ -113,7 +113,8 @@ impl OutputStream for Throttled<Box<dyn OutputStream>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Backend, Bus};
+    use crate::backend::Backend;
+    use crate::bus::Bus;
     use numax_os::files::Space;
 
     struct FullDisk(Bus);

@@ -51,11 +51,6 @@ impl Client {
         Client { stream: BufReader::new(stream) }
     }
 
-    /// As somebody else, from another address of the loopback.
-    pub async fn connect_as_another(addr: SocketAddr) -> Client {
-        Client::connect_from(2, addr).await
-    }
-
     /// From 127.0.0.`host`.
     pub async fn connect_from(host: u8, addr: SocketAddr) -> Client {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();

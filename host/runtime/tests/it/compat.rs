@@ -2,7 +2,7 @@
 
 use crate::node::{Node, engine, engine_with, key, policy, soon};
 use crate::{built, handlers, logs};
-use numax_runtime::turn::table::COMPAT;
+use numax_runtime::import_table::COMPAT;
 use numax_runtime::{Module, ModuleOptions, Runtime};
 use std::fs;
 use std::path::{Path, PathBuf};

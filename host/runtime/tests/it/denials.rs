@@ -8,7 +8,7 @@ use crate::node::{Node, key, load};
 use crate::server::{Server, serve};
 use bytes::Bytes;
 use numax_policy::Capability;
-use numax_runtime::turn::table::{self, Needs};
+use numax_runtime::import_table::{self, Needs};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -114,7 +114,7 @@ fn cases() -> Vec<Case> {
 /// line that it lacks, and a grant that is of the other kind.
 fn values() -> Vec<(String, Value, String, String)> {
     let mut cases = Vec::new();
-    for interface in table::interfaces() {
+    for interface in import_table::interfaces() {
         for function in interface.functions {
             let (values, reads) = match function.needs {
                 Needs::Grant(Capability::Read(values)) => (values, true),
@@ -206,9 +206,10 @@ fn every_function_that_needs_a_grant_is_tried_without_it() {
     let tried: BTreeSet<_> =
         cases().into_iter().map(|(function, ..)| function.to_owned()).chain(of_values).collect();
     // The interfaces of other hosts have a guest of their own, in `compat`, and so has the experimental one, in `crdts`.
-    let needing: BTreeSet<_> = table::interfaces()
+    let needing: BTreeSet<_> = import_table::interfaces()
         .filter(|i| {
-            table::COMPAT.iter().all(|other| other.name != i.name) && i.name != "numax:experimental/crdts"
+            import_table::COMPAT.iter().all(|other| other.name != i.name)
+                && i.name != "numax:experimental/crdts"
         })
         .flat_map(|i| {
             i.functions

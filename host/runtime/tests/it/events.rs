@@ -49,15 +49,16 @@ async fn a_message_leaves_with_its_turn_or_not_at_all_and_reaches_who_subscribed
     let left: Vec<_> = std::iter::from_fn(|| outgoing.try_recv().ok()).map(|message| message.topic).collect();
     assert_eq!(left, ["other", "news.b.c"]);
     assert_eq!(loaded.grant().counters().handler_failures, 2, "one error and one trap");
+    assert_eq!(Vec::from_iter(loaded.grant().traps().filter(|(_, count)| *count > 0)), [("guest", 1)]);
 }
 
 #[tokio::test]
-async fn a_handler_gets_the_memory_that_requests_hold() {
+async fn a_handler_gets_the_memory_of_its_modules_stalled_request() {
     let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 256 << 20));
     let web = load_with(&engine, Guest::Web, "events-memory", OPEN, ModuleOptions::default());
     let server = serve_on(engine.clone(), &node, vec![web.clone()], |_| {}).await;
     let mut job = Client::connect(server.addr()).await;
-    job.request("GET", "/keep-stalled?140").await;
+    job.begin("POST", "/keep?140").await;
     assert_eq!(job.head().await.unwrap().status, 200);
     // As its next version it has the same share.
     let policy = format!("{OPEN}cluster = true\nmessaging.publish = ['>']\nmessaging.subscribe = ['>']");
@@ -66,53 +67,6 @@ async fn a_handler_gets_the_memory_that_requests_hold() {
     let _running = start_in(server.runtime.clone(), events).await.unwrap();
     order(&node, "grow", "other");
     soon("the handler's commit", counted(&mut node, "orders", 1)).await;
-}
-
-#[tokio::test]
-async fn handlers_leave_half_of_the_memory_to_requests_of_neighbours() {
-    // Running instances have 72 MiB of that.
-    let (node, engine) = (Node::new(), engine_with(|config| config.max_memory = 96 << 20));
-    let web = load_with(&engine, Guest::Web, "events-beside", OPEN, ModuleOptions::default());
-    let server = serve_on(engine.clone(), &node, vec![web], |_| {}).await;
-    let policy = format!("{OPEN}cluster = true\nmessaging.publish = ['>']\nmessaging.subscribe = ['>']");
-    let events = load_with(&engine, Guest::Events, "events-wired", &policy, ModuleOptions::default());
-    let _running = start_in(server.runtime.clone(), events.clone()).await.unwrap();
-    order(&node, "grow", "other");
-    soon("its growth or a refusal", async {
-        while node.counter("orders") + standing(&events, Quota::NodeMemory).exceeded == 0 {
-            tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-        }
-    })
-    .await;
-    assert_eq!(crate::client::post(server.addr(), "/keep?33", "").await.status(), 200);
-}
-
-#[tokio::test]
-async fn a_module_with_large_handlers_ends_no_short_request_of_a_neighbour() {
-    // Running instances have 96 MiB of that.
-    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 128 << 20));
-    let [polled, large] = ["poll", "keep"].map(|path| {
-        let policy = format!("{OPEN}[http]\nroutes = ['/{path}']");
-        load_with(&engine, Guest::Web, &format!("events-{path}"), &policy, ModuleOptions::default())
-    });
-    let server = serve_on(engine.clone(), &node, vec![polled.clone(), large.clone()], |_| {}).await;
-    let policy = format!("{OPEN}cluster = true\nmessaging.publish = ['>']\nmessaging.subscribe = ['>']");
-    let options = ModuleOptions { before: Some(large), ..ModuleOptions::default() };
-    let events = load_with(&engine, Guest::Events, "events-keep", &policy, options);
-    let _running = start_in(server.runtime.clone(), events).await.unwrap();
-    order(&node, "grow", "other");
-    soon("the handler's commit", counted(&mut node, "orders", 1)).await;
-    let mut polls = Vec::new();
-    for host in 10..60 {
-        let mut client = Client::connect_from(host, server.addr()).await;
-        client.request("GET", "/poll?1500").await;
-        polls.push(client);
-    }
-    crate::neighbours::until_full(&polled).await;
-    assert_eq!(crate::client::post(server.addr(), "/keep?11", "").await.status(), 200);
-    for mut poll in polls {
-        poll.answer().await.expect("a poll was cut");
-    }
 }
 
 #[tokio::test]

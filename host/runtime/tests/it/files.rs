@@ -197,3 +197,39 @@ async fn files_need_no_place_among_the_instances() {
     assert_eq!(get(server.addr(), "/bytes?1").await.status(), 503);
     assert_eq!(get(server.addr(), "/").await.status(), 200);
 }
+
+#[tokio::test]
+async fn a_download_resumes_only_if_its_version_matches() {
+    let (node, folder) = (Node::new(), folder());
+    let server = web(&node, "files-if-match", folder.path()).await;
+    let whole = get(server.addr(), "/digits.txt").await;
+    let tag = header(&whole, "etag");
+    for (condition, status, text) in [
+        ("\"stale\"".to_owned(), 412, ""),
+        (format!("W/{tag}"), 412, ""),
+        (format!("\"stale\"\r\nif-none-match: {tag}"), 412, ""),
+        (format!("\"stale\"\r\nif-match: \"other\", {tag}"), 206, "89"),
+        ("*".to_owned(), 206, "89"),
+    ] {
+        let headers = format!("range: bytes=8-\r\nif-match: {condition}\r\n");
+        let part = ask(server.addr(), "GET", "/digits.txt", &headers).await;
+        assert_eq!((part.status(), part.text().as_str()), (status, text), "{condition}");
+    }
+}
+
+#[tokio::test]
+async fn media_and_feeds_have_their_content_types() {
+    let (node, folder) = (Node::new(), folder());
+    let server = web(&node, "files-types", folder.path()).await;
+    for (name, kind) in [
+        ("a.vtt", "text/vtt; charset=utf-8"),
+        ("a.m4a", "audio/mp4"),
+        ("a.MOV", "video/quicktime"),
+        ("a.m3u8", "application/vnd.apple.mpegurl"),
+        ("a.rss", "application/rss+xml"),
+        ("a.xhtml", "application/xhtml+xml"),
+    ] {
+        fs::write(folder.path().join("web.public").join(name), "").unwrap();
+        assert_eq!(header(&get(server.addr(), &format!("/{name}")).await, "content-type"), kind);
+    }
+}

@@ -480,30 +480,3 @@ async fn a_module_that_missed_changes_is_told_of_every_value_in_spite_of_a_bad_o
     assert!(standing.exceeded > 0 && standing.limit == Some(10_000), "{standing:?}");
     soon("the end", module.shutdown()).await;
 }
-
-#[tokio::test]
-async fn requests_of_a_neighbour_give_memory_to_a_handler() {
-    let (mut node, engine) = (Node::new(), engine_with(|config| config.max_memory = 192 << 20));
-    let web = load_with(&engine, Guest::Web, "handlers-neighbour", OPEN, ModuleOptions::default());
-    let (server, mut clients) =
-        (crate::server::serve_on(engine.clone(), &node, vec![web], |_| {}).await, Vec::new());
-    for host in 2..=255 {
-        let mut client = crate::client::Client::connect_from(host, server.addr()).await;
-        client.request("GET", "/stall").await;
-        if client.head().await.unwrap().status != 200 {
-            break;
-        }
-        clients.push(client);
-    }
-    let options =
-        ModuleOptions { env: [("WATCH".to_owned(), "w:*".to_owned())].into(), ..ModuleOptions::default() };
-    let module = load_with(&engine, Guest::Reactor, "handlers-grows", &format!("{OPEN}env = ['*']"), options);
-    let _module = start_in(server.runtime.clone(), module).await.unwrap();
-    touch(&node, "w:grow").await;
-    for count in 1.. {
-        assert!(count < 5, "it fails again and again");
-        if notes(&mut node, count).await.iter().any(|note| note.contains("w:grow")) {
-            break;
-        }
-    }
-}

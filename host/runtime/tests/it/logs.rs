@@ -23,7 +23,7 @@ impl Visit for Line {
 
 impl Subscriber for Collector {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.target().starts_with("numax")
+        metadata.target().starts_with("numax") || metadata.target() == "access"
     }
 
     fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod built;
+mod bursts;
 mod client;
 mod commands;
 mod compat;
@@ -11,11 +12,11 @@ mod deterministic;
 mod docs;
 mod engines;
 mod events;
+mod eviction;
 mod failures;
 mod families;
 mod files;
 mod folders;
-mod giving_way;
 mod guests;
 mod handlers;
 mod held;
@@ -30,6 +31,7 @@ mod node;
 mod outbound;
 mod passwords;
 mod protocols;
+mod proxies;
 mod quotas;
 mod server;
 mod turns;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use h2::client::{Builder, SendRequest};
 use h2::{Reason, RecvStream};
 use http::{Request, Response};
-use numax_runtime::{HttpConfig, HttpServer, ModuleOptions, Runtime, TlsFiles};
+use numax_runtime::{HttpConfig, HttpServer, Runtime, TlsFiles};
 use rcgen::Certificate;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,13 +25,13 @@ async fn over(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> S
     client
 }
 
-async fn connect(addr: SocketAddr) -> SendRequest<Bytes> {
+pub async fn connect(addr: SocketAddr) -> SendRequest<Bytes> {
     let stream = TcpStream::connect(addr).await.unwrap();
     stream.set_nodelay(true).unwrap();
     over(stream).await
 }
 
-async fn ask(client: &SendRequest<Bytes>, method: &str, path: &str, body: &[u8]) -> Response<RecvStream> {
+pub async fn ask(client: &SendRequest<Bytes>, method: &str, path: &str, body: &[u8]) -> Response<RecvStream> {
     let request = Request::builder().method(method).uri(format!("http://test{path}"));
     let request =
         request.header("cookie", "a=1").header("cookie", "b=2").header("content-length", body.len());
@@ -41,7 +41,7 @@ async fn ask(client: &SendRequest<Bytes>, method: &str, path: &str, body: &[u8])
     soon("an answer", answer).await.unwrap()
 }
 
-async fn text(mut answer: Response<RecvStream>) -> Result<String, Option<Reason>> {
+pub async fn text(mut answer: Response<RecvStream>) -> Result<String, Option<Reason>> {
     let mut text = String::new();
     while let Some(bytes) =
         soon("more", answer.body_mut().data()).await.transpose().map_err(|e| e.reason())?
@@ -168,11 +168,14 @@ async fn streams_count_against_their_modules_share_of_connections() {
     let module = load(Guest::Web, "h2-share", &format!("{OPEN}[http]\nroutes = ['/stall']"));
     let modules = vec![module, load(Guest::Web, "h2-neighbour", OPEN)];
     let server = serve_with(&node, modules, |c| c.max_connections = 20).await;
-    let (client, mut answers) = (connect(server.addr()).await, Vec::new());
-    for _ in 0..30 {
-        answers.push(ask(&client, "GET", "/stall", b"").await);
+    let mut answers = Vec::new();
+    for _ in 0..4 {
+        let client = connect(server.addr()).await;
+        for _ in 0..5 {
+            answers.push(ask(&client, "GET", "/stall", b"").await);
+        }
     }
-    assert_eq!(answers.iter().filter(|answer| answer.status() == 200).count(), 8);
+    assert_eq!(answers.iter().filter(|answer| answer.status() == 200).count(), 16);
     assert_eq!(get(server.addr(), "/instance").await.status(), 200);
 }
 
@@ -223,8 +226,8 @@ async fn a_page_arrives_whole_while_all_connections_are_taken() {
     let node = Node::new();
     let server = serve_with(&node, vec![load(Guest::Web, "h2-page", OPEN)], |c| c.max_connections = 96).await;
     let mut idle = Vec::new();
-    for host in 2..100 {
-        idle.push(Client::connect_from(host, server.addr()).await);
+    for _ in 0..98 {
+        idle.push(Client::connect(server.addr()).await);
     }
     let client = connect(server.addr()).await;
     let get = |()| client.clone().send_request(Request::get("http://test/instance").body(()).unwrap(), true);
@@ -348,30 +351,6 @@ async fn a_request_that_is_answered_before_its_body_is_read_is_the_last_of_its_c
             let all = String::from_utf8(soon("the end", client.rest()).await).unwrap();
             assert_eq!(all.matches("HTTP/1.").count(), answers, "{version} {body:?}: {all}");
         }
-    }
-}
-
-#[tokio::test]
-async fn more_uploads_on_one_connection_than_its_module_has_instances_all_arrive() {
-    let (node, engine) = (Node::new(), crate::node::new_engine(15));
-    let module = crate::node::load_with(&engine, Guest::Web, "h2-uploads", OPEN, ModuleOptions::default());
-    let server = crate::server::serve_on(engine, &node, vec![module], |config| config.first_body = 100).await;
-    let (mut client, mut uploads) = (connect(server.addr()).await, Vec::new());
-    for _ in 0..30 {
-        uploads.push(
-            client.send_request(Request::post("http://test/request").body(()).unwrap(), false).unwrap(),
-        );
-    }
-    // Longer than a request waits for an instance.
-    for piece in 1..=40 {
-        for (_, body) in &mut uploads {
-            body.send_data(vec![0; 1000].into(), piece == 40).unwrap();
-        }
-        // On a slow line each is silent while the others send.
-        tokio::time::sleep(Duration::from_millis(if piece == 5 { 3000 } else { 100 })).await;
-    }
-    for (answer, _) in uploads {
-        assert!(text(soon("an answer", answer).await.unwrap()).await.unwrap().ends_with("40000 bytes\n"));
     }
 }
 

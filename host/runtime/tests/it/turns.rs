@@ -5,7 +5,7 @@ use crate::guests::Guest;
 use crate::logs;
 use crate::node::{Node, OPEN, load, soon};
 use crate::server::{Server, serve};
-use numax_runtime::turn::table::{self, Turn};
+use numax_runtime::import_table::{self, Turn};
 use std::collections::BTreeSet;
 
 async fn turns(node: &Node, name: &str) -> Server {
@@ -292,7 +292,7 @@ async fn each_commit_point_of_the_list_commits() {
         seen.push(point);
     }
     assert_eq!(node.batches(0).await, Vec::<Vec<String>>::new());
-    let points: BTreeSet<String> = table::interfaces()
+    let points: BTreeSet<String> = import_table::interfaces()
         .flat_map(|i| {
             i.functions.iter().filter(|f| f.turn == Turn::Point).map(|f| format!("{}#{}", i.name, f.name))
         })

@@ -5,28 +5,21 @@
 
 use super::Answer;
 use super::bucket::{Bucket, Entry, Id, number};
-use crate::grant::Holder;
-use crate::in_use::InUse;
 use crate::instance::Data;
 use crate::session::{Cost, Session, SessionError};
-use crate::shares::Lent;
 use bytes::Bytes;
+use numax_limits::{Reservation, WeakMap};
 use std::sync::LazyLock;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// Commits the turn, and then locks a key against other atomic calls. No guest runs while it holds the lock, but it waits behind
 /// its module's other commits. So no two keys share one.
-async fn exclusive(
-    session: &mut Session,
-    bucket: &Bucket,
-    key: &str,
-) -> Answer<(Holder, OwnedMutexGuard<()>)> {
-    static LOCKS: LazyLock<InUse<blake3::Hash, Mutex<()>>> = LazyLock::new(InUse::default);
+async fn exclusive(session: &mut Session, bucket: &Bucket, key: &str) -> Answer<OwnedMutexGuard<()>> {
+    static LOCKS: LazyLock<WeakMap<blake3::Hash, Mutex<()>>> = LazyLock::new(WeakMap::default);
     session.commit().await?;
-    let holder = session.grant().atomics().admit(session.cpu(), key).await;
     let store = blake3::hash(bucket.map.as_bytes());
     let name = blake3::keyed_hash(store.as_bytes(), key.as_bytes());
-    Ok((holder, LOCKS.get(name, Mutex::default).lock_owned().await))
+    Ok(LOCKS.get(name, Mutex::default).lock_owned().await)
 }
 
 /// Adds to a number, and answers the sum as this node knows it. `N` is the draft's type of numbers.
@@ -36,7 +29,7 @@ where
 {
     let invalid = |why: &str| SessionError::Invalid(format!("{key:?} cannot be incremented: {why}"));
     let overflow = || invalid("the result is out of range");
-    let (_holder, lock) = exclusive(session, bucket, key).await?;
+    let lock = exclusive(session, bucket, key).await?;
     let entry = bucket.entry(session, key).await?;
     let (id, before) = match &entry {
         Some(entry) => (entry.id, number(&entry.value).ok_or_else(|| invalid("it is no decimal number"))?),
@@ -73,7 +66,7 @@ pub(super) struct Cas {
     key: String,
     seen: Option<(Id, Vec<u8>)>,
     /// The copy counts towards the module's share of memory.
-    _memory: Lent,
+    _memory: Reservation,
 }
 
 impl Cas {
@@ -82,7 +75,7 @@ impl Cas {
         let memory = data
             .session
             .memory
-            .lend((key.len() + seen.as_ref().map_or(0, |(_, value)| value.len())) as u64)?;
+            .reserve((key.len() + seen.as_ref().map_or(0, |(_, value)| value.len())) as u64)?;
         Ok(Cas { bucket, key, seen, _memory: memory })
     }
 
@@ -93,7 +86,7 @@ impl Cas {
     /// Writes the value if the key has not changed. Otherwise answers a new attempt.
     pub(super) async fn swap(self, data: &mut Data, value: &[u8]) -> Answer<Option<Cas>> {
         let (Cas { bucket, key, seen, .. }, _held) = (self, data.session.hold_bytes(value.len())?);
-        let (_holder, lock) = exclusive(&mut data.session, &bucket, &key).await?;
+        let lock = exclusive(&mut data.session, &bucket, &key).await?;
         let entry = bucket.entry(&mut data.session, &key).await?;
         let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
         if now == seen {

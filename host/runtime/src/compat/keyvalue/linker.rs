@@ -91,7 +91,7 @@ macro_rules! on_bucket {
                 let $data: &mut Data = cx.data_mut();
                 let $bucket = $data.table.get(&handle)?.clone();
                 let answer = async {
-                    let _held = $data.session.hold_bytes(0 $(+ crate::wrap::bytes_of(&$arg))*)?;
+                    let _held = $data.session.hold_bytes(0 $(+ crate::instance::bytes_of(&$arg))*)?;
                     $body
                 };
                 Ok((told::<_, $error>(answer.await, $data)?,))

@@ -1,0 +1,343 @@
+//! The cache of compiled code on disk: a module that was compiled once is mapped and not compiled again.
+//!
+//! An entry is machine code that this process will run, so whoever can write here owns the node. The folder belongs to
+//! this user, nobody else may write in it, and that is verified each time it is opened; the name of an entry is the hash
+//! of the module's bytes and of everything that compiled code depends on (engine version, settings, CPU features).
+//! An entry is written to a temporary name and renamed, and is never changed in place: a process may have it mapped. When
+//! all of them are too large, those go that were not used for longest.
+
+use numax_os::files::Space;
+use numax_os::owner;
+use object::{Object, ObjectSection};
+use std::ffi::OsStr;
+use std::fs::File;
+use std::hash::{Hash, Hasher};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::SystemTime;
+use wasmtime::component::Component;
+use wasmtime::{Engine, Module, Result};
+
+/// Bytes of all entries: dozens of modules in the languages with the largest ones.
+const MAX_BYTES: u64 = 2 << 30;
+
+/// They take no more than one part in so many of what would be free without them: the datastore may be on the same disk.
+const PARTS_OF_DISK: u64 = 8;
+
+/// Bytes of machine code that any module may become, and how many more for each of its own. The images of memories and tables are
+/// part of it, and a few bytes can ask for megabytes of those.
+const CODE: usize = 32 << 20;
+const GROWTH: usize = 16;
+
+/// Bytes of wasmtime's description of code, which takes up to fifty times as much memory while that is loaded. A few hundred bytes of
+/// instances that export each other make megabytes of it; the engines of languages have a sixth of this each, and Python's two fifths together.
+const MAX_DESCRIPTION: u64 = 2 << 20;
+
+/// Counts the changes of what is done to a module before wasmtime compiles it.
+const REVISION: u8 = 3;
+
+/// What a file with a checksum is called behind its entry's name.
+const SUM: &str = "sum";
+
+/// Why the cache of compiled code cannot be used. Modules are then compiled at every load.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CacheError {
+    /// The folder could not be made or looked at.
+    #[error("cache folder {dir}: {source}")]
+    Io {
+        /// The folder.
+        dir: PathBuf,
+        /// What the system said.
+        source: std::io::Error,
+    },
+    /// Somebody else could put code there that this node would run.
+    #[error("cache folder {dir} {why}; use a folder that only you can write, e.g. `chmod 700 {dir}`")]
+    Unsafe {
+        /// The folder.
+        dir: PathBuf,
+        /// What is wrong with it.
+        why: &'static str,
+    },
+}
+
+/// What is compiled: a component, or an engine that several components share.
+pub(crate) trait Code: Sized {
+    /// Compiles it. Seconds long if it is large.
+    fn compile(engine: &Engine, wasm: &[u8]) -> Result<Self>;
+
+    /// Its machine code.
+    fn code(&self) -> Result<Vec<u8>>;
+
+    /// How large that is.
+    fn bytes(&self) -> usize;
+
+    /// Maps machine code.
+    ///
+    /// # Safety
+    /// The file holds what [`Code::code`] gave, and never changes.
+    unsafe fn map(engine: &Engine, path: &Path) -> Result<Self>;
+}
+
+macro_rules! code {
+    ($($kind:ty)*) => {$(
+        impl Code for $kind {
+            fn compile(engine: &Engine, wasm: &[u8]) -> Result<Self> {
+                let code = Self::from_binary(engine, &super::unwinding::interruptible(wasm)?)?;
+                let (bytes, most) = (code.bytes(), CODE + GROWTH * wasm.len());
+                if bytes > most {
+                    wasmtime::bail!("its code of {} MiB exceeds the configured maximum of {} MiB", bytes >> 20, most >> 20);
+                }
+                check_description(&code.code()?, 0)?;
+                Ok(code)
+            }
+
+            fn code(&self) -> Result<Vec<u8>> {
+                self.serialize()
+            }
+
+            fn bytes(&self) -> usize {
+                self.image_range().end.addr() - self.image_range().start.addr()
+            }
+
+            unsafe fn map(engine: &Engine, path: &Path) -> Result<Self> {
+                // SAFETY: the caller promises the same.
+                unsafe { Self::deserialize_file(engine, path) }
+            }
+        }
+    )*};
+}
+
+code!(Component Module);
+
+/// Adds the bytes that describe this code to those of the code `before` it, and refuses too many.
+pub(crate) fn check_description(code: &[u8], before: u64) -> Result<u64> {
+    let bytes = before
+        + object::File::parse(code)?.section_by_name(".wasmtime.info").map_or(0, |section| section.size());
+    if bytes > MAX_DESCRIPTION {
+        wasmtime::bail!(
+            "the description of its exports, types and functions, {} KiB, exceeds the configured maximum of {} KiB",
+            bytes >> 10,
+            MAX_DESCRIPTION >> 10
+        );
+    }
+    Ok(bytes)
+}
+
+/// A folder with compiled components and engines.
+pub(crate) struct CodeCache {
+    dir: PathBuf,
+    /// Hash of what compiled code depends on beside the module itself.
+    environment: [u8; 32],
+    temporary: AtomicU64,
+}
+
+/// Feeds a [`Hash`] into BLAKE3, so that the key does not depend on the standard library's own hasher.
+struct Blake(blake3::Hasher);
+
+impl Hasher for Blake {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.update(bytes);
+    }
+
+    fn finish(&self) -> u64 {
+        self.0.finalize().as_bytes().iter().take(8).fold(0, |n, b| (n << 8) | u64::from(*b))
+    }
+}
+
+impl CodeCache {
+    /// Opens the folder, making it if it is not there.
+    pub(crate) fn open(dir: PathBuf, engine: &Engine) -> Result<CodeCache, CacheError> {
+        owner::create_private_dir(&dir).map_err(|source| CacheError::Io { dir: dir.clone(), source })?;
+        check_private(&dir)?;
+        let mut hasher = Blake(blake3::Hasher::new());
+        (REVISION, engine.precompile_compatibility_hash()).hash(&mut hasher);
+        Ok(CodeCache { dir, environment: hasher.0.finalize().into(), temporary: AtomicU64::new(0) })
+    }
+
+    /// What these bytes become, and whether its code was here already. Blocking.
+    pub(crate) fn get<C: Code>(&self, engine: &Engine, wasm: &[u8]) -> Result<(C, bool)> {
+        let hash = blake3::hash(wasm);
+        match self.find(engine, &hash) {
+            Some(found) => Ok((found, true)),
+            None => Ok((self.compile(engine, &hash, wasm)?, false)),
+        }
+    }
+
+    /// The code that is kept under this hash. Blocking.
+    pub(crate) fn find<C: Code>(&self, engine: &Engine, hash: &blake3::Hash) -> Option<C> {
+        let path = self.entry(hash);
+        // When it was last used; without that it only goes earlier.
+        let _ = File::open(&path).ok()?.set_modified(SystemTime::now());
+        let found = self.read(engine, &path);
+        if let Err(e) = &found {
+            tracing::warn!(entry = %path.display(), error = %format!("{e:#}"), "compiled code is damaged; compiling again");
+        }
+        found.ok()
+    }
+
+    /// Compiles these bytes, and keeps their code under this hash. Blocking.
+    pub(crate) fn compile<C: Code>(&self, engine: &Engine, hash: &blake3::Hash, wasm: &[u8]) -> Result<C> {
+        let (new, path) = (C::compile(engine, wasm)?, self.entry(hash));
+        // A cache that cannot be written costs time, not correctness.
+        if let Err(e) = new.code().map_err(std::io::Error::other).and_then(|code| self.write(&path, &code)) {
+            tracing::warn!(entry = %path.display(), error = %e, "compiled code could not be cached");
+        }
+        Ok(new)
+    }
+
+    fn entry(&self, hash: &blake3::Hash) -> PathBuf {
+        self.dir.join(format!("{}.cwasm", blake3::keyed_hash(&self.environment, hash.as_bytes())))
+    }
+
+    /// An entry has a file beside it with the hash of its code: a torn or damaged one is found before it is mapped.
+    fn read<C: Code>(&self, engine: &Engine, path: &Path) -> Result<C> {
+        let sum = std::fs::read(path.with_extension(SUM))?;
+        let mut code = blake3::Hasher::new();
+        code.update_reader(File::open(path)?)?;
+        if code.finalize().as_bytes().as_slice() != sum {
+            wasmtime::bail!("its checksum does not match");
+        }
+        // SAFETY: the bytes were made by this program with the same engine settings (the name says so, and wasmtime
+        // compares them again), are whole (checksum above), and lie in a folder that no other user can write, which
+        // `open` verified. Files here are never changed in place, only replaced by rename, so the mapping stays good.
+        unsafe { C::map(engine, path) }
+    }
+
+    fn write(&self, path: &Path, code: &[u8]) -> std::io::Result<()> {
+        make_room(&self.dir, code.len() as u64, Space::of(&self.dir).map_or(u64::MAX, |disk| disk.free))?;
+        let n = self.temporary.fetch_add(1, Ordering::Relaxed);
+        let temporary = self.dir.join(format!("tmp-{}-{n}", std::process::id()));
+        let put = |name: &Path, bytes: &[u8]| -> std::io::Result<()> {
+            let mut file = std::fs::OpenOptions::new().write(true).create_new(true).open(&temporary)?;
+            file.write_all(bytes)?;
+            drop(file);
+            std::fs::rename(&temporary, name)
+        };
+        let done =
+            put(path, code).and_then(|()| put(&path.with_extension(SUM), blake3::hash(code).as_bytes()));
+        if done.is_err() {
+            // Nothing more to do if even this fails: the name is never used again.
+            let _ = std::fs::remove_file(&temporary);
+        }
+        done
+    }
+}
+
+/// Removes the entries that were not used for longest, until a `new` one of so many bytes fits on a disk that has so many `free`.
+fn make_room(dir: &Path, new: u64, free: u64) -> std::io::Result<()> {
+    let mut entries = Vec::new();
+    for file in std::fs::read_dir(dir)? {
+        let file = file?;
+        if file.path().extension() == Some(OsStr::new("cwasm"))
+            // Another process may have removed it.
+            && let Ok(about) = file.metadata()
+        {
+            entries.push((about.modified()?, about.len(), file.path()));
+        }
+    }
+    entries.sort_unstable();
+    let mut bytes: u64 = entries.iter().map(|(_, bytes, _)| bytes).sum();
+    let max = MAX_BYTES.min(free.saturating_add(bytes) / PARTS_OF_DISK);
+    if new > max {
+        let why =
+            format!("{} MiB are more than an eighth of what is free on its disk", new.div_ceil(1 << 20));
+        return Err(std::io::Error::new(std::io::ErrorKind::StorageFull, why));
+    }
+    for (_, size, path) in entries {
+        if bytes + new <= max {
+            break;
+        }
+        // A process that has it mapped keeps it.
+        let _ = std::fs::remove_file(path.with_extension(SUM));
+        let _ = std::fs::remove_file(path);
+        bytes -= size;
+    }
+    Ok(())
+}
+
+fn check_private(dir: &Path) -> Result<(), CacheError> {
+    let io = |source| CacheError::Io { dir: dir.to_owned(), source };
+    let meta = std::fs::symlink_metadata(dir).map_err(io)?;
+    let bad = |why| Err(CacheError::Unsafe { dir: dir.to_owned(), why });
+    if !meta.is_dir() {
+        return bad("is not a folder (a link is not taken either)");
+    }
+    if !owner::is_own(&meta) {
+        return bad("belongs to another user");
+    }
+    if owner::mode(&meta) & 0o022 != 0 {
+        return bad("can be written by other users");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EMPTY: &[u8] = b"\0asm\x0d\0\x01\0";
+
+    fn engine() -> Engine {
+        Engine::new(&crate::pool::base()).unwrap()
+    }
+
+    #[test]
+    fn the_second_load_comes_from_the_cache() {
+        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
+        assert!(!cache.get::<Component>(&engine, EMPTY).unwrap().1);
+        assert!(cache.get::<Component>(&engine, EMPTY).unwrap().1);
+    }
+
+    #[test]
+    fn a_damaged_entry_is_compiled_again() {
+        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
+        cache.get::<Component>(&engine, EMPTY).unwrap();
+        let entry = cache.entry(&blake3::hash(EMPTY));
+        std::fs::remove_file(&entry).unwrap();
+        std::fs::write(&entry, b"not code").unwrap();
+        assert!(!cache.get::<Component>(&engine, EMPTY).unwrap().1);
+        assert!(cache.get::<Component>(&engine, EMPTY).unwrap().1);
+    }
+
+    #[test]
+    fn what_was_not_used_for_longest_goes_first() {
+        let dir = tempfile::tempdir().unwrap();
+        let ages = [("new", 1), ("old", 3), ("used", 2)];
+        for (name, age) in ages {
+            let file = File::create(dir.path().join(name).with_extension("cwasm")).unwrap();
+            file.set_len(10).unwrap();
+            file.set_modified(SystemTime::now() - std::time::Duration::from_secs(age * 60)).unwrap();
+        }
+        make_room(dir.path(), 31, 210).unwrap_err();
+        make_room(dir.path(), 5, 210).unwrap();
+        let left = ages.map(|(name, _)| dir.path().join(name).with_extension("cwasm").exists());
+        assert_eq!(left, [true, false, true]);
+    }
+
+    #[test]
+    fn other_settings_have_other_entries() {
+        let dir = tempfile::tempdir().unwrap();
+        let (a, b) = (engine(), {
+            let mut c = crate::pool::base();
+            c.epoch_interruption(false);
+            Engine::new(&c).unwrap()
+        });
+        let of = |e| CodeCache::open(dir.path().join("code"), e).unwrap().entry(&blake3::hash(EMPTY));
+        assert_ne!(of(&a), of(&b));
+        assert_eq!(of(&a), of(&a));
+    }
+
+    #[test]
+    fn a_folder_that_others_can_write_is_refused() {
+        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let code = dir.path().join("code");
+        std::fs::create_dir(&code).unwrap();
+        owner::set_mode(&code, 0o777).unwrap();
+        let e = CodeCache::open(code, &engine).err().unwrap();
+        assert!(e.to_string().contains("chmod 700"), "{e}");
+    }
+}

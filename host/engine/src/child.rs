@@ -1,0 +1,69 @@
+//! The compiler process, which [`compiler`](crate::compiler) starts.
+
+use crate::cache::{Code, CodeCache};
+use crate::compiler::{PAUSE, TIME, TOO_MUCH};
+use crate::config::WasmConfig;
+use crate::engine::WasmEngine;
+use crate::source::Source;
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Instant;
+
+/// Bytes that are kept of its error, in which the module chooses names. They fit into a pipe that is read only at the end.
+const MAX_ERROR: usize = 2000;
+
+/// Bytes of code that the node compiles once more, and keeps in its own memory, if the cache has no room. Engines of languages have half.
+const MAX_UNCACHED: usize = 64 << 20;
+
+/// The same for the memory that compiling it takes.
+const MAX_UNCACHED_PEAK: u64 = 768 << 20;
+
+/// Compiles the module that a node sends on standard input into its cache, and ends this process if that takes too much.
+///
+/// # Errors
+/// Why it cannot be compiled, which is for standard output.
+pub fn compile_for_parent(memory: u64, cache: Option<&Path>) -> Result<(), String> {
+    compile_input(memory, cache).map_err(|error| {
+        let why = format!("{error:#}");
+        why[..why.floor_char_boundary(MAX_ERROR)].to_owned()
+    })
+}
+
+fn compile_input(memory: u64, cache: Option<&Path>) -> wasmtime::Result<()> {
+    numax_os::process::give_way();
+    let (mut length, mut wasm) = ([0; 8], Vec::new());
+    io::stdin().read_exact(&mut length)?;
+    io::stdin().take(u64::from_le_bytes(length)).read_to_end(&mut wasm)?;
+    let (began, parent) = (Instant::now(), thread::spawn(|| io::stdin().read(&mut [0])));
+    let peak = Arc::new(AtomicU64::new(0));
+    let seen = peak.clone();
+    thread::spawn(move || {
+        while !parent.is_finished() && began.elapsed() < TIME && seen.load(Ordering::Relaxed) < memory {
+            thread::sleep(PAUSE);
+            seen.fetch_max(numax_os::memory::resident(), Ordering::Relaxed);
+        }
+        std::process::exit(TOO_MUCH);
+    });
+    // With a pool, so that what does not fit into its places is found out here.
+    let cache_dir = cache.map(Path::to_owned);
+    let engine = WasmEngine::new(WasmConfig { cache_dir, max_instances: 4, ..WasmConfig::default() })?;
+    let (is_core, source) = (wasmparser::Parser::is_core_wasm(&wasm), &mut Source::from(wasm));
+    let bytes =
+        if is_core { engine.compile_core(source)?.0.bytes() } else { engine.compile(source)?.bytes() };
+    let has_it = |cache: &CodeCache| match is_core {
+        true => cache.find::<wasmtime::Module>(engine.wasmtime(), &source.hash).is_some(),
+        false => WasmEngine::known(cache, engine.wasmtime(), &source.hash).is_some(),
+    };
+    let is_large = bytes > MAX_UNCACHED || peak.load(Ordering::Relaxed) > MAX_UNCACHED_PEAK;
+    if let Some(folder) = cache.filter(|_| is_large && !engine.cache.iter().all(has_it)) {
+        wasmtime::bail!(
+            "its code of {} MiB exceeds the configured maximum, an eighth of what is free for {}; make room there",
+            bytes >> 20,
+            folder.display()
+        );
+    }
+    Ok(())
+}

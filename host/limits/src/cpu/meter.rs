@@ -1,0 +1,344 @@
+//! The processor time of one instance's calls, and their quota.
+
+use super::offload::{BlockingPermit, Size};
+use super::processors::{Processors, Slice};
+use super::stopwatch::{Stopwatch, metered_time, nanos};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::JoinError;
+
+/// Processor time of one poll that has missed a tick, from which on its module stalls: three ticks. Anything shorter it can
+/// repeat on the threads of its neighbours.
+const STALL: Duration = Duration::from_millis(15);
+
+/// How much a call is excused before it pays for all, so that one which loads documents without end still ends.
+const EXCUSED: Duration = Duration::from_secs(2);
+
+/// Measures the calls of one instance.
+#[derive(Debug)]
+pub struct CpuMeter {
+    quota: Option<Duration>,
+    processors: Arc<Processors>,
+    /// The running call has outlasted a tick.
+    long: AtomicBool,
+    call: Mutex<Call>,
+    /// The engine's ticks, and their number when the running poll began.
+    ticks: Arc<AtomicU64>,
+    polled: AtomicU64,
+    /// Nanoseconds on the thread's CPU clock when it began.
+    began: AtomicU64,
+}
+
+/// A long call.
+#[derive(Debug, Default)]
+struct Call {
+    /// It is one of those that want a processor.
+    computes: bool,
+    used: Duration,
+    /// What it has been [excused](CpuMeter::excuse), less what it has waited since.
+    excused: Duration,
+    /// Its slice on a processor.
+    slice: Option<Slice>,
+    /// It waits for its next slice.
+    queues: bool,
+    /// It waits for something else, since then.
+    waits: Option<Instant>,
+}
+
+impl CpuMeter {
+    /// A meter for one instance. `ticks` counts the engine's epochs.
+    pub fn new(quota: Option<Duration>, processors: Arc<Processors>, ticks: Arc<AtomicU64>) -> CpuMeter {
+        CpuMeter {
+            quota,
+            processors,
+            long: AtomicBool::new(false),
+            call: Mutex::default(),
+            ticks,
+            polled: 0.into(),
+            began: 0.into(),
+        }
+    }
+
+    /// Waits until the module may have more work on another thread.
+    pub async fn blocking_permit(&self, size: Size) -> BlockingPermit {
+        self.processors.blocking_permit(size).await
+    }
+
+    fn call(&self) -> MutexGuard<'_, Call> {
+        self.call.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_long(&self) -> bool {
+        self.long.load(Ordering::Relaxed)
+    }
+
+    /// Whether the running poll has lasted for a whole tick.
+    pub fn is_overdue(&self) -> bool {
+        self.ticks.load(Ordering::Relaxed) > self.polled.load(Ordering::Relaxed) + 1
+    }
+
+    /// Whether the guest may go on only after a [tick](CpuMeter::tick). The host does not wait for that: what the call has been given
+    /// there, such as room to commit, others need too.
+    pub fn lacks_slice(&self) -> bool {
+        self.processors.is_stalling() && self.call().slice.is_none()
+    }
+
+    /// Holds the running call to its quota from now on.
+    ///
+    /// # Errors
+    /// The quota, if it is used up.
+    pub fn check(&self) -> Result<(), Duration> {
+        let (now, call) = (metered_time(), self.call());
+        self.long.store(true, Ordering::Relaxed);
+        let used = call.used + self.since_poll_began(now);
+        self.quota.filter(|quota| used > *quota).map_or(Ok(()), Err)
+    }
+
+    /// The epoch has moved on while the guest runs: how to wait for its next slice.
+    ///
+    /// # Errors
+    /// As [`CpuMeter::check`].
+    pub fn tick(self: &Arc<Self>) -> Result<impl Future<Output = ()> + Send + use<>, Duration> {
+        self.check()?;
+        let mut call = self.call();
+        if !std::mem::replace(&mut call.computes, true) {
+            self.processors.long.fetch_add(1, Ordering::Relaxed);
+        }
+        call.queues = true;
+        let me = self.clone();
+        Ok(async move {
+            let slice = me.processors.slice().await;
+            // Everybody else on this thread comes first, and so does what has arrived for them.
+            tokio::task::yield_now().await;
+            let mut call = me.call();
+            (call.slice, call.queues) = (Some(slice), false);
+        })
+    }
+
+    /// Does work for the running call that cannot be interrupted. It gets another thread, and the call pays for it.
+    pub async fn offload<T: Send + 'static>(
+        &self,
+        size: Size,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, JoinError> {
+        let (done, time) = self.offload_unpaid(size, work).await?;
+        self.call().used += time;
+        Ok(done)
+    }
+
+    /// The same in the module's time alone; says how much that was.
+    pub async fn offload_unpaid<T: Send + 'static>(
+        &self,
+        size: Size,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<(T, Duration), JoinError> {
+        self.long.store(true, Ordering::Relaxed);
+        self.call().queues = true;
+        let done = self.processors.offload(self.blocking_permit(size).await, work).await;
+        self.call().queues = false;
+        done
+    }
+
+    /// Gives the running call back what it has paid for a miss in a cache that all modules share: a neighbour can bring that about.
+    pub fn excuse(&self, time: Duration) {
+        let mut call = self.call();
+        if call.excused < EXCUSED {
+            (call.used, call.excused) = (call.used.saturating_sub(time), call.excused + time);
+        }
+    }
+
+    /// How much CPU time the running call has been excused.
+    pub fn excused(&self) -> Duration {
+        self.call().excused
+    }
+
+    fn poll_begins(&self) {
+        let mut call = self.call();
+        if let (Some(since), Some(quota)) = (call.waits.take(), self.quota) {
+            call.excused = call.excused.saturating_sub(since.elapsed());
+            let earned = quota.as_secs_f64() * since.elapsed().as_secs_f64();
+            call.used =
+                call.used.saturating_sub(Duration::try_from_secs_f64(earned).unwrap_or(Duration::MAX));
+        }
+    }
+
+    fn since_poll_began(&self, now: Duration) -> Duration {
+        now.saturating_sub(Duration::from_nanos(self.began.load(Ordering::Relaxed)))
+    }
+
+    /// Gives how much of its quota the call has now, after a poll of so long.
+    fn poll_ends(&self, time: Duration) -> Duration {
+        let mut call = self.call();
+        call.used += time;
+        call.slice = None;
+        if !call.queues {
+            self.rests(&mut call);
+            call.waits = Some(Instant::now());
+        }
+        call.used
+    }
+
+    fn rests(&self, call: &mut Call) {
+        if std::mem::take(&mut call.computes) {
+            self.processors.long.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Polls the making of an instance, or a call to it, under its meter. Each has a full bucket.
+pub fn metered<F: Future + Unpin>(meter: &Arc<CpuMeter>, call: F) -> Metered<F> {
+    Metered { meter: meter.clone(), call }
+}
+
+/// See [`metered`].
+pub struct Metered<F> {
+    meter: Arc<CpuMeter>,
+    call: F,
+}
+
+/// Runs what may take long after the other tasks of this thread have got another one. A runtime of one thread cannot do that; those
+/// of HTTP send heavy calls away.
+fn aside<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+        _ => work(),
+    }
+}
+
+impl<F: Future + Unpin> Future for Metered<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
+        let Metered { meter, call } = &mut *self;
+        let processors = &meter.processors;
+        if meter.is_long() {
+            meter.poll_begins();
+        }
+        meter.polled.store(meter.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
+        let watch = Stopwatch::start();
+        meter.began.store(nanos(watch.before), Ordering::Relaxed);
+        let mut poll = || Pin::new(&mut *call).poll(cx);
+        let result = if processors.is_stalling() { aside(poll) } else { poll() };
+        let time = watch.stop();
+        processors.count(time, if meter.is_long() { meter.poll_ends(time) } else { time });
+        // On a busy machine the ticks themselves are late, which is no fault of the module's.
+        if time >= STALL && meter.is_overdue() {
+            processors.stalled(time);
+        }
+        result
+    }
+}
+
+impl<F> Drop for Metered<F> {
+    fn drop(&mut self) {
+        if self.meter.long.swap(false, Ordering::Relaxed) {
+            let mut call = self.meter.call();
+            self.meter.rests(&mut call);
+            *call = Call::default();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::processors::DISTRUST;
+    use super::*;
+    use std::task::Waker;
+
+    fn meter(quota: Option<Duration>) -> Arc<CpuMeter> {
+        Arc::new(CpuMeter::new(quota, Arc::default(), Arc::default()))
+    }
+
+    /// A call that has used so much and then waits for so long.
+    fn waited(meter: &CpuMeter, used: Duration, since: Duration) -> Duration {
+        meter.long.store(true, Ordering::Relaxed);
+        *meter.call() = Call { used, waits: Instant::now().checked_sub(since), ..Call::default() };
+        meter.poll_begins();
+        meter.call().used
+    }
+
+    #[test]
+    fn waiting_refills_the_bucket_by_its_size_each_second() {
+        let meter = meter(Some(Duration::from_millis(50)));
+        let left = waited(&meter, Duration::from_millis(40), Duration::from_millis(500));
+        assert!(left.as_millis() <= 15, "{left:?}");
+        assert_eq!(waited(&meter, Duration::from_millis(40), Duration::from_secs(2)), Duration::ZERO);
+    }
+
+    #[test]
+    fn only_the_processor_counts() {
+        let quota = Duration::from_millis(50);
+        let meter = meter(Some(quota));
+        drop(meter.tick().unwrap());
+        // Longer ago than any thread has run.
+        meter.call().used = quota * 2;
+        assert_eq!(meter.tick().err(), Some(quota));
+    }
+
+    #[test]
+    fn a_stall_is_forgiven_in_time_also_without_new_calls() {
+        let meter = meter(None);
+        meter.processors.stalled(Duration::from_micros(1));
+        std::thread::sleep(Duration::from_micros(1) * DISTRUST);
+        assert!(!meter.lacks_slice());
+    }
+
+    #[test]
+    fn no_quota_is_never_exceeded() {
+        let meter = meter(None);
+        drop(meter.tick().unwrap());
+        meter.call().used = Duration::MAX / 2;
+        drop(meter.tick().unwrap());
+    }
+
+    #[tokio::test]
+    async fn new_calls_wait_only_while_long_ones_fill_the_processors() {
+        let processors = Arc::new(Processors::default());
+        let meters: Vec<_> = (0..processors.count)
+            .map(|_| Arc::new(CpuMeter::new(None, processors.clone(), Arc::default())))
+            .collect();
+        let calls: Vec<_> = meters.iter().map(|meter| metered(meter, std::future::ready(()))).collect();
+        assert!(processors.first().await.is_none());
+        for meter in &meters {
+            meter.tick().unwrap().await;
+        }
+        let mut slices = Vec::new();
+        for _ in 0..processors.count {
+            slices.push(processors.first().await.unwrap());
+        }
+        let mut one_more = std::pin::pin!(processors.first());
+        let mut cx = Context::from_waker(Waker::noop());
+        assert!(one_more.as_mut().poll(&mut cx).is_pending());
+        drop(slices);
+        assert!(one_more.await.is_some());
+        drop(calls);
+        assert!(processors.first().await.is_none());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_stalling_call_does_not_block_the_tasks_of_its_thread() {
+        let meter = meter(None);
+        meter.processors.stalled(Duration::from_secs(1));
+        let own = meter.clone();
+        let call = async move {
+            assert!(own.lacks_slice());
+            own.tick().unwrap().await;
+            let (sender, neighbour) = std::sync::mpsc::channel();
+            tokio::spawn(async move { sender.send(()) });
+            neighbour.recv_timeout(Duration::from_secs(20))
+        };
+        assert_eq!(tokio::spawn(metered(&meter, Box::pin(call))).await.unwrap(), Ok(()));
+    }
+
+    #[test]
+    fn a_call_is_excused_only_so_much() {
+        let meter = meter(None);
+        meter.call().used = 4 * EXCUSED;
+        (0..2).for_each(|_| meter.excuse(2 * EXCUSED));
+        assert_eq!(meter.call().used, 2 * EXCUSED);
+    }
+}

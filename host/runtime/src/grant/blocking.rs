@@ -1,0 +1,27 @@
+//! A module's permits for blocking work. The threads that do it are shared by all modules.
+
+use numax_limits::Permits;
+
+#[derive(Debug)]
+pub(crate) struct BlockingPermits {
+    /// A DNS lookup holds a thread for as long as the name server takes.
+    pub(crate) lookups: Permits,
+    /// Loading rows takes a thread, and memory that is counted only afterwards.
+    pub(crate) loads: Permits,
+    pub(crate) file_calls: Permits,
+    /// Syncing and closing can take seconds, so other file calls do not queue behind them.
+    pub(crate) syncs: Permits,
+    pub(crate) closes: Permits,
+}
+
+impl Default for BlockingPermits {
+    fn default() -> BlockingPermits {
+        BlockingPermits {
+            lookups: Permits::new(4),
+            loads: Permits::new(8),
+            file_calls: Permits::new(8),
+            syncs: Permits::new(4),
+            closes: Permits::new(2),
+        }
+    }
+}

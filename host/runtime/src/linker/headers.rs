@@ -1,0 +1,172 @@
+//! Heads and trailers of requests and answers while a guest builds or keeps them: they are the host's memory, so they count as the module's.
+//!
+//! Each set of headers has a place in the instance's table, and what it becomes a part of takes the same place. So every
+//! place is paid for once, by the first set that has it, and nothing has to be noted when one goes.
+
+use super::wrap::wrap_sync;
+use crate::instance::Data;
+use crate::outbound::HEADERS;
+use std::collections::hash_map::Entry;
+use wasmtime::Result;
+use wasmtime::component::{Linker, Resource};
+use wasmtime_wasi_http::p2::HeaderResult;
+use wasmtime_wasi_http::p2::bindings::http::types::{self, HostFields, HostOutgoingRequest, Method};
+use wasmtime_wasi_http::{FieldMap, WasiHttpCtx, WasiHttpView};
+
+/// Entries of one. Thousands of tiny ones would take several times those bytes, also after they are deleted.
+const ENTRIES: usize = 500;
+
+/// Bytes of a set and of the longest path, which a request has beside them.
+const HEAD: u64 = 2 * (64 << 10);
+
+/// Bytes of a method, and of a server's name: wasi:http itself takes any number.
+const WORD: usize = 1 << 10;
+
+const TYPES: &str = "wasi:http/types";
+
+type Awaited = Resource<types::FutureIncomingResponse>;
+type Fields = Resource<FieldMap>;
+type Request = Resource<types::OutgoingRequest>;
+
+/// The context of an instance.
+pub(crate) fn context() -> WasiHttpCtx {
+    let mut context = WasiHttpCtx::new();
+    context.set_field_size_limit(HEADERS);
+    context
+}
+
+pub(crate) fn add_to_linker(l: &mut Linker<Data>) -> Result<()> {
+    sets(l)?;
+    view(l, "[method]incoming-request.headers", |d, of| {
+        types::HostIncomingRequest::headers(&mut d.http(), of)
+    })?;
+    view(l, "[method]incoming-response.headers", |d, of| {
+        types::HostIncomingResponse::headers(&mut d.http(), of)
+    })?;
+    view(l, "[method]outgoing-request.headers", |d, of| HostOutgoingRequest::headers(&mut d.http(), of))?;
+    view(l, "[method]outgoing-response.headers", |d, of| {
+        types::HostOutgoingResponse::headers(&mut d.http(), of)
+    })?;
+    arrivals(l)?;
+    words(l)
+}
+
+/// Pays for the place of a set of headers, or of a request that has one.
+pub(crate) fn counted<T: 'static>(data: &mut Data, fields: Resource<T>) -> Result<Resource<T>> {
+    if let Entry::Vacant(place) = data.outputs.heads.entry(fields.rep()) {
+        place.insert(data.session.memory.reserve(HEAD)?);
+    }
+    Ok(fields)
+}
+
+/// Ends a guest whose set has too many entries, or is too large when it is written out: wasmtime counts a name once, however many
+/// values it has.
+fn check_size(data: &Data, fields: u32) -> Result<()> {
+    let set = data.table.get(&Fields::new_borrow(fields))?;
+    wasmtime::ensure!(set.len() <= ENTRIES, "a message has more than {ENTRIES} headers");
+    let bytes: usize = set.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
+    wasmtime::ensure!(bytes <= HEADERS, "the headers of a message have more than {HEADERS} bytes");
+    Ok(())
+}
+
+fn added(
+    data: &mut Data,
+    fields: u32,
+    done: HeaderResult<()>,
+) -> Result<(std::result::Result<(), types::HeaderError>,)> {
+    Ok((match done {
+        Ok(()) => Ok(check_size(data, fields)?),
+        Err(e) => Err(types::Host::convert_header_error(&mut data.http(), e)?),
+    },))
+}
+
+fn sets(l: &mut Linker<Data>) -> Result<()> {
+    wrap_sync!(l, TYPES, "[constructor]fields", |d| {
+        let made = HostFields::new(&mut d.http())?;
+        Ok((counted(d, made)?,))
+    });
+    wrap_sync!(l, TYPES, "[static]fields.from-list", |d, entries: Vec<(String, Vec<u8>)>| {
+        Ok((match HostFields::from_list(&mut d.http(), entries) {
+            Ok(made) => check_size(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
+            Err(e) => Err(types::Host::convert_header_error(&mut d.http(), e)?),
+        },))
+    });
+    wrap_sync!(l, TYPES, "[method]fields.set", |d, fields: Fields, name: String, values: Vec<Vec<u8>>| {
+        let handle = fields.rep();
+        let done = HostFields::set(&mut d.http(), fields, name, values);
+        added(d, handle, done)
+    });
+    wrap_sync!(l, TYPES, "[method]fields.append", |d, fields: Fields, name: String, value: Vec<u8>| {
+        let handle = fields.rep();
+        let done = HostFields::append(&mut d.http(), fields, name, value);
+        added(d, handle, done)
+    });
+    wrap_sync!(l, TYPES, "[method]fields.clone", |d, fields: Fields| {
+        let made = HostFields::clone(&mut d.http(), fields)?;
+        Ok((counted(d, made)?,))
+    });
+    Ok(())
+}
+
+/// A function that gives the headers of a message. They outlive it, in a place of their own.
+fn view<T: 'static>(
+    l: &mut Linker<Data>,
+    name: &'static str,
+    headers: fn(&mut Data, Resource<T>) -> Result<Fields>,
+) -> Result<()> {
+    wrap_sync!(l, TYPES, name, |d, of: Resource<T>| {
+        let made = headers(d, of)?;
+        Ok((counted(d, made)?,))
+    });
+    Ok(())
+}
+
+/// What other machines send outlives the connection that it came on.
+fn arrivals(l: &mut Linker<Data>) -> Result<()> {
+    wrap_sync!(l, TYPES, "[method]future-incoming-response.get", |d, future: Awaited| {
+        Ok((match types::HostFutureIncomingResponse::get(&mut d.http(), future)? {
+            Some(Ok(Ok(answer))) => Some(Ok(Ok(counted(d, answer)?))),
+            other => other,
+        },))
+    });
+    // A body that has been read holds its trailers, and so does the future that takes its place.
+    wrap_sync!(
+        l,
+        TYPES,
+        "[method]incoming-response.consume",
+        |d, answer: Resource<types::IncomingResponse>| {
+            Ok((match types::HostIncomingResponse::consume(&mut d.http(), answer)? {
+                Ok(body) => Ok(counted(d, body)?),
+                Err(()) => Err(()),
+            },))
+        }
+    );
+    wrap_sync!(l, TYPES, "[method]future-trailers.get", |d, future: Resource<types::FutureTrailers>| {
+        Ok((match types::HostFutureTrailers::get(&mut d.http(), future)? {
+            Some(Ok(Ok(Some(trailers)))) => Some(Ok(Ok(Some(counted(d, trailers)?)))),
+            other => other,
+        },))
+    });
+    Ok(())
+}
+
+fn words(l: &mut Linker<Data>) -> Result<()> {
+    wrap_sync!(l, TYPES, "[method]outgoing-request.set-method", |d, request: Request, method: Method| {
+        if matches!(&method, Method::Other(name) if name.len() > WORD) {
+            return Ok((Err(()),));
+        }
+        Ok((HostOutgoingRequest::set_method(&mut d.http(), request, method)?,))
+    });
+    wrap_sync!(
+        l,
+        TYPES,
+        "[method]outgoing-request.set-authority",
+        |d, request: Request, name: Option<String>| {
+            if name.as_ref().is_some_and(|name| name.len() > WORD) {
+                return Ok((Err(()),));
+            }
+            Ok((HostOutgoingRequest::set_authority(&mut d.http(), request, name)?,))
+        }
+    );
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! The steps of a request: route, check, buffer the start of the body, admit, then serve a file or invoke the guest.
+
+use super::access_log::AccessEntry;
+use super::admit::Admission;
+use super::batch;
+use super::body::buffer_start;
+use super::config::HttpConfig;
+use super::failure::FailureLog;
+use super::instances::InstancePool;
+use super::invoke::Invoker;
+use super::reply::{EVENTS, for_event_source, forbidden, plain, refused};
+use super::router::climbs;
+use super::routes::Routes;
+use http::header::{ACCEPT, CONTENT_TYPE};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
+use http_body::Body;
+use http_body_util::BodyExt;
+use numax_http::headers::has_valid_host;
+use numax_http::{Activity, BodyError, Client, Exchange, Handler, RequestBody, files};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use wasmtime_wasi_http::{Error, WasiBody};
+
+/// Serves all modules on one worker thread.
+pub(super) struct ModuleHandler {
+    /// The index of the worker.
+    pub(super) worker: usize,
+    pub(super) routes: Arc<Routes>,
+    pub(super) config: Arc<HttpConfig>,
+    pub(super) admission: Arc<Admission>,
+    pub(super) invoker: Invoker,
+}
+
+impl Handler for ModuleHandler {
+    type Body = WasiBody;
+
+    async fn handle(
+        &self,
+        mut request: Request<RequestBody>,
+        client: Client,
+        exchange: &Exchange,
+    ) -> Response<WasiBody> {
+        let is_event_source = request.method() == Method::GET
+            && request.headers().get(ACCEPT).is_some_and(|kind| kind == EVENTS);
+        let routed = self.routes.route(&mut request, client, self.worker);
+        let module = routed.as_ref().ok().map(|pool| pool.module.name());
+        let entry = self.config.access_log.then(|| AccessEntry::begin(&request, client.address.ip(), module));
+        let response = match &routed {
+            Ok(pool) => {
+                let began = Instant::now();
+                let response = self.respond(pool, request, client, exchange).await;
+                // Every response of a module passes here, including static files and refusals.
+                pool.module.grant().answered(response.status().as_u16(), began.elapsed());
+                response
+            }
+            Err((status, reason)) => plain(*status, reason),
+        };
+        let response = if is_event_source { for_event_source(response) } else { response };
+        if let Some(entry) = entry {
+            entry.finish(response.status());
+        }
+        response
+    }
+
+    async fn maintain(&self) {
+        loop {
+            let now = Instant::now();
+            let pause = self.routes.pools(self.worker).iter().map(|pool| pool.drop_expired(now)).min();
+            tokio::time::sleep(pause.unwrap_or(Duration::from_secs(1))).await;
+        }
+    }
+
+    async fn drain(&self) {
+        self.invoker.drain().await;
+    }
+}
+
+impl ModuleHandler {
+    async fn respond(
+        &self,
+        pool: &Arc<InstancePool>,
+        request: Request<RequestBody>,
+        client: Client,
+        exchange: &Exchange,
+    ) -> Response<WasiBody> {
+        let grant = pool.module.grant();
+        if let Some(refusal) = forbidden(grant).or_else(|| self.check(&request)) {
+            return refusal;
+        }
+        let request = match buffer_start(request, self.config.first_body).await {
+            Ok(request) => request,
+            Err(error) => return refused(&error),
+        };
+        if let Err(error) = self.admission.admit(grant, exchange).await {
+            return FailureLog { grant, target: request.uri() }.respond(&error, self.config.show_errors);
+        }
+        let (head, body) = request.into_parts();
+        if let Some(folder) = pool.module.files()
+            && let Some(file) = files::respond(folder, &head, pool.readers.clone()).await
+        {
+            return match file {
+                Ok(file) => file.map(|body| body.map_err(|_| Error::HttpProtocolError).boxed_unsync()),
+                Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read"),
+            };
+        }
+        let is_batch_missing = match batch::named(&head.headers).filter(|_| grant.policy().reaches_data()) {
+            Some(named) => !batch::arrives(&**pool.runtime.backend(), named).await,
+            None => false,
+        };
+        exchange.set_activity(Activity::Application);
+        let mut response = self.invoker.invoke(pool, Request::from_parts(head, body), client.is_https).await;
+        if is_batch_missing {
+            batch::forget(response.headers_mut());
+        }
+        if response
+            .headers()
+            .get(CONTENT_TYPE)
+            .is_some_and(|kind| kind.as_bytes().starts_with(EVENTS.as_bytes()))
+        {
+            exchange.set_activity(Activity::EventStream);
+            // Without this header nginx buffers the events.
+            if let Ok(header) = response.headers_mut().try_entry("x-accel-buffering") {
+                let _ = header.or_try_insert(HeaderValue::from_static("no"));
+            }
+        }
+        response
+    }
+
+    /// Refuses a request that no guest should see.
+    fn check(&self, request: &Request<RequestBody>) -> Option<Response<WasiBody>> {
+        if request.body().size_hint().lower() > self.config.max_body as u64 {
+            Some(refused(&BodyError::TooLarge(self.config.max_body)))
+        } else if !has_valid_host(request) {
+            Some(plain(StatusCode::BAD_REQUEST, "the request must name one host"))
+        } else if climbs(request.uri().path()) {
+            Some(plain(StatusCode::BAD_REQUEST, "the path must have no segment `..`"))
+        } else {
+            None
+        }
+    }
+}

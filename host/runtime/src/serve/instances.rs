@@ -1,0 +1,204 @@
+//! Creates the instances that serve requests, and keeps those that may be reused.
+
+use super::failure::with_stderr;
+use super::kept::Kept;
+use crate::error::RunError;
+use crate::gate::{Gate, Tag};
+use crate::module::Module;
+use crate::runtime::{Runtime, Slot, begin_call, classify};
+use http::{Method, Request, Response};
+use numax_crdt::Dot;
+use numax_http::files::Readers;
+use numax_limits::{Account, IdleInstances, metered};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+use wasmtime_wasi_http::p2::bindings::Proxy;
+use wasmtime_wasi_http::p2::bindings::http::types::{ErrorCode, Scheme};
+use wasmtime_wasi_http::{WasiBody, WasiHttpView};
+
+/// Idle instances of one module on one worker. More are left over from a burst, and would only hold memory.
+const MAX_IDLE: usize = 64;
+
+/// A response as the guest has set it.
+pub(super) struct Head {
+    /// The position in the log that must be durable before the response leaves.
+    pub(super) tag: Tag,
+    /// The last batch that the guest has written for this request.
+    pub(super) written: Option<Dot>,
+    pub(super) gate: Arc<Gate>,
+    pub(super) stderr: String,
+    pub(super) response: Result<Response<WasiBody>, ErrorCode>,
+}
+
+/// The instances of one version of a module on one worker.
+pub(super) struct InstancePool {
+    pub(super) module: Module,
+    pub(super) runtime: Runtime,
+    /// Cancelled when a later version has a stricter policy, or too many later versions have open requests.
+    pub(super) withdrawn: CancellationToken,
+    /// For the module's static files. All workers and versions share them.
+    pub(super) readers: Readers,
+    /// Longest idle first.
+    idle: Mutex<VecDeque<Instance>>,
+}
+
+struct Instance {
+    slot: Slot,
+    proxy: Proxy,
+    uses: u64,
+    idle_since: Instant,
+    kept: Kept,
+}
+
+impl InstancePool {
+    pub(super) fn new(
+        runtime: Runtime,
+        module: Module,
+        withdrawn: CancellationToken,
+        readers: Readers,
+    ) -> Arc<InstancePool> {
+        let pool = Arc::new(InstancePool { module, runtime, withdrawn, readers, idle: Mutex::default() });
+        pool.runtime.pools().register_idle(Arc::<InstancePool>::downgrade(&pool));
+        pool
+    }
+
+    fn idle(&self) -> MutexGuard<'_, VecDeque<Instance>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Drops instances that have been idle too long. Returns the time until the next check.
+    pub(super) fn drop_expired(&self, now: Instant) -> Duration {
+        let (limit, mut idle) = (self.module.grant().policy().http().reuse.idle, self.idle());
+        let count =
+            idle.iter().take_while(|it| now.saturating_duration_since(it.idle_since) >= limit).count();
+        let expired = Vec::from_iter(idle.drain(..count));
+        drop(idle);
+        if count > 0 {
+            // Freeing their memory can take hundreds of milliseconds.
+            tokio::task::spawn_blocking(move || drop(expired));
+        }
+        limit.clamp(Duration::from_millis(10), Duration::from_secs(1))
+    }
+
+    /// Waits for an instance, and runs the guest until it returns. Sends the response to `head` as soon as the guest sets it.
+    pub(super) async fn run(
+        self: Arc<Self>,
+        mut request: Request<WasiBody>,
+        is_https: bool,
+        head: oneshot::Sender<Head>,
+    ) -> Result<(), RunError> {
+        let grant = self.module.grant();
+        let mut instance = self.runtime.admit(grant, || self.reuse_or_create()).await?;
+        // The request may have been queued for seconds.
+        if self.withdrawn.is_cancelled() {
+            return Err(withdrawn());
+        }
+        begin_call(&mut instance.slot.store)?;
+        let (meter, body) = (instance.slot.store.data().cpu.clone(), request.extensions_mut().remove());
+        let result = metered(&meter, Box::pin(instance.call(request, is_https, head))).await;
+        let data = instance.slot.store.data_mut();
+        let was_unavailable = data.session.take_unavailable();
+        result.map_err(|error| match classify(error, &self.module) {
+            // Most guests trap when the datastore fails.
+            RunError::Trap(trap) if was_unavailable => RunError::Unavailable(format!(
+                "a call was `unavailable`, and then the guest trapped: {}",
+                with_stderr(trap, &data.errors.take_said())
+            )),
+            RunError::Trap(trap) => RunError::Trap(with_stderr(trap, &data.errors.take_said())),
+            // A 503 invites a retry, which would repeat the committed writes.
+            error @ RunError::Busy(_) if data.session.gate().take_written().is_some() => {
+                RunError::Trap(format!("{error}; it had committed before"))
+            }
+            error => error,
+        })?;
+        instance.uses += 1;
+        if instance.uses < grant.policy().http().reuse.max
+            && instance.kept.pay(body, &data.session.memory)
+            && let mut idle = self.idle()
+            && idle.len() < MAX_IDLE
+        {
+            instance.idle_since = Instant::now();
+            idle.push_back(instance);
+            drop(idle);
+            self.runtime.pools().wake_waiters(grant.account());
+        }
+        Ok(())
+    }
+
+    async fn reuse_or_create(&self) -> Result<Instance, RunError> {
+        // An instance that has seen writes which the log then lost is not reused.
+        let is_sound = |instance: &Instance| !instance.slot.store.data().session.gate().failed();
+        if let Some(instance) = std::iter::from_fn(|| self.idle().pop_back()).find(is_sound) {
+            return Ok(instance);
+        }
+        let Some(http) = &self.module.exports().http else {
+            let module = self.module.name().to_owned();
+            return Err(RunError::NoExport { module, export: "wasi:http/incoming-handler" });
+        };
+        let mut slot = self.runtime.request_slot(&self.module)?;
+        let meter = slot.store.data().cpu.clone();
+        let instantiate = async {
+            let proxy = http.instantiate_async(&mut slot.store).await?;
+            // Start functions can return without having passed a CPU check.
+            slot.store.data_mut().session.preempt().await?;
+            wasmtime::Result::<_>::Ok(proxy)
+        };
+        let proxy = metered(&meter, Box::pin(instantiate)).await.map_err(|e| classify(e, &self.module))?;
+        slot.store.data_mut().session.memory.started();
+        Ok(Instance { slot, proxy, uses: 0, idle_since: Instant::now(), kept: Kept::default() })
+    }
+}
+
+impl IdleInstances for InstancePool {
+    fn account(&self) -> &Account {
+        self.module.grant().account()
+    }
+
+    fn evict_idle_instance(&self) -> bool {
+        let Some(instance) = self.idle().pop_front() else { return false };
+        // Freeing memory can take longer than the CPU quota of the call that needs it.
+        self.module.grant().processors().pay_for(|| drop(instance));
+        true
+    }
+}
+
+impl Instance {
+    async fn call(
+        &mut self,
+        request: Request<WasiBody>,
+        is_https: bool,
+        head: oneshot::Sender<Head>,
+    ) -> wasmtime::Result<()> {
+        let store = &mut self.slot.store;
+        let data = store.data_mut();
+        let (gate, errors) = (data.session.gate().clone(), data.errors.clone());
+        // What the instance wrote after its previous response does not belong to this request.
+        gate.take_written();
+        errors.take_said();
+        data.outputs.is_head = request.method() == Method::HEAD;
+        let request =
+            data.http().new_incoming_request(if is_https { Scheme::Https } else { Scheme::Http }, request)?;
+        // A reused instance could keep every request, so the headers count as its memory.
+        let request = crate::linker::headers::counted(data, request)?;
+        // The callback runs inside `response-outparam.set`, after its commit.
+        let out = data.http().new_response_outparam_from_callback(move |response| {
+            let (tag, written) = (gate.tag(), gate.take_written());
+            // This fails if the client has left. The guest notices that when it writes the body.
+            let _ = head.send(Head { tag, written, gate, stderr: errors.take_said(), response });
+        })?;
+        self.proxy.wasi_http_incoming_handler().call_handle(&mut *store, request, out).await?;
+        // Returning is a commit point.
+        store.data_mut().session.commit().await?;
+        Ok(())
+    }
+}
+
+/// The error of a request whose version of the module has been [withdrawn](InstancePool::withdrawn).
+pub(super) fn withdrawn() -> RunError {
+    RunError::Unavailable(
+        "a reload has made its module's policy stricter, or its version is too many reloads old".to_owned(),
+    )
+}

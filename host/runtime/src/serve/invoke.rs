@@ -1,0 +1,212 @@
+//! Runs a guest for an admitted request, and releases its response once the writes before it are durable.
+
+use super::admit::Admission;
+use super::batch;
+use super::body::{Running, UploadProgress, Watched, guest_timeout};
+use super::config::HttpConfig;
+use super::failure::{FailureLog, is_generic, with_id};
+use super::heavy::{HeavyThreads, schedule};
+use super::instances::{Head, InstancePool, withdrawn};
+use super::reply::plain;
+use crate::error::RunError;
+use crate::gate::Gate;
+use http::header::CONTENT_LENGTH;
+use http::{Method, Request, Response, StatusCode, Uri};
+use http_body::Body;
+use http_body_util::BodyExt;
+use numax_http::headers::{allows_body, content_length};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Poll, ready};
+use std::time::Duration;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{sleep, timeout};
+use tokio_util::task::TaskTracker;
+use wasmtime_wasi_http::WasiBody;
+
+/// The call of a guest, from its wait for an instance until it returns.
+type Call = Pin<Box<dyn Future<Output = Result<(), RunError>> + Send>>;
+
+/// Invokes guests on one worker thread.
+pub(super) struct Invoker {
+    config: Arc<HttpConfig>,
+    admission: Arc<Admission>,
+    heavy: Option<Arc<HeavyThreads>>,
+    /// Guests that continue after their response headers.
+    tasks: TaskTracker,
+}
+
+impl Invoker {
+    pub(super) fn new(
+        config: Arc<HttpConfig>,
+        admission: Arc<Admission>,
+        heavy: Option<Arc<HeavyThreads>>,
+    ) -> Invoker {
+        Invoker { config, admission, heavy, tasks: TaskTracker::new() }
+    }
+
+    /// Waits until all guests have returned.
+    pub(super) async fn drain(&self) {
+        self.tasks.close();
+        self.tasks.wait().await;
+    }
+
+    /// Returns the guest's response, or the response for its failure.
+    pub(super) async fn invoke(
+        &self,
+        pool: &Arc<InstancePool>,
+        request: Request<WasiBody>,
+        is_https: bool,
+    ) -> Response<WasiBody> {
+        let (target, is_head) = (request.uri().clone(), request.method() == Method::HEAD);
+        let failures = FailureLog { grant: pool.module.grant(), target: &target };
+        let fail = |error| failures.respond(&error, self.config.show_errors);
+        if pool.withdrawn.is_cancelled() {
+            return fail(withdrawn());
+        }
+        let upload = request.extensions().get().cloned();
+        let (sender, receiver) = oneshot::channel();
+        let mut call: Call = Box::pin(schedule(self.heavy.clone(), pool.clone(), move |pool| {
+            pool.run(request, is_https, sender)
+        }));
+        let (head, result) = self.wait_for_head(pool, &mut call, receiver, upload).await;
+        let Some(head) = head else {
+            return fail(result.and_then(Result::err).unwrap_or(RunError::NoAnswer));
+        };
+        // A failure after the headers does not take them back, unless the gate withholds them.
+        if let Some(Err(error)) = &result {
+            failures.log(error);
+        }
+        let running = result.is_none().then(|| self.detach(pool.clone(), call, target.clone()));
+        self.release(head, running, is_head, &failures).await.unwrap_or_else(fail)
+    }
+
+    /// Polls a call until it has set its response, returned or timed out. The result is None if it still runs.
+    async fn wait_for_head(
+        &self,
+        pool: &InstancePool,
+        call: &mut Call,
+        mut receiver: oneshot::Receiver<Head>,
+        mut upload: Option<UploadProgress>,
+    ) -> (Option<Head>, Option<Result<(), RunError>>) {
+        let mut deadline = None;
+        poll_fn(|cx| {
+            if let Poll::Ready(result) = call.as_mut().poll(cx) {
+                // An instance that is kept for reuse may still hold the sender.
+                return Poll::Ready((receiver.try_recv().ok(), Some(result)));
+            }
+            // A guest that has dropped the sender has failed, but still runs to its end.
+            if !receiver.is_terminated()
+                && let Poll::Ready(Ok(head)) = Pin::new(&mut receiver).poll(cx)
+            {
+                return Poll::Ready((Some(head), None));
+            }
+            let deadline = deadline.get_or_insert_with(|| Box::pin(self.deadline(pool, upload.take())));
+            Poll::Ready((None, Some(Err(ready!(deadline.as_mut().poll(cx))))))
+        })
+        .await
+    }
+
+    async fn deadline(&self, pool: &InstancePool, upload: Option<UploadProgress>) -> RunError {
+        tokio::select! {
+            biased;
+            error = revoked(pool, self.config.drain) => error,
+            () = guest_timeout(self.config.timeout, upload) => RunError::Late(self.config.timeout),
+        }
+    }
+
+    /// Moves a guest that continues after its response headers to a task of its own.
+    fn detach(&self, pool: Arc<InstancePool>, call: Call, target: Uri) -> Running {
+        let (limit, drain, admission) = (self.config.timeout, self.config.drain, self.admission.clone());
+        let over = Arc::new(Notify::new());
+        let response_ended = over.clone();
+        let task = self.tasks.spawn(async move {
+            let grant = pool.module.grant();
+            let overdue = async {
+                response_ended.notified().await;
+                match timeout(limit, admission.evicted_after_response(grant)).await {
+                    Ok(()) => RunError::Unavailable(
+                        "the guest kept running after its response, and its module was full".to_owned(),
+                    ),
+                    Err(_) => RunError::Late(limit),
+                }
+            };
+            let result = tokio::select! {
+                biased;
+                result = call => result,
+                error = revoked(&pool, drain) => Err(error),
+                error = overdue => Err(error),
+            };
+            if let Err(error) = result {
+                FailureLog { grant, target: &target }.log(&error);
+            }
+        });
+        Running { guest: task.abort_handle(), over, ended: false }
+    }
+
+    /// Waits at the output gate, then checks and completes the guest's response.
+    async fn release(
+        &self,
+        Head { tag, written, gate, stderr, response }: Head,
+        running: Option<Running>,
+        is_head: bool,
+        failures: &FailureLog<'_>,
+    ) -> Result<Response<WasiBody>, RunError> {
+        if !gate.wait(tag).await {
+            return Err(RunError::Commit("the log failed".to_owned()));
+        }
+        let mut response = response.unwrap_or_else(|code| {
+            if failures.grant.may_log(&[&code.to_string()]) {
+                tracing::warn!(module = failures.grant.name(), %code, "the guest answered with an error");
+            }
+            plain(StatusCode::BAD_GATEWAY, "the module answered with an error")
+        });
+        let status = response.status();
+        if status.is_informational() {
+            return Ok(plain(StatusCode::BAD_GATEWAY, "the module's answer has a status that is not final"));
+        }
+        if status == StatusCode::INTERNAL_SERVER_ERROR {
+            let id = failures.log_status_500(&stderr);
+            if self.config.show_errors && !stderr.is_empty() && is_generic(&response) {
+                return Ok(with_id(plain(status, &stderr), id));
+            }
+            response = with_id(response, id);
+        }
+        if status == StatusCode::NO_CONTENT {
+            // A proxy might read the next response as this one's body (RFC 9110, 8.6).
+            response.headers_mut().remove(CONTENT_LENGTH);
+        }
+        let (has_body, length) = (!is_head && allows_body(status), content_length(response.headers()));
+        if has_body && length == Some(0) {
+            wait_for_empty_body(response.body_mut(), &gate, self.config.timeout).await?;
+        }
+        if let Some(written) = written {
+            batch::name(response.headers_mut(), written);
+        }
+        let Some(mut running) = running else { return Ok(response) };
+        if !has_body {
+            running.ended = true;
+            return Ok(response);
+        }
+        let length = length.or_else(|| response.body().size_hint().exact());
+        Ok(response.map(|body| Watched::wrap(body, running, gate, length)))
+    }
+}
+
+/// Returns when the requests of a withdrawn version have had their time to finish.
+async fn revoked(pool: &InstancePool, drain: Duration) -> RunError {
+    pool.withdrawn.cancelled().await;
+    sleep(drain).await;
+    withdrawn()
+}
+
+/// With `Content-Length: 0` the headers complete the response, so they wait until the guest has finished the body.
+async fn wait_for_empty_body(body: &mut WasiBody, gate: &Gate, limit: Duration) -> Result<(), RunError> {
+    match timeout(limit, body.frame()).await {
+        Ok(Some(Err(_))) if gate.failed() => Err(RunError::Commit("the log failed".to_owned())),
+        Ok(Some(Err(_))) => Err(RunError::Trap("the guest has not finished its answer".to_owned())),
+        Ok(_) => Ok(()),
+        Err(_) => Err(RunError::Late(limit)),
+    }
+}

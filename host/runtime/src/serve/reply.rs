@@ -1,0 +1,86 @@
+//! Answers that the server gives by itself. They say what happened in a word; the details are in the log.
+
+use crate::error::RunError;
+use crate::grant::{Cost, ModuleGrant};
+use bytes::Bytes;
+use http::{Response, StatusCode, header};
+use http_body_util::{BodyExt, Full};
+use numax_http::BodyError;
+use numax_policy::Capability;
+use wasmtime_wasi_http::WasiBody;
+
+/// The type of event streams.
+pub(super) const EVENTS: &str = "text/event-stream";
+
+/// A body that is all there.
+pub(super) fn body_of(bytes: Bytes) -> WasiBody {
+    Full::new(bytes).map_err(|never| match never {}).boxed_unsync()
+}
+
+/// A plain answer.
+pub(super) fn plain(status: StatusCode, text: &str) -> Response<WasiBody> {
+    let mut response = Response::new(body_of(format!("{text}\n").into()));
+    *response.status_mut() = status;
+    let kind = header::HeaderValue::from_static("text/plain; charset=utf-8");
+    response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    if status == StatusCode::SERVICE_UNAVAILABLE {
+        response.extensions_mut().insert(Passing);
+    }
+    response
+}
+
+/// Marks a 503 that is not a guest's.
+#[derive(Clone)]
+struct Passing;
+
+/// An answer for a browser's `EventSource`, which gives up for good after any status but 200, and asks again when a stream has ended.
+pub(super) fn for_event_source(answer: Response<WasiBody>) -> Response<WasiBody> {
+    if answer.extensions().get::<Passing>().is_none() {
+        return answer;
+    }
+    let mut empty = plain(StatusCode::OK, ": the node cannot serve this at present; try again\n");
+    empty.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(EVENTS));
+    empty.headers_mut().insert(header::CACHE_CONTROL, header::HeaderValue::from_static("no-store"));
+    empty.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, header::HeaderValue::from_static("*"));
+    empty
+}
+
+/// The answer of a module that may not give any.
+pub(super) fn forbidden(grant: &ModuleGrant) -> Option<Response<WasiBody>> {
+    let text = "the module may not answer HTTP; the node's log names the policy line";
+    grant.authorise(Capability::Serve, "", Cost::Free).is_err().then(|| plain(StatusCode::FORBIDDEN, text))
+}
+
+/// The answer to a request whose body did not come as it should.
+pub(super) fn refused(error: &BodyError) -> Response<WasiBody> {
+    match error {
+        BodyError::TooLarge(_) => plain(StatusCode::PAYLOAD_TOO_LARGE, "the request's body is too large"),
+        BodyError::Timeout => plain(StatusCode::REQUEST_TIMEOUT, "the request's body came too slowly"),
+        _ => plain(StatusCode::BAD_REQUEST, "the request's body is broken"),
+    }
+}
+
+/// The answer to a request whose guest failed before its response head was out.
+pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
+    match error {
+        RunError::Commit(_) => {
+            plain(StatusCode::SERVICE_UNAVAILABLE, "the write is not confirmed, and may or may not be kept")
+        }
+        RunError::Unavailable(_) => {
+            plain(StatusCode::SERVICE_UNAVAILABLE, "the node cannot do this at present")
+        }
+        RunError::Denied(_) => plain(StatusCode::FORBIDDEN, "denied"),
+        // It has files alone.
+        RunError::NoExport { .. } => plain(StatusCode::NOT_FOUND, "there is no such file"),
+        RunError::Late(_) => plain(StatusCode::GATEWAY_TIMEOUT, "the module took too long"),
+        RunError::Busy(_) => {
+            let mut response = plain(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the node has no room for this module at present; try again",
+            );
+            response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
+            response
+        }
+        _ => plain(StatusCode::INTERNAL_SERVER_ERROR, "the module failed"),
+    }
+}

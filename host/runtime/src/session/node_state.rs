@@ -1,0 +1,18 @@
+//! What the sessions of all modules of a node share.
+
+use crate::grant::AllRows;
+use crate::grant::deadlocks::Waits;
+use numax_limits::Pools;
+use std::sync::Arc;
+
+pub(crate) struct NodeState {
+    pub(crate) pools: Arc<Pools>,
+    pub(super) rows: Arc<AllRows>,
+    pub(super) waits: Waits,
+}
+
+impl NodeState {
+    pub(crate) fn new(pools: Pools) -> Arc<NodeState> {
+        Arc::new(NodeState { pools: Arc::new(pools), rows: Arc::default(), waits: Waits::default() })
+    }
+}
