@@ -16,7 +16,12 @@ pub struct Cron(Arc<croner::Cron>);
 impl Cron {
     /// Reads an expression; the error is for its author.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
+        // Quartz, Kubernetes and AWS write "every ten minutes" as `0/10`.
+        let parser = CronParser::builder()
+            .seconds(Seconds::Disallowed)
+            .year(Year::Disallowed)
+            .sloppy_ranges(true)
+            .build();
         let cron = parser.parse(text).map(Arc::new).map(Self).map_err(|error| {
             format!(
                 "{text:?} is no cron expression of five fields (minute, hour, day, month, weekday): {error}"
@@ -54,8 +59,23 @@ mod tests {
     }
 
     #[test]
+    fn a_step_may_follow_its_start_and_either_day_field_may_match() {
+        let first = |text, unit| {
+            let cron = Cron::parse(text).unwrap();
+            let times = std::iter::successors(cron.after(UNIX_EPOCH), |time| cron.after(*time));
+            Vec::from_iter(
+                times.take(6).map(|time| time.duration_since(UNIX_EPOCH).unwrap().as_secs() / unit),
+            )
+        };
+        assert_eq!(first("5/20 * * * *", 60), [5, 25, 45, 65, 85, 105]);
+        // Odd days of January 1970, and Monday the 12th.
+        assert_eq!(first("0 0 */2 * 1", 86_400), [2, 4, 6, 8, 10, 11]);
+    }
+
+    #[test]
     fn what_is_none_or_never_comes_is_refused() {
-        for bad in ["", "* * * *", "* * * * * *", "60 * * * *", "*/0 * * * *", "ä * * é ß"] {
+        for bad in ["", "* * * *", "* * * * * *", "60 * * * *", "*/0 * * * *", "5/0 * * * *", "ä * * é ß"]
+        {
             assert!(Cron::parse(bad).unwrap_err().contains("five fields"), "{bad}");
         }
         assert!(Cron::parse("0 0 30 2 *").unwrap_err().contains("never comes"));
