@@ -180,8 +180,9 @@ docs/guides/legacy.md says what core modules \
     },
     /// The component or its policy wants WASI 0.3.
     #[error(
-        "{module} is for WASI 0.3 ({sign}), which numax does not run: there several tasks share an instance, so a turn could \
-         not be all or nothing, nor its output wait for its writes. Build it for WASI 0.2, and leave `wasi` out of its policy"
+        "{module} is for WASI 0.3 ({sign}), which numax does not run yet: numax commits a turn when the guest waits or writes \
+         output, and in 0.3 both happen inside the engine, where numax has no commit points. Build it for WASI 0.2 (Rust: \
+         `--target wasm32-wasip2` with 0.2 bindings; Spin: the template http-rust-p2, or spin-sdk 5), and leave `wasi` out of its policy"
     )]
     AsyncWasi {
         /// The module's name.
