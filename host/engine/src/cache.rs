@@ -37,7 +37,8 @@ const MAX_DESCRIPTION: u64 = 2 << 20;
 /// Counts the changes of what is done to a module before wasmtime compiles it.
 const REVISION: u8 = 3;
 
-/// What a file with a checksum is called behind its entry's name.
+/// The file extensions of an entry and of its checksum.
+const ENTRY: &str = "cwasm";
 const SUM: &str = "sum";
 
 /// Why the cache of compiled code cannot be used. Modules are then compiled at every load.
@@ -188,17 +189,12 @@ impl CodeCache {
     }
 
     fn entry(&self, hash: &blake3::Hash) -> PathBuf {
-        self.dir.join(format!("{}.cwasm", blake3::keyed_hash(&self.environment, hash.as_bytes())))
+        self.dir.join(format!("{}.{ENTRY}", blake3::keyed_hash(&self.environment, hash.as_bytes())))
     }
 
     /// An entry has a file beside it with the hash of its code: a torn or damaged one is found before it is mapped.
     fn read<C: Code>(&self, engine: &Engine, path: &Path) -> Result<C> {
-        let sum = std::fs::read(path.with_extension(SUM))?;
-        let mut code = blake3::Hasher::new();
-        code.update_reader(File::open(path)?)?;
-        if code.finalize().as_bytes().as_slice() != sum {
-            wasmtime::bail!("its checksum does not match");
-        }
+        verify(path)?;
         // SAFETY: the bytes were made by this program with the same engine settings (the name says so, and wasmtime
         // compares them again), are whole (checksum above), and lie in a folder that no other user can write, which
         // `open` verified. Files here are never changed in place, only replaced by rename, so the mapping stays good.
@@ -208,15 +204,17 @@ impl CodeCache {
     fn write(&self, path: &Path, code: &[u8]) -> std::io::Result<()> {
         make_room(&self.dir, code.len() as u64, Space::of(&self.dir).map_or(u64::MAX, |disk| disk.free))?;
         let n = self.temporary.fetch_add(1, Ordering::Relaxed);
-        let temporary = self.dir.join(format!("tmp-{}-{n}", std::process::id()));
+        // It is named after the entry's hash, so no other program's file has this name.
+        let temporary = path.with_extension(format!("tmp-{}-{n}", std::process::id()));
         let put = |name: &Path, bytes: &[u8]| -> std::io::Result<()> {
             let mut file = std::fs::OpenOptions::new().write(true).create_new(true).open(&temporary)?;
             file.write_all(bytes)?;
             drop(file);
             std::fs::rename(&temporary, name)
         };
+        // The checksum goes first: code that a crash left without one could never be evicted.
         let done =
-            put(path, code).and_then(|()| put(&path.with_extension(SUM), blake3::hash(code).as_bytes()));
+            put(&path.with_extension(SUM), blake3::hash(code).as_bytes()).and_then(|()| put(path, code));
         if done.is_err() {
             // Nothing more to do if even this fails: the name is never used again.
             let _ = std::fs::remove_file(&temporary);
@@ -225,14 +223,32 @@ impl CodeCache {
     }
 }
 
+/// Checks an entry against the checksum beside it.
+fn verify(path: &Path) -> Result<()> {
+    let sum = std::fs::read(path.with_extension(SUM))?;
+    let mut code = blake3::Hasher::new();
+    code.update_reader(File::open(path)?)?;
+    if code.finalize().as_bytes().as_slice() != sum {
+        wasmtime::bail!("its checksum does not match");
+    }
+    Ok(())
+}
+
+/// Whether a file is named like an entry and has a checksum beside it. Other files do not count towards the size of the cache.
+fn looks_like_entry(path: &Path) -> bool {
+    path.extension() == Some(OsStr::new(ENTRY))
+        && path.file_stem().is_some_and(|name| blake3::Hash::from_hex(name.as_encoded_bytes()).is_ok())
+        && path.with_extension(SUM).metadata().is_ok_and(|sum| sum.len() == blake3::OUT_LEN as u64)
+}
+
 /// Removes the entries that were not used for longest, until a `new` one of so many bytes fits on a disk that has so many `free`.
 fn make_room(dir: &Path, new: u64, free: u64) -> std::io::Result<()> {
     let mut entries = Vec::new();
     for file in std::fs::read_dir(dir)? {
         let file = file?;
-        if file.path().extension() == Some(OsStr::new("cwasm"))
+        if looks_like_entry(&file.path())
             // Another process may have removed it.
-            && let Ok(about) = file.metadata()
+            && let Ok(about) = file.metadata() && about.is_file()
         {
             entries.push((about.modified()?, about.len(), file.path()));
         }
@@ -249,9 +265,10 @@ fn make_room(dir: &Path, new: u64, free: u64) -> std::io::Result<()> {
         if bytes + new <= max {
             break;
         }
-        // A process that has it mapped keeps it.
-        let _ = std::fs::remove_file(path.with_extension(SUM));
-        let _ = std::fs::remove_file(path);
+        // Only the checksum proves that numax wrote the file. A process that has it mapped keeps its mapping.
+        if verify(&path).is_ok() && std::fs::remove_file(&path).is_ok() {
+            let _ = std::fs::remove_file(path.with_extension(SUM));
+        }
         bytes -= size;
     }
     Ok(())
@@ -303,19 +320,47 @@ mod tests {
         assert!(cache.get::<Component>(&engine, EMPTY).unwrap().1);
     }
 
+    /// Writes ten bytes that were last used so many minutes ago, with the checksum of `summed` beside them.
+    fn plant(dir: &Path, name: &str, minutes: u64, summed: Option<&[u8]>) -> PathBuf {
+        let path = dir.join(name).with_extension(ENTRY);
+        let file = File::create(&path).unwrap();
+        file.set_len(10).unwrap();
+        file.set_modified(SystemTime::now() - std::time::Duration::from_secs(minutes * 60)).unwrap();
+        if let Some(bytes) = summed {
+            std::fs::write(path.with_extension(SUM), blake3::hash(bytes).as_bytes()).unwrap();
+        }
+        path
+    }
+
     #[test]
     fn what_was_not_used_for_longest_goes_first() {
         let dir = tempfile::tempdir().unwrap();
-        let ages = [("new", 1), ("old", 3), ("used", 2)];
-        for (name, age) in ages {
-            let file = File::create(dir.path().join(name).with_extension("cwasm")).unwrap();
-            file.set_len(10).unwrap();
-            file.set_modified(SystemTime::now() - std::time::Duration::from_secs(age * 60)).unwrap();
-        }
+        let entries = [1, 3, 2].map(|age| plant(dir.path(), &format!("{age:064}"), age, Some(&[0; 10])));
         make_room(dir.path(), 31, 210).unwrap_err();
         make_room(dir.path(), 5, 210).unwrap();
-        let left = ages.map(|(name, _)| dir.path().join(name).with_extension("cwasm").exists());
-        assert_eq!(left, [true, false, true]);
+        assert_eq!(entries.map(|path| path.exists()), [true, false, true]);
+    }
+
+    #[test]
+    fn foreign_files_survive_eviction_even_if_they_are_named_like_entries() {
+        let dir = tempfile::tempdir().unwrap();
+        plant(dir.path(), "app", 9, Some(&[0; 10]));
+        plant(dir.path(), &"a".repeat(64), 9, None);
+        plant(dir.path(), &"b".repeat(64), 9, Some(b"other bytes"));
+        let own = plant(dir.path(), &"c".repeat(64), 1, Some(&[0; 10]));
+        make_room(dir.path(), 20, 160).unwrap();
+        assert!(!own.exists() && !own.with_extension(SUM).exists());
+        assert_eq!(dir.path().read_dir().unwrap().count(), 5);
+    }
+
+    #[test]
+    fn a_foreign_temporary_file_survives_a_write() {
+        let (dir, engine) = (tempfile::tempdir().unwrap(), engine());
+        let cache = CodeCache::open(dir.path().join("code"), &engine).unwrap();
+        let foreign = cache.dir.join(format!("tmp-{}-0", std::process::id()));
+        std::fs::write(&foreign, "mine").unwrap();
+        cache.get::<Component>(&engine, EMPTY).unwrap();
+        assert_eq!(std::fs::read(foreign).unwrap(), b"mine");
     }
 
     #[test]
