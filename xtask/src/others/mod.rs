@@ -6,6 +6,11 @@
 mod discovery;
 mod guests;
 mod guide;
+mod managed;
+mod prometheus;
+mod schemathesis;
+mod telemetry;
+mod terraform;
 mod transport;
 
 use crate::lan::hosts::Process;
@@ -28,7 +33,23 @@ const CASES: &[Case] = &[
     ("mdns_example", &[CURL], guide::discovery_lan),
     ("mdns_on_one_machine", &[], discovery::mdns_on_one_machine),
     ("mdns_without_interface", &[], discovery::mdns_without_interface),
+    ("prometheus", &[CURL], prometheus::three_nodes),
+    ("schemathesis", &[CURL], schemathesis::no_server_errors),
+    ("terraform", &[CURL], terraform::lifecycle),
 ];
+
+/// The reason to skip a case on this machine, if there is one. An error fails the case.
+type Prepared = Result<Option<String>>;
+
+/// Downloads and builds what a case needs. The case cannot do that itself: its namespace has no route to a registry.
+fn prepare(name: &str) -> Prepared {
+    match name {
+        "prometheus" => prometheus::prepare(),
+        "schemathesis" => schemathesis::prepare(),
+        "terraform" => terraform::prepare(),
+        _ => Ok(None),
+    }
+}
 
 /// The same for a test that is given the program. It has no namespaces, because it builds from registries.
 type GuestCase = (&'static str, &'static [Tool], fn(&Path) -> Result<()>);
@@ -36,6 +57,7 @@ type GuestCase = (&'static str, &'static [Tool], fn(&Path) -> Result<()>);
 const GUESTS: &[GuestCase] = &[
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
     ("other_hosts", &[], guests::other_hosts),
+    ("telemetry_collector", &[], telemetry::collector),
 ];
 
 /// Options of `cargo xtask test --others`.
@@ -74,10 +96,18 @@ pub fn run(filter: &str, options: &Options) -> Result<()> {
             not_reached.push(*name);
             continue;
         }
-        if let Some(why) = network::obstacle(tools) {
-            eprintln!("   skipped: {name} ({why})");
-            skipped += 1;
-            continue;
+        match network::obstacle(tools).map_or_else(|| prepare(name), |why| Ok(Some(why))) {
+            Ok(None) => {}
+            Ok(Some(why)) => {
+                eprintln!("   skipped: {name} ({why})");
+                skipped += 1;
+                continue;
+            }
+            Err(error) => {
+                eprintln!("{error:#}");
+                failed.push(*name);
+                continue;
+            }
         }
         let (numax, guest) = match &mut programs {
             Some(built) => built,
