@@ -9,10 +9,11 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// The apps of `xtask/other-hosts` that run: name, store, and the answer once each node has had a POST with its name.
-const RUNNING: [(&str, &str, &str); 8] = [
+const RUNNING: [(&str, &str, &str); 9] = [
     ("spin_greeting", "default", "hello hello"),
     ("spin_notes", "notes", "abc"),
     ("spin_report", "default", "3"),
+    ("spin_router", "default", "root"),
     ("spin_seats", "seats", "abc"),
     ("spin_stock", "default", "-6"),
     ("wasmcloud_greeting", "default", "hello"),

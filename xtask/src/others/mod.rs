@@ -7,6 +7,7 @@ mod discovery;
 mod guests;
 mod guide;
 mod managed;
+mod nginx;
 mod prometheus;
 mod schemathesis;
 mod telemetry;
@@ -57,6 +58,7 @@ type GuestCase = (&'static str, &'static [Tool], fn(&Path) -> Result<()>);
 const GUESTS: &[GuestCase] = &[
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
     ("other_hosts", &[], guests::other_hosts),
+    ("nginx", nginx::TOOLS, nginx::reverse_proxy),
     ("telemetry_collector", &[], telemetry::collector),
 ];
 
