@@ -3,14 +3,16 @@
 
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use http_body::{Body, Frame};
-use numax_introspect::{Command, Problem, RuntimeControl};
+use numax_introspect::Problem;
 use serde::{Deserialize, Serialize};
-use tokio::sync::mpsc::{self, Receiver};
+use tokio::sync::mpsc::{self, Receiver, Sender};
+
+/// The media type of this format.
+pub(crate) const FRAMES: &str = "application/vnd.numax.frames";
 
 /// Bytes of the number and the length.
 const HEAD: usize = 5;
@@ -39,9 +41,12 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    pub(crate) fn start(node: Arc<dyn RuntimeControl>, command: Command) -> Self {
+    pub(crate) fn start<F>(run: impl FnOnce([Sender<Bytes>; 2]) -> F) -> Self
+    where
+        F: Future<Output = Result<i32, Problem>> + Send + 'static,
+    {
         let ((out, stdout), (err, stderr)) = (mpsc::channel(WAITING), mpsc::channel(WAITING));
-        let command = Box::pin(async move { node.run(command, [out, err]).await });
+        let command = Box::pin(run([out, err]));
         Self { command: Some(command), output: [stdout, stderr], ended: None }
     }
 }

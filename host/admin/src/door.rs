@@ -1,19 +1,24 @@
-//! The listeners.
+//! The control socket and the metrics listener.
 
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
+use axum::Router;
+use axum::middleware::from_fn_with_state;
 use numax_introspect::{RuntimeControl, RuntimeIntrospection};
 use numax_os::local_socket::Listener;
 use numax_os::ports::{OwnPort, Protocol};
 use tokio::net::TcpListener;
 use tokio::task::AbortHandle;
 
+use crate::access::{self, Access};
+use crate::api::{self, Caller};
 use crate::key::Key;
-use crate::{api, serve};
+use crate::serve;
+use crate::token::Token;
 
 /// Connections to the address for health and metrics. Anybody may open them, and they must not take the files that storage
 /// needs; probes and scrapers have a few.
@@ -41,8 +46,11 @@ impl Door {
         numax_os::owner::set_mode(&socket, 0o600)?;
         let key = Key::new(datastore, socket)?;
         key.leave()?;
-        let token = format!("Bearer {}", key.token);
-        let answer = move |request| api::with_token(node.clone(), token.clone(), request);
+        let token = Token::Value { source: "control.json", value: key.token.clone() };
+        let guard = from_fn_with_state(Access::new(token, None, Vec::new()), access::guard);
+        // Most runs never get a connection, and should not pay for the router at startup.
+        let router = LazyLock::new(move || api::router(node).layer(guard));
+        let answer = move |stream| serve::api(stream, Router::clone(&router), Caller::ControlSocket);
         let task = tokio::spawn(serve::all(listener, usize::MAX, answer)).abort_handle();
         Ok(Self { key, task })
     }
@@ -71,8 +79,8 @@ impl Observed {
     pub async fn listen(at: SocketAddr, node: Arc<dyn RuntimeIntrospection>) -> io::Result<Self> {
         let listener = TcpListener::bind(at).await?;
         let address = listener.local_addr()?;
-        let recent = Arc::default();
-        let answer = move |request| api::observed(node.clone(), Arc::clone(&recent), request);
+        let router = api::public_router(node);
+        let answer = move |stream| serve::public(stream, router.clone());
         let _port = OwnPort::new(Protocol::Tcp, address);
         Ok(Self {
             address,

@@ -1,12 +1,13 @@
-//! The doors into a running node, and the way through them. All are HTTP and give what
-//! [`RuntimeIntrospection`](numax_introspect::RuntimeIntrospection) says.
+//! The HTTP API of a running node, and its client. The API knows the node only through the traits of `numax-introspect`.
 //!
-//! - [`Door`] is the control socket in the node's datastore, for whoever may read that.
-//! - [`Client`] finds it there.
-//! - [`Observed`] is an address at which anybody learns whether the node is well, and its metrics.
+//! - [`Door`] serves the API on the control socket in the node's datastore.
+//! - [`ApiListener`] serves the same API on TCP, with tokens and TLS.
+//! - [`Observed`] serves health and metrics without authentication.
+//! - [`Client`] calls the API over the control socket or TCP.
 
 #![forbid(unsafe_code)]
 
+mod access;
 mod api;
 mod client;
 mod commands;
@@ -14,6 +15,13 @@ mod door;
 mod key;
 mod recent;
 mod serve;
+mod tcp;
+mod tls;
+mod token;
 
+pub use api::{MAX_UPLOAD, openapi_yaml};
 pub use client::{Client, ClientError};
 pub use door::{Door, Observed};
+pub use tcp::{ApiConfig, ApiListener};
+pub use tls::TlsFiles;
+pub use token::Token;

@@ -1,24 +1,26 @@
 //! HTTP on a listener of whatever kind.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::{Request, Response};
-use http_body_util::combinators::UnsyncBoxBody;
+use axum::Router;
+use http::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
-use hyper::service::service_fn;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use numax_os::local_socket;
 use numax_os::tcp::{ACCEPT_AGAIN, accept, undelivered};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::AbortHandle;
+use tokio::time::timeout;
+
+use crate::api::Caller;
 
 /// For the head of a request, and for the end of the last answer to be taken.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -29,7 +31,11 @@ const BUFFER: usize = 64 << 10;
 /// Bytes of a stranger's request. hyper may parse all that has come of one again for each new byte.
 const HEAD: usize = 16 << 10;
 
-pub(crate) type Body = UnsyncBoxBody<Bytes, Infallible>;
+/// Bytes of an API request's head. A percent-encoded key of 8 KiB must fit.
+const API_BUFFER: usize = 128 << 10;
+
+/// How long the rest of a refused request is read.
+const DRAIN: Duration = Duration::from_secs(5);
 
 /// Something that connections come to.
 pub(crate) trait Listener: Send {
@@ -40,14 +46,6 @@ pub(crate) trait Listener: Send {
     /// Where a connection comes from, if that tells clients apart.
     fn client(_: &Self::Stream) -> Option<IpAddr> {
         None
-    }
-
-    /// Limits what its clients may ask.
-    fn limit(_: &mut http1::Builder) {}
-
-    /// Ends a connection that has been served.
-    fn close(_: Self::Stream) -> impl Future<Output = ()> + Send {
-        async {}
     }
 }
 
@@ -66,39 +64,66 @@ impl Listener for local_socket::Listener {
 }
 
 impl Listener for TcpListener {
-    type Stream = tokio::net::TcpStream;
+    type Stream = TcpStream;
 
     async fn next(&self) -> Self::Stream {
-        loop {
-            let (stream, _) = accept(self, cannot_accept).await;
-            // That fails, on BSD, for a client that has left again.
-            if keep_small(&SockRef::from(&stream)).is_ok() {
-                return stream;
-            }
-        }
+        accept(self, cannot_accept).await.0
     }
 
     fn client(stream: &Self::Stream) -> Option<IpAddr> {
         Some(numax_os::ports::client_at(stream.peer_addr().ok()?.ip()))
     }
+}
 
-    /// Requests sent in advance would be answered without a pause, on threads that the links to peers need too.
-    fn limit(builder: &mut http1::Builder) {
-        builder.keep_alive(false).max_buf_size(HEAD);
+fn builder() -> http1::Builder {
+    let mut builder = http1::Builder::new();
+    builder.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
+    builder
+}
+
+/// Serves one connection to the API.
+pub(crate) async fn api(
+    mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    router: Router,
+    caller: Caller,
+) -> io::Result<()> {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(caller.clone());
+        router.call(request)
+    });
+    let served = builder().max_buf_size(API_BUFFER).serve_connection(TokioIo::new(&mut stream), service);
+    served.await.map_err(io::Error::other)?;
+    // Closing with unread data resets the connection. A client that is still uploading would then miss the error response.
+    timeout(DRAIN, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await?.map(drop)
+}
+
+/// Serves one request of an unauthenticated client. Pipelined requests would be answered without a pause, on threads
+/// that the links to peers need too.
+pub(crate) fn public(stream: TcpStream, router: Router) -> impl Future<Output = io::Result<()>> {
+    // Not inside the future, which may be evicted before it first runs.
+    let limited = keep_small(&SockRef::from(&stream));
+    async move {
+        limited?;
+        respond_once(stream, router).await
     }
+}
 
-    async fn close(mut stream: Self::Stream) {
-        // Either fails if the client has gone already.
-        let _ = stream.shutdown().await;
-        let delivered = async {
-            while undelivered(&stream) > 0 {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        if tokio::time::timeout(PATIENCE, delivered).await.is_ok() {
-            let _ = SockRef::from(&stream).set_linger(None);
+async fn respond_once(mut stream: TcpStream, router: Router) -> io::Result<()> {
+    let service = TowerToHyperService::new(router);
+    let served =
+        builder().keep_alive(false).max_buf_size(HEAD).serve_connection(TokioIo::new(&mut stream), service);
+    let served = served.await;
+    // This fails if the client has gone already.
+    let _ = stream.shutdown().await;
+    let delivered = async {
+        while undelivered(&stream) > 0 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
-    }
+    };
+    timeout(PATIENCE, delivered).await?;
+    SockRef::from(&stream).set_linger(None)?;
+    served.map_err(io::Error::other)
 }
 
 fn cannot_accept(error: io::Error) {
@@ -113,27 +138,18 @@ fn keep_small(socket: &SockRef<'_>) -> io::Result<()> {
 }
 
 /// Answers everything that comes, for ever. Beyond `most` connections the oldest of the client that has most is closed.
-pub(crate) async fn all<L: Listener + 'static, A, F>(listener: L, most: usize, answer: A)
+pub(crate) async fn all<L: Listener, F>(listener: L, most: usize, serve: impl Fn(L::Stream) -> F)
 where
-    A: Fn(Request<Incoming>) -> F + Clone + Send + 'static,
-    F: Future<Output = Response<Body>> + Send + 'static,
+    F: Future<Output = io::Result<()>> + Send + 'static,
 {
     let mut open = VecDeque::<(Option<IpAddr>, AbortHandle)>::new();
     loop {
-        let mut stream = listener.next().await;
-        let (client, answer) = (L::client(&stream), answer.clone());
-        let service = service_fn(move |request| {
-            let answer = answer(request);
-            async move { Ok::<_, Infallible>(answer.await) }
-        });
-        let mut builder = http1::Builder::new();
-        builder.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
-        L::limit(&mut builder);
+        let stream = listener.next().await;
+        let (client, served) = (L::client(&stream), serve(stream));
         let connection = tokio::spawn(async move {
-            if let Err(error) = builder.serve_connection(TokioIo::new(&mut stream), service).await {
+            if let Err(error) = served.await {
                 tracing::debug!(%error, "a connection ended");
             }
-            L::close(stream).await;
         });
         open.retain(|(_, connection)| !connection.is_finished());
         open.push_back((client, connection.abort_handle()));

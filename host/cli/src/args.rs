@@ -7,18 +7,23 @@ use clap::{Parser, Subcommand};
 use crate::commands::build::BuildArgs;
 use crate::commands::ca::CaArgs;
 use crate::commands::config::ConfigArgs;
+use crate::commands::deploy::DeployArgs;
 use crate::commands::dev::DevArgs;
+use crate::commands::logs::LogsArgs;
 use crate::commands::migrate::MigrateArgs;
 use crate::commands::new::NewArgs;
-use crate::commands::node::{NodeArgs, ReloadArgs};
+use crate::commands::node::{ModuleArgs, NodeArgs};
 use crate::commands::policy::PolicyArgs;
 use crate::commands::repair::RepairArgs;
-use crate::commands::run::RunArgs;
+use crate::commands::run::{RunArgs, ServeArgs};
 use crate::commands::snapshot::SnapshotArgs;
-use crate::commands::tools::args::{DiffArgs, GetArgs, InspectArgs, KeysArgs, LogArgs, ReplayArgs};
+use crate::commands::tools::args::{
+    DiffArgs, ExportKeysArgs, GetArgs, ImportArgs, InspectArgs, KeysArgs, LogArgs, RemoveArgs, ReplayArgs,
+    SetArgs,
+};
 use crate::commands::trust::JoinArgs;
 
-/// Runs WebAssembly components that share state.
+/// Run WebAssembly components that share state.
 #[derive(Debug, Parser)]
 #[command(
     name = "numax",
@@ -30,8 +35,7 @@ use crate::commands::trust::JoinArgs;
 #[command(after_help = "Examples:\n  \
     numax new shop --lang python && numax dev shop\n  \
     numax build shop && numax run shop/dist/shop.wasm\n\n\
-    Formats on disk and between nodes are not promised yet: another version may not read them.\n\
-    Exit codes: 0 done, 1 failed, 2 wrong usage, 3 denied by policy, 4 the guest failed.")]
+    Exit codes: 0 success, 1 failure, 2 invalid usage, 3 denied by policy, 4 the guest failed.")]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -39,11 +43,11 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Runs modules in this process
+    /// Run modules in this process
     ///
-    /// Ends when all commands ended and --settle-for has passed, or stays for modules that serve HTTP or react to
-    /// events. SIGINT and SIGTERM shut down in order; a second one ends at once. Commands whose datastore a running node
-    /// has open run there; output and exit status are the same, and denials stand in that node's log.
+    /// Exits when all commands have ended and --settle-for has passed. Keeps running if a module serves HTTP or handles
+    /// events. SIGINT or SIGTERM starts a graceful shutdown; a second signal exits at once. If a running node has the
+    /// datastore open, commands run on that node, with the same output and exit code. Policy denials go to its log.
     #[command(after_help = "Examples:\n  \
         numax run                                    modules of numax.toml\n  \
         numax run app.wasm                           one node, http://127.0.0.1:8080\n  \
@@ -51,148 +55,215 @@ pub(crate) enum Command {
         numax run app.wasm --data b --http 127.0.0.1:8081 --listen 127.0.0.1:9001 --peer 127.0.0.1:9000\n  \
         numax run job.wasm --settle-for 2s --print-gcounter visits\n  \
         numax run job.wasm --deterministic --seed 7 --data ./again\n\n\
-        Flags that name an NX_ variable can be given by that, too, or in numax.toml; the flag wins, then the variable.\n\
-        A module that fails is tried again, and ends the node only if nothing else runs.")]
+        A flag overrides its NX_ variable, which overrides numax.toml.\n\
+        A module that fails to start is retried. The node exits only if no other module runs.")]
     Run(Box<RunArgs>),
-    /// Makes a project that builds and runs as it is: policy, page, test, SDK
+    /// Run a node until it is stopped, with or without modules
     ///
-    /// Without the network. In a folder that is there it adds what is missing, and overwrites nothing.
+    /// Starts the configured and the uploaded modules. Add more with `numax deploy` or the API.
+    #[command(after_help = "Examples:\n  \
+        numax serve --data ./data\n  \
+        numax serve --api-listen 127.0.0.1:9102 --api-token-file api.token")]
+    Serve(Box<ServeArgs>),
+    /// Upload a module to running nodes and switch them to it
+    ///
+    /// Every node compiles the module first. Then the nodes switch one at a time, without dropping requests.
+    /// If one fails, all are rolled back.
+    #[command(after_help = "Examples:\n  \
+        numax deploy shop.wasm --data ./data\n  \
+        numax deploy shop.wasm --node https://a:9102 --node https://b:9102 --token-file api.token")]
+    Deploy(DeployArgs),
+    /// Create a project with a policy, a page, a test and the SDK
+    ///
+    /// This needs no network. In an existing directory it adds the missing files and overwrites nothing.
     #[command(after_help = "Examples:\n  \
         numax new shop --lang rust\n  \
         numax new jobs --lang python --template reactive")]
     New(NewArgs),
-    /// Builds and runs a project, and again after each save
+    /// Build and run a project, and rebuild it after each change
     ///
-    /// Data and connections stay, and pages load themselves again. What the policy denies is collected, and a key allows it.
+    /// Data and connections are kept, and open pages reload. Denied calls are listed, and one key press grants them.
     #[command(after_help = "Examples:\n  numax dev\n  numax dev shop --nodes 3")]
     Dev(DevArgs),
-    /// Says which tools are here, what is missing, and how to get it
+    /// Check which build tools are installed, and show how to get the missing ones
     #[command(after_help = "Example:\n  numax doctor")]
     Doctor {
-        /// Prints it as JSON
+        /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// Builds a guest project into one component, whatever its language
+    /// Build a project into a component
     ///
-    /// Prints the component's path. Its policy is put beside it; one that somebody wrote there stays.
+    /// Prints the path of the component and copies the policy next to it. A hand-written policy there is kept.
     #[command(after_help = "Example:\n  numax build shop")]
     Build(BuildArgs),
-    /// Says what a component is, and what becomes of its imports here; runs and compiles nothing
+    /// Check a component's imports against its policy, without compiling or running it
     #[command(after_help = "Example:\n  numax check app.wasm")]
     Check {
-        /// The component; the policy beside it counts
+        /// Component to check; its policy is the file next to it
         #[arg(value_name = "APP.wasm")]
         module: PathBuf,
-        /// Prints it as JSON
+        /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// Writes, checks and shows the configuration
+    /// Create, validate and show the configuration
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Config(ConfigArgs),
-    /// Writes and checks policies
+    /// Create, validate and sign policies
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Policy(PolicyArgs),
-    /// Makes a cluster's authority and the certificates of its nodes
+    /// Manage a cluster's certificate authority and node certificates
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Ca(CaArgs),
-    /// Gets a certificate for this machine's datastore, with the line that `numax ca invite` printed
+    /// Join a cluster with an invitation from `numax ca invite`
     ///
-    /// The key stays here. The cluster's name and first peers come with it. A node that has joined before is renewed.
+    /// Fetches a certificate, the cluster name and the first peers. The private key stays here. Joining again renews the certificate.
     #[command(after_help = "Example:\n  numax join 10.0.0.1:9009 --token TOKEN --data ./data")]
     Join(JoinArgs),
-    /// Makes snapshots of a datastore, and puts them back
+    /// Create, list and restore snapshots
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Snapshot(SnapshotArgs),
-    /// Moves the rows of a datastore to another storage engine
+    /// Move a datastore to another storage engine
     ///
-    /// The node must not run. Says which engine there is when there is nothing to do. May be interrupted at any moment: the new rows take
-    /// the place of the old ones only after both were compared.
+    /// Stop the node first. Without --to, prints the current engine. It is safe to interrupt: the new rows
+    /// replace the old ones only after they have been compared.
     #[command(after_help = "Examples:\n  \
-        numax migrate                        says which engine there is\n  \
+        numax migrate                        print the current engine\n  \
         numax migrate --to sled --data ./data")]
     Migrate(MigrateArgs),
-    /// Checks all of a datastore, and makes it whole
+    /// Check a datastore and repair it
     ///
-    /// The node must not run. Rows are made anew of the copy that the node saves and of everything that can be read of the log. What is
-    /// damaged in the log itself may be lost; then nothing is changed without --accept-loss, and peers bring back what they have.
+    /// Stop the node first. Rows are rebuilt from the node's saved copy and the readable part of the log. If the log itself is
+    /// damaged, data may be lost, and nothing is changed without --accept-loss. Peers then send back the data that they have.
     #[command(after_help = "Examples:\n  \
         numax repair --data ./data\n  \
         numax repair --data ./data --accept-loss")]
     Repair(RepairArgs),
-    /// Says how a running node is, and what somebody should look at
-    #[command(after_help = "Examples:\n  numax status\n  numax status --data ./data --json")]
+    /// Show the status and the problems of a running node
+    #[command(after_help = "Examples:\n  numax status\n  numax status --data ./data --json\n  \
+        numax status --node https://shop-1:9102 --token-file api.token")]
     Status(NodeArgs),
-    /// Lists what runs on a node: modules and commands, those in trouble first
+    /// List the modules and commands on a running node
     #[command(after_help = "Example:\n  numax modules --data ./data")]
     Modules(NodeArgs),
-    /// Puts a new version of a module in the place of the one that runs
+    /// Reload a module from its files on the node
     ///
-    /// Its component and its policy are read anew, checked and compiled first; if anything is wrong with them, or the new
-    /// version's init fails, the old one goes on. Requests under way end on the old one; if the new policy is
-    /// stricter, they have half of shutdown_timeout for that. A changed entry in numax.toml needs a restart. Only where the
-    /// same component gets a policy that takes something away, and is loaded with it, the old version ends though the init
-    /// fails. `numax status` shows a refused reload until one succeeds.
+    /// The component and the policy are checked and compiled first. If that fails, or the new version's init fails, the old
+    /// version keeps running. Requests in progress finish on the old version; under a stricter policy they get half of
+    /// shutdown_timeout. If the component is unchanged and the policy is stricter, the old version stops even if init fails.
+    /// A changed entry in numax.toml needs a restart. `numax status` shows a failed reload until one succeeds.
+    /// Several nodes are reloaded in order, up to the first failure.
     #[command(after_help = "Examples:\n  \
         numax reload inventory --data ./data\n  \
         numax reload inventory --node ./a --node ./b")]
-    Reload(ReloadArgs),
-    /// Lists the other members of a running node's cluster
+    Reload(ModuleArgs),
+    /// Stop a module on a running node
+    ///
+    /// A deployed module stays stopped after a restart. A configured module starts again with the node.
+    #[command(after_help = "Example:\n  \
+        numax stop shop --data ./data")]
+    Stop(ModuleArgs),
+    /// Start a stopped module
+    ///
+    /// If the module fails to start, it stays stopped.
+    #[command(after_help = "Example:\n  \
+        numax start shop --data ./data")]
+    Start(ModuleArgs),
+    /// Remove a deployed module from a running node
+    ///
+    /// Stops the module and deletes its uploaded files. Its keys are kept.
+    #[command(after_help = "Example:\n  \
+        numax undeploy shop --data ./data")]
+    Undeploy(ModuleArgs),
+    /// Print a running node's recent log messages
+    ///
+    /// The node keeps the last 256 KiB of messages in memory, including the output of its modules.
+    #[command(after_help = "Examples:\n  \
+        numax logs --level warn\n  \
+        numax logs shop --follow --node https://shop-1:9102 --token-file api.token")]
+    Logs(LogsArgs),
+    /// List the other members of a running node's cluster
     #[command(after_help = "Example:\n  numax peers --data ./data")]
     Peers(NodeArgs),
-    /// Shows a key row by row: values, writers, times and sizes, in every family
+    /// Show the stored rows of a key, with their writers, times and sizes
     ///
-    /// A running node is asked; nothing is changed.
+    /// This works on a running node and on a stopped datastore.
     #[command(after_help = "Examples:\n  \
         numax inspect demo:visits --data ./data\n  \
         numax inspect demo:visits --family counters --json")]
     Inspect(InspectArgs),
-    /// Lists the keys of a datastore
+    /// List keys
     ///
-    /// A running node is asked; nothing is changed.
+    /// This works on a running node and on a stopped datastore.
     #[command(after_help = "Examples:\n  numax keys --data ./data\n  numax keys demo: --family sets --json")]
     Keys(KeysArgs),
-    /// Prints the value of a key, in every family that has it
+    /// Print the value of a key in every family that has it
     ///
-    /// A running node is asked; nothing is changed.
+    /// This works on a running node and on a stopped datastore.
     #[command(after_help = "Example:\n  numax get demo:visits --family counters --data ./data")]
     Get(GetArgs),
-    /// Compares two datastores: what each knows, and the first row that differs, and why
+    /// Set a key on a running node
     ///
-    /// The nodes must not run; nothing is changed. Ends with 0 when they are equal, 1 when they differ, and 2 when they
-    /// could not be compared.
+    /// Replaces the whole value. The write replicates like one from a module.
+    #[command(after_help = "Examples:\n  \
+        numax set motd hello\n  \
+        numax set stock 40 --family pn-counters\n  \
+        numax set tags '[\"new\",\"sale\"]' --family sets")]
+    Set(SetArgs),
+    /// Delete a key on a running node
+    ///
+    /// Counters cannot be deleted. To remove a module, use `numax undeploy`.
+    #[command(after_help = "Example:\n  \
+        numax remove motd --data ./data")]
+    Remove(RemoveArgs),
+    /// Print keys and their values as JSON lines
+    ///
+    /// This works on a running node and on a stopped datastore. For a consistent backup, use `numax snapshot create`.
+    #[command(after_help = "Example:\n  \
+        numax export cart: > carts.jsonl")]
+    Export(ExportKeysArgs),
+    /// Set keys on a running node from JSON lines
+    ///
+    /// Checks the whole file before it writes. Keys that are not in the file are kept.
+    #[command(after_help = "Example:\n  \
+        numax import carts.jsonl --data ./data")]
+    Import(ImportArgs),
+    /// Compare two datastores and explain the first difference
+    ///
+    /// Stop both nodes first. Nothing is changed. Exits with 0 if they are equal, 1 if they differ, and 2 if they
+    /// cannot be compared.
     #[command(after_help = "Examples:\n  \
         numax diff ./a ./b\n  \
         numax diff ./a ./b --all --family sets --json")]
     Diff(DiffArgs),
-    /// Shows a datastore's log
+    /// Export a datastore's log of writes
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Log(LogArgs),
-    /// Makes a new datastore from a log, with the state that the log leads to
+    /// Build a new datastore from a log
     #[command(after_help = "Examples:\n  \
         numax replay log.jsonl ./new\n  \
-        numax replay ./data ./new && numax diff ./data ./new      are the rows what the log says?")]
+        numax replay ./data ./new && numax diff ./data ./new      check the rows against the log")]
     Replay(ReplayArgs),
-    /// Prints the script by which a shell completes commands and flags
+    /// Print a shell completion script
     #[command(after_help = "Example:\n  source <(numax completions bash)")]
     Completions {
-        /// The shell
+        /// Shell to print the script for
         shell: clap_complete::Shell,
     },
-    /// Prints the manual page, or writes one for each command
+    /// Print the man page, or write one page per command
     #[command(after_help = "Examples:\n  numax man | man -l -\n  numax man --out ~/.local/share/man/man1")]
     Man {
-        /// Folder that gets all pages
+        /// Directory for the pages
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
     },
-    /// Compiles for the node that has started it
+    /// Compile a module for the parent node process
     #[command(hide = true)]
     Compile {
-        /// Bytes that it may take
+        /// Memory limit in bytes
         memory: u64,
-        /// Folder of compiled code
+        /// Cache directory for compiled code
         cache: Option<PathBuf>,
     },
 }
@@ -242,6 +313,6 @@ mod tests {
             line.extend([key.flag, "value"]);
         }
         let Command::Run(args) = Cli::try_parse_from(line).unwrap().command else { panic!("not run") };
-        assert_eq!(args.settings.inputs().flags.len(), KEYS.len());
+        assert_eq!(args.common.settings.inputs().flags.len(), KEYS.len());
     }
 }

@@ -10,12 +10,15 @@ mod exit;
 mod logging;
 mod progress;
 mod settings;
+mod target;
+mod upload;
 
 use std::process::ExitCode;
 
 use clap::Parser;
 
 use crate::args::{Cli, Command};
+use crate::commands::node::Action;
 
 /// Parses the arguments and runs the command.
 #[must_use]
@@ -32,6 +35,8 @@ pub fn main() -> ExitCode {
     allocator::fit(numax_os::memory::available());
     let result = match cli.command {
         Command::Run(args) => commands::run::run(*args),
+        Command::Serve(args) => commands::run::serve(&args),
+        Command::Deploy(args) => commands::deploy::run(&args),
         Command::New(args) => commands::new::run(&args),
         Command::Dev(args) => commands::dev::run(&args),
         Command::Doctor { json } => commands::doctor::run(json),
@@ -46,11 +51,19 @@ pub fn main() -> ExitCode {
         Command::Repair(args) => commands::repair::run(&args),
         Command::Status(args) => commands::node::show(&args, "node"),
         Command::Modules(args) => commands::node::show(&args, "modules"),
-        Command::Reload(args) => commands::node::reload(&args),
+        Command::Reload(args) => commands::node::apply(&args, Action::Reload),
+        Command::Stop(args) => commands::node::apply(&args, Action::Stop),
+        Command::Start(args) => commands::node::apply(&args, Action::Start),
+        Command::Undeploy(args) => commands::node::apply(&args, Action::Remove),
+        Command::Logs(args) => commands::logs::run(&args),
         Command::Peers(args) => commands::node::show(&args, "peers"),
         Command::Inspect(args) => commands::tools::inspect(&args),
         Command::Keys(args) => commands::tools::keys(&args),
         Command::Get(args) => commands::tools::get(&args),
+        Command::Set(args) => commands::tools::set(&args),
+        Command::Remove(args) => commands::tools::remove(&args),
+        Command::Export(args) => commands::tools::export(&args),
+        Command::Import(args) => commands::tools::import(&args),
         Command::Diff(args) => commands::tools::diff(&args),
         Command::Log(args) => commands::tools::log(&args),
         Command::Replay(args) => commands::tools::replay(&args),

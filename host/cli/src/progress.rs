@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Steps of a build or a start, on stderr: one line each, with the time it took when stderr is a
 /// terminal.
@@ -77,6 +77,23 @@ impl Drop for Meter {
         if self.told.load(Ordering::Relaxed) > 0 {
             let _ = write!(std::io::stderr(), "\r\x1b[K");
         }
+    }
+}
+
+/// Prints a line of progress. Unlike `eprintln!` it does not panic on a closed pipe, which would abort a rollback.
+pub(crate) fn note(line: &str) {
+    let _ = writeln!(std::io::stderr(), "   {line}");
+}
+
+/// Awaits `work`, and reports the activity after one second and then every five.
+pub(crate) async fn with_ticks<T>(activity: &str, work: impl Future<Output = T>) -> T {
+    let (began, mut work, mut pause) = (Instant::now(), std::pin::pin!(work), Duration::from_secs(1));
+    loop {
+        match tokio::time::timeout(pause, &mut work).await {
+            Ok(result) => return result,
+            Err(_) => note(&format!("{activity} … {} s", began.elapsed().as_secs())),
+        }
+        pause = Duration::from_secs(5);
     }
 }
 

@@ -1,35 +1,84 @@
-//! What a running node does when it is told to.
+//! The operations that change a running node.
 
 use std::path::PathBuf;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc::Sender;
+use utoipa::ToSchema;
 
-use crate::{ModuleFacts, Problem, RuntimeIntrospection};
+use crate::{
+    Activation, KeyWrite, ModuleFacts, Problem, RuntimeIntrospection, SnapshotFacts, Upload, UploadMode,
+    Uploaded,
+};
 
-/// A command that is to run, with its files as the node finds them.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// A command whose files are on the node's machine.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Command {
-    /// The component.
+    /// The path of the component.
+    #[schema(value_type = String)]
     pub path: PathBuf,
-    /// Its policy; without it, the file beside the component.
+    /// The path of the policy. The default is the file next to the component.
+    #[schema(value_type = Option<String>)]
     pub policy: Option<PathBuf>,
-    /// What it is called; without it, the file's stem.
+    /// The module name. The default is the component's file name without the extension.
     pub name: Option<String>,
-    /// Its variables.
+    /// Environment variables, as pairs of name and value.
+    #[schema(value_type = Vec<Vec<String>>)]
     pub env: Vec<(String, String)>,
 }
 
-/// What may change a running node. Whoever may only look does not hold this one.
+/// Changes a running node. Unless a method says otherwise, a change completes even if its future is dropped.
 #[async_trait::async_trait]
 pub trait RuntimeControl: RuntimeIntrospection {
-    /// Runs a command to its end and answers its exit code. What it prints goes to standard output and error of whoever
-    /// asks, in this order. When this future is dropped the command is ended.
+    /// Runs a command and returns its exit code. `output` receives stdout and stderr; an empty first chunk on stdout
+    /// signals that compilation has ended. Dropping the future ends the command.
     async fn run(&self, command: Command, output: [Sender<Bytes>; 2]) -> Result<i32, Problem>;
 
-    /// Reads a module's files anew and puts what is there in the place of what runs. That goes on if this fails, or if its
-    /// future is dropped.
+    /// Like [`run`](Self::run), for an uploaded command. The node does not keep the upload.
+    async fn run_upload(
+        &self,
+        name: String,
+        upload: Upload,
+        output: [Sender<Bytes>; 2],
+    ) -> Result<i32, Problem>;
+
+    /// Reads a module's files again and switches to them. The old version keeps running if this fails or the future is dropped.
     async fn reload(&self, module: String) -> Result<ModuleFacts, Problem>;
+
+    /// Adds a module, or a new version of an uploaded module.
+    async fn upload_module(
+        &self,
+        name: String,
+        upload: Upload,
+        mode: UploadMode,
+    ) -> Result<Uploaded, Problem>;
+
+    /// Switches an uploaded module to one of its stored versions.
+    async fn activate_module(&self, name: String, activation: Activation) -> Result<ModuleFacts, Problem>;
+
+    /// Stops a module. It stays in the list of modules.
+    async fn stop_module(&self, name: String) -> Result<ModuleFacts, Problem>;
+
+    /// Starts a stopped module.
+    async fn start_module(&self, name: String) -> Result<ModuleFacts, Problem>;
+
+    /// Stops an uploaded module and deletes its files. Its keys stay.
+    async fn remove_module(&self, name: String) -> Result<(), Problem>;
+
+    /// Dials an address from now on, also after a restart. Returns the address in its normal form.
+    async fn add_peer(&self, address: String) -> Result<String, Problem>;
+
+    /// Forgets an added address.
+    async fn remove_peer(&self, address: String) -> Result<(), Problem>;
+
+    /// Validates all writes and then, unless this is a dry run, applies them in order.
+    async fn set_keys(&self, writes: Vec<KeyWrite>, dry_run: bool) -> Result<(), Problem>;
+
+    /// Deletes a key in one family, or in all families that have it.
+    async fn delete_key(&self, key: String, family: Option<String>) -> Result<(), Problem>;
+
+    /// Creates a snapshot in the node's own folder or bucket, or at another location.
+    async fn create_snapshot(&self, location: Option<String>) -> Result<SnapshotFacts, Problem>;
 }

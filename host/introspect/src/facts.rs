@@ -3,58 +3,63 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use utoipa::ToSchema;
 
-/// A node.
-#[derive(Debug, Clone, Serialize)]
+/// The status of a node.
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct NodeFacts {
-    /// Its id; none as long as it has not opened its datastore.
+    /// The node id. Null until the datastore is open.
     pub id: Option<String>,
-    /// What it calls itself.
+    /// The configured node name.
     pub name: Option<String>,
-    /// Of the program.
+    /// The numax version.
     pub version: &'static str,
-    /// When it was started, in Unix milliseconds.
+    /// The start time, in Unix milliseconds.
     pub started_ms: u64,
-    /// How it is.
+    /// Whether the node is ready.
     pub state: NodeState,
-    /// What somebody should look at.
+    /// Problems that need an operator's attention.
     pub troubles: Vec<Trouble>,
-    /// The name of its cluster, if it is part of one.
+    /// The cluster name, if the node is in a cluster.
     pub cluster: Option<String>,
-    /// When its certificate ends then, in Unix milliseconds.
+    /// When the cluster certificate expires, in Unix milliseconds.
     pub certificate_end_ms: Option<u64>,
-    /// Where it is reached, by what for.
+    /// The `http` and `cluster` addresses.
+    #[schema(value_type = BTreeMap<String, String>)]
     pub listeners: BTreeMap<&'static str, String>,
-    /// Its datastore's folder.
+    /// The datastore folder.
+    #[schema(value_type = String)]
     pub datastore: PathBuf,
-    /// The engine of its rows, once it is open.
+    /// The storage engine. Null until the datastore is open.
     pub engine: Option<&'static str>,
-    /// When a commit counts as done.
+    /// When a commit is acknowledged.
     pub durability: String,
-    /// Bytes of log that are kept for nodes that lack them.
+    /// Bytes of log kept for peers that are behind.
     pub log_budget: u64,
-    /// Bytes that are free on the datastore's disk.
+    /// Free bytes on the datastore's disk.
     pub disk_free: Option<u64>,
 }
 
-/// How a node is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+/// Whether a node is ready, and if not, why.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeState {
-    /// Its modules are being loaded.
+    /// Modules are loading.
     Starting,
-    /// It began empty, and fetches what its peers have.
+    /// The node started empty and is fetching data from its peers.
     CatchingUp,
-    /// It does what it is for.
+    /// The node can serve requests.
     Ready,
-    /// Its log has failed: it takes no writes until it is started again.
+    /// The log cannot be written. The node rejects writes until it is restarted.
     ReadOnly,
+    /// The node has modules, but all of them are stopped or failing.
+    Unavailable,
 }
 
-/// Something that somebody should look at.
-#[derive(Debug, Clone, Serialize)]
+/// A problem that needs an operator's attention.
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct Trouble {
     /// What is wrong.
     pub what: String,
@@ -63,94 +68,138 @@ pub struct Trouble {
 }
 
 /// Another member of the cluster.
-#[derive(Debug, Clone, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize, ToSchema)]
 pub struct MemberFacts {
-    /// Its id.
+    /// The node id.
     pub id: String,
-    /// What it calls itself; empty if nothing.
+    /// The node name, or empty.
     pub name: String,
-    /// Where it listens; empty if nowhere.
+    /// The cluster address, or empty if the member does not listen.
     pub address: String,
-    /// `alive`, `suspect` or `dead`.
+    /// `alive`, `suspect`, `dead` or `left`.
     pub state: &'static str,
-    /// Round trip to it, if it was measured.
+    /// The round-trip time in microseconds, if measured.
     pub rtt_us: Option<u64>,
-    /// `quic` or `tcp`, if there is a link with it.
+    /// `quic` or `tcp`, if the member is connected to this node.
     pub transport: Option<&'static str>,
-    /// Whole days until its certificate ends, if they are fewer than 30 and there is a link with it.
+    /// Whole days until a connected member's certificate expires, if fewer than 30.
     pub certificate_days_left: Option<u64>,
-    /// Whether the authority has revoked it.
+    /// Whether the certificate authority has revoked the member.
     pub revoked: bool,
 }
 
-/// A module.
-#[derive(Debug, Clone, Serialize)]
+/// The status of a module.
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct ModuleFacts {
-    /// Its name.
+    /// The module name.
     pub name: String,
-    /// What it is: `command`, `http`, `reactive`. Nothing as long as it could not be loaded.
+    /// The SHA-256 of the component, in hexadecimal. Null until the component is loaded.
+    pub sha256: Option<String>,
+    /// The id of the upload. Null for a module from `numax.toml` or the command line.
+    pub version: Option<String>,
+    /// Any of `command`, `http` and `reactive`. Empty while the module is not loaded.
     pub kind: Vec<&'static str>,
-    /// How it is.
+    /// `loading`, `starting`, `running`, `restarting`, `failing` or `stopped`.
     pub state: &'static str,
-    /// Since when, in Unix milliseconds.
+    /// When the module entered this state, in Unix milliseconds.
     pub since_ms: u64,
-    /// Why it failed last.
+    /// The most recent failure.
     pub trouble: Option<String>,
-    /// Why its last reload has left the old version in place.
+    /// Why the last reload left the old version running.
     pub refused: Option<String>,
-    /// Only in the answer to a reload: that its project's policy has edits which do not count yet.
+    /// Only in the response to a reload: edits to the policy or configuration that did not take effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
-    /// How often it was started again.
+    /// The number of restarts after a failure.
     pub restarts: u64,
-    /// How often another version took its place.
+    /// The number of times a new version took over.
     pub reloads: u64,
-    /// Paths on which it answers.
+    /// The HTTP routes.
     pub routes: Vec<String>,
-    /// Instances that it has.
+    /// The current number of instances.
     pub instances: u64,
-    /// Bytes of memory that they have.
+    /// The memory of all instances, in bytes.
     pub memory: u64,
-    /// Answers over HTTP by the first digit of their status, from 1 to 5.
+    /// The number of HTTP responses in each status class, 1xx to 5xx.
     pub answers: [u64; 5],
-    /// Batches that it committed.
+    /// The number of committed batches.
     pub commits: u64,
-    /// Calls that its policy denied.
+    /// The number of calls that the policy denied.
     pub denials: u64,
-    /// Processor time of all its calls, in nanoseconds.
+    /// The CPU time of all calls, in nanoseconds.
     pub cpu_ns: u64,
-    /// How it stands with each of its limits.
+    /// The usage of each quota.
     pub quotas: Vec<QuotaFacts>,
 }
 
-/// One limit of a module.
-#[derive(Debug, Clone, Serialize)]
+/// The usage of one quota.
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct QuotaFacts {
-    /// Its name, which says its unit.
+    /// The quota name, which includes the unit.
     pub name: &'static str,
-    /// What the module uses of it, where that is measured.
+    /// The amount in use, if measured.
     pub used: Option<u64>,
-    /// What it may use, where that is limited and known.
+    /// The limit, if there is one.
     pub limit: Option<u64>,
-    /// What no neighbour can take of that, where modules share it.
+    /// The amount of a shared resource that is reserved for this module.
     pub guaranteed: Option<u64>,
-    /// How often it has wanted more.
+    /// The number of times the quota was exceeded.
     pub exceeded: u64,
 }
 
-/// A setting that has a value.
-#[derive(Debug, Clone, Serialize)]
+/// A setting and its value.
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct SettingFacts {
-    /// Its section of `numax.toml`.
+    /// The section in `numax.toml`.
     pub section: &'static str,
-    /// Its name there.
+    /// The key in that section.
     pub name: &'static str,
-    /// A text, a number or a list of texts.
+    /// A string, a number, a boolean or a list of strings.
     pub value: Value,
-    /// The flag, the variable or the line that has set it, or `default`.
+    /// The flag, variable or line that set the value, or `default`.
     pub source: String,
-    /// What weaker sources say.
+    /// Overridden values, by source.
     pub hides: BTreeMap<String, Value>,
-    /// Whether a change in the file counts without a restart.
+    /// Whether a change in the file takes effect without a restart.
     pub live: bool,
+}
+
+/// A snapshot of a datastore.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct SnapshotFacts {
+    /// The snapshot id.
+    pub id: String,
+    /// The snapshot's folder or URL.
+    pub path: String,
+    /// When the snapshot was started, in Unix milliseconds.
+    pub created_ms: u64,
+    /// The id of the node that made it.
+    pub node: String,
+    /// The id of that node's cluster, if known.
+    pub cluster: Option<String>,
+    /// The storage engine of the files.
+    pub engine: String,
+    /// The number of rows.
+    pub rows: u64,
+    /// The size of the files, in bytes.
+    pub bytes: u64,
+    /// The size of the keys and values, in bytes.
+    pub row_bytes: u64,
+    /// The program and version that wrote it.
+    pub program: String,
+}
+
+/// An entry in the list of snapshots.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(untagged)]
+pub enum ListedSnapshot {
+    /// A snapshot that can be read.
+    Intact(SnapshotFacts),
+    /// A snapshot that cannot be read.
+    Damaged {
+        /// The snapshot id.
+        id: String,
+        /// What is wrong with it.
+        error: String,
+    },
 }

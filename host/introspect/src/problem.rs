@@ -25,6 +25,18 @@ impl Problem {
         Self { status: 404, detail: detail.into() }
     }
 
+    /// The request conflicts with the node's current state.
+    #[must_use]
+    pub fn conflict(detail: impl Into<String>) -> Self {
+        Self { status: 409, detail: detail.into() }
+    }
+
+    /// The request is well-formed, but its content is invalid.
+    #[must_use]
+    pub fn invalid(detail: impl Into<String>) -> Self {
+        Self { status: 422, detail: detail.into() }
+    }
+
     /// The node cannot do it now.
     #[must_use]
     pub fn unavailable(detail: impl Into<String>) -> Self {

@@ -12,6 +12,7 @@ impl Display for NodeState {
             Self::CatchingUp => "catching up",
             Self::Ready => "ready",
             Self::ReadOnly => "read-only",
+            Self::Unavailable => "unavailable",
         })
     }
 }
@@ -106,6 +107,7 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
             module.commits.to_string(),
             module.denials.to_string(),
             module.restarts.to_string(),
+            module.sha256.as_deref().map_or("-", short_hash).to_owned(),
         ]
     };
     let head = [
@@ -120,6 +122,7 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
         "COMMITS",
         "DENIED",
         "RESTARTS",
+        "SHA256",
     ];
     let mut text = table(head, modules.iter().map(row).collect());
     for module in modules {
@@ -151,6 +154,12 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
         }
     }
     text
+}
+
+/// The first 12 digits of a hash.
+#[must_use]
+pub fn short_hash(hash: &str) -> &str {
+    hash.get(..12).unwrap_or(hash)
 }
 
 /// How long ago it was, in the largest unit of which there are two.

@@ -1,60 +1,86 @@
 //! Questions about keys and values, and their answers: of a running node and of a datastore that none has open.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use utoipa::{IntoParams, ToSchema};
 
-/// Which keys.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// Selects a page of keys.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub struct KeyQuery {
-    /// Their beginning.
+    /// Only keys with this prefix.
     pub prefix: String,
-    /// Only of this family.
+    /// Only keys of this family. Without it, all replicated families; `local` selects the node-local keys.
     pub family: Option<String>,
-    /// The `next` of the page before.
+    /// The `next` field of the previous page.
     pub cursor: Option<String>,
-    /// How many at most.
+    /// The page size, from 1 to 1000. The default is 1000.
     pub limit: Option<usize>,
+    /// Includes the values. A page then ends after about 4 MiB.
+    // Omitted when false, because older nodes reject the parameter.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub values: bool,
 }
 
-/// Some keys, in their order.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// A page of keys, ordered by family and then by key.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct KeyPage {
     /// The keys.
     pub keys: Vec<KeyFacts>,
-    /// The cursor of what comes behind them; none at the end.
+    /// The cursor of the next page. Null on the last page.
     pub next: Option<String>,
 }
 
 /// A key that has a value.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct KeyFacts {
-    /// The family of its value.
+    /// The family of the value.
     pub family: String,
-    /// Its name.
+    /// The key. Control characters and invalid UTF-8 are written `\xNN`, and a backslash is doubled.
     pub key: String,
+    /// The value, if it was requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<Value>,
 }
 
-/// What of a key's values.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// Selects what to read under a key.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub struct ValueQuery {
-    /// Only of this family.
+    /// Only this family.
     pub family: Option<String>,
-    /// Row by row, with writers, times and sizes.
+    /// Returns the stored rows with their writers, times and sizes.
     pub rows: bool,
-    /// Only the row of this name.
+    /// With `rows`: only the row with this name.
     pub row: Option<String>,
-    /// How many rows at most.
+    /// With `rows`: the maximum number of rows.
     pub limit: Option<usize>,
-    /// Also what nothing reads as, such as 0.
+    /// Also returns families in which the key is unset.
     pub unset: bool,
 }
 
 /// The values of a key in every family that has it.
 #[derive(Debug, Clone)]
 pub struct ValueFacts {
-    /// For people.
+    /// Formatted for a terminal.
     pub text: String,
-    /// For programs: JSON.
+    /// Formatted as JSON.
     pub json: String,
+}
+
+/// A value to write: one line of an export.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KeyWrite {
+    /// The family of the value.
+    pub family: String,
+    /// The key, escaped as in [`KeyFacts`].
+    pub key: String,
+    /// The value, in the form that reads return.
+    pub value: Value,
+    /// The line of the import, for error messages.
+    #[serde(skip)]
+    pub line: Option<u64>,
 }

@@ -3,23 +3,21 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bytes::Bytes;
 use numax_introspect::{
-    Command, KeyPage, KeyQuery, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem, QuotaFacts,
-    RuntimeControl, RuntimeIntrospection, SettingFacts, Trouble, ValueFacts, ValueQuery,
+    KeyPage, KeyQuery, ListedSnapshot, LogRecord, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem,
+    QuotaFacts, RuntimeIntrospection, SettingFacts, SnapshotFacts, Trouble, ValueFacts, ValueQuery,
 };
 use numax_net::ca::days_left;
 use numax_net::{NetHandle, Troubles};
-use numax_policy::PolicyError;
 use numax_replica::Health;
 use numax_rest::RestError;
 use numax_rest::store::Store;
 use numax_runtime::QuotaUse;
-use numax_runtime::{Backend, Module, PeerState, RunError};
-use tokio::sync::mpsc::Sender;
+use numax_runtime::{Backend, Module, PeerState};
+use numax_snapshots::{Found, Snapshot, quiet};
 
-use crate::config::{ModuleConfig, entry_warning};
-use crate::modules::{ModuleError, Modules, State, Status};
+use crate::modules::{Modules, State, Status};
+use crate::problems::{self, unavailable};
 
 fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
     use numax_replica::Trouble::{DiskFull, EngineFails, RowsDamaged};
@@ -68,17 +66,21 @@ impl RuntimeIntrospection for Modules {
     fn node(&self) -> NodeFacts {
         let (node, config) = (self.node(), self.config());
         let open = node.datastore.opened();
-        let modules = self.list();
+        let modules = self.all();
         let read_only = open.and_then(|open| match open.replica.health() {
             Health::ReadOnly(reason) => Some(reason),
             Health::Ok => None,
         });
         let starts = self.started().elapsed().is_ok_and(|up| up < config.wait_before_run.value)
-            || modules.iter().any(|(_, status)| is_awaited(status));
+            || self.is_in_startup()
+            // A module that is added at run time must not take the others out of a load balancer.
+            || modules.iter().any(|(name, status)| is_awaited(status) && !self.is_changing(name));
+        let none_serves = !modules.is_empty() && !modules.values().any(Status::can_serve);
         let state = match &read_only {
             Some(_) => NodeState::ReadOnly,
             None if !node.is_caught_up() => NodeState::CatchingUp,
             None if starts => NodeState::Starting,
+            None if none_serves => NodeState::Unavailable,
             None => NodeState::Ready,
         };
         let mut troubles = Vec::new();
@@ -86,6 +88,12 @@ impl RuntimeIntrospection for Modules {
             troubles.push(Trouble {
                 what: format!("it takes no writes: {reason}"),
                 next: "mend that, and start the node again".to_owned(),
+            });
+        }
+        if state == NodeState::Unavailable {
+            troubles.push(Trouble {
+                what: "none of its modules is running".to_owned(),
+                next: "`numax modules` shows why; `numax start` starts a stopped module".to_owned(),
             });
         }
         troubles.extend(open.and_then(|open| open.replica.trouble()).map(of_datastore));
@@ -176,8 +184,8 @@ impl RuntimeIntrospection for Modules {
 
     fn modules(&self) -> Vec<ModuleFacts> {
         let command = |status: Status| Some((status.module.as_ref()?.name().to_owned(), status));
-        let all = self.list().into_iter().chain(self.commands().into_iter().filter_map(command));
-        let mut facts: Vec<_> = all.map(|(name, status)| facts(name, &status)).collect();
+        let all = self.all().into_iter().chain(self.commands().into_iter().filter_map(command));
+        let mut facts: Vec<_> = all.map(|(name, status)| self.facts(name, &status)).collect();
         facts.sort_by_key(|module| module.trouble.is_none() && module.refused.is_none());
         facts
     }
@@ -190,6 +198,27 @@ impl RuntimeIntrospection for Modules {
         self.node().settings().borrow().facts(true)
     }
 
+    fn added_peers(&self) -> Vec<String> {
+        self.node().added_peers.iter().flat_map(|added| added.list()).collect()
+    }
+
+    fn logs(&self, after: u64) -> Vec<LogRecord> {
+        crate::logs::after(after)
+    }
+
+    async fn snapshots(&self, verify: bool) -> Result<Vec<ListedSnapshot>, Problem> {
+        let found = self.node().snapshots().list().await.map_err(unavailable)?;
+        let describe = move |Found { id, snapshot }| match snapshot
+            .and_then(|it| if verify { it.verify(&quiet).map(|_| it) } else { Ok(it) })
+        {
+            Ok(snapshot) => ListedSnapshot::Intact(snapshot_facts(&snapshot)),
+            Err(error) => ListedSnapshot::Damaged { id, error: error.to_string() },
+        };
+        tokio::task::spawn_blocking(move || found.into_iter().map(describe).collect())
+            .await
+            .map_err(unavailable)
+    }
+
     async fn keys(&self, query: KeyQuery) -> Result<KeyPage, Problem> {
         look(self, move |store| numax_rest::look::keys(store, &query)).await
     }
@@ -199,61 +228,8 @@ impl RuntimeIntrospection for Modules {
     }
 }
 
-#[async_trait::async_trait]
-impl RuntimeControl for Modules {
-    async fn run(&self, command: Command, output: [Sender<Bytes>; 2]) -> Result<i32, Problem> {
-        let Command { path, policy, name, env } = command;
-        let config = ModuleConfig { policy, name, env, ..ModuleConfig::file(path) };
-        let module = self.load(&config).await.map_err(problem)?;
-        let name = module.name();
-        if !module.kind().command {
-            return Err(Problem::usage(format!("{name} is no command; a node runs others from its start")));
-        }
-        match self.run(&module, Some(output)).await {
-            Some(ended) => ended.map_err(problem),
-            None => Err(Problem::unavailable(format!(
-                "the node stops, and {name} was ended; its open turn is rolled back"
-            ))),
-        }
-    }
-
-    async fn reload(&self, module: String) -> Result<ModuleFacts, Problem> {
-        let reloaded = Modules::reload(self, &module).await;
-        // Whoever has tried an old or a forged version will not tell.
-        let reloaded = reloaded.inspect_err(|error| tracing::warn!(module, %error, "a reload has failed"));
-        reloaded.map_err(|error| match problem(error) {
-            // Its `init` failed, and the old version goes on.
-            Problem { status: 422, detail } => Problem { status: 409, detail },
-            other => other,
-        })?;
-        tracing::info!(module, "reloaded, with its policy");
-        let status = self.status(&module);
-        let status = status.ok_or_else(|| problem(ModuleError::Stopped { name: module.clone() }))?;
-        let (config, name, in_force) =
-            (status.config.clone(), module.clone(), self.node().settings().borrow().clone());
-        let warning = move || {
-            let all = [entry_warning(&in_force, &name), config.and_then(|config| config.policy_warning())];
-            all.into_iter().flatten().reduce(|one, other| format!("{one}; also, {other}"))
-        };
-        let warning = tokio::task::spawn_blocking(warning).await.unwrap_or_default();
-        Ok(ModuleFacts { warning, ..facts(module, &status) })
-    }
-}
-
-/// For whoever asked: a policy that forbids it, and a guest that failed, differ from the rest by their status.
-fn problem(error: ModuleError) -> Problem {
-    let status = match &error {
-        ModuleError::Policy(PolicyError::Missing { .. }) | ModuleError::Signature(_) => 403,
-        ModuleError::Run { source: RunError::Denied(_), .. } => 403,
-        ModuleError::Run { .. } | ModuleError::Load(numax_runtime::LoadError::CoreModule { .. }) => 422,
-        ModuleError::Unknown { .. } => 404,
-        _ => 503,
-    };
-    Problem { status, detail: error.to_string() }
-}
-
 /// Reads of the datastore as it is now, on a thread that may block.
-async fn look<T: Send + 'static>(
+pub(crate) async fn look<T: Send + 'static>(
     modules: &Modules,
     read: impl FnOnce(&Store) -> Result<T, RestError> + Send + 'static,
 ) -> Result<T, Problem> {
@@ -261,45 +237,62 @@ async fn look<T: Send + 'static>(
     let replica = node.open().await.map_err(|error| Problem::unavailable(error.to_string()))?;
     let dir = node.datastore().to_path_buf();
     let found = tokio::task::spawn_blocking(move || read(&Store::of(&replica, &dir)?)).await;
-    let found = found.map_err(|error| Problem::unavailable(error.to_string()))?;
-    found.map_err(|error| match error {
-        RestError::Usage(detail) => Problem::usage(detail),
-        RestError::Nothing(detail) => Problem::absent(detail),
-        other => Problem::unavailable(other.to_string()),
-    })
+    found.map_err(unavailable)?.map_err(problems::of_datastore)
 }
 
-fn facts(name: String, status: &Status) -> ModuleFacts {
-    let grant = status.module.as_ref().map(Module::grant);
-    let counters = grant.map(|grant| grant.counters()).unwrap_or_default();
-    let kind = status.module.as_ref().map(Module::kind).unwrap_or_default();
-    let kinds = [(kind.command, "command"), (kind.http, "http"), (kind.reactive(), "reactive")];
-    let routes = grant.filter(|_| kind.http).map(|grant| &grant.policy().http().routes);
-    let quota = |QuotaUse { quota, used, limit, guaranteed, exceeded }| QuotaFacts {
-        name: quota.name(),
-        used,
-        limit,
-        guaranteed,
-        exceeded,
-    };
-    ModuleFacts {
-        name,
-        kind: kinds.into_iter().filter_map(|(is, name)| is.then_some(name)).collect(),
-        state: status.state.name(),
-        since_ms: ms(status.since),
-        trouble: status.trouble.clone(),
-        refused: status.refused.clone(),
-        warning: None,
-        restarts: status.restarts,
-        reloads: status.reloads,
-        routes: routes.into_iter().flatten().map(ToString::to_string).collect(),
-        instances: counters.instances,
-        memory: counters.memory,
-        answers: counters.answers,
-        commits: counters.commits,
-        denials: counters.denials,
-        cpu_ns: u64::try_from(counters.cpu.as_nanos()).unwrap_or(u64::MAX),
-        quotas: status.module.iter().flat_map(Module::quotas).map(quota).collect(),
+/// Describes a snapshot for the API and for `--json`.
+#[must_use]
+pub fn snapshot_facts(snapshot: &Snapshot) -> SnapshotFacts {
+    let manifest = snapshot.manifest().clone();
+    SnapshotFacts {
+        path: snapshot.place().to_string(),
+        bytes: manifest.bytes(),
+        id: manifest.id,
+        created_ms: manifest.created_ms,
+        node: manifest.node,
+        cluster: manifest.cluster,
+        engine: manifest.engine,
+        rows: manifest.rows,
+        row_bytes: manifest.row_bytes,
+        program: manifest.program,
+    }
+}
+
+impl Modules {
+    pub(crate) fn facts(&self, name: String, status: &Status) -> ModuleFacts {
+        let grant = status.module.as_ref().map(Module::grant);
+        let counters = grant.map(|grant| grant.counters()).unwrap_or_default();
+        let kind = status.module.as_ref().map(Module::kind).unwrap_or_default();
+        let kinds = [(kind.command, "command"), (kind.http, "http"), (kind.reactive(), "reactive")];
+        let routes = grant.filter(|_| kind.http).map(|grant| &grant.policy().http().routes);
+        let quota = |QuotaUse { quota, used, limit, guaranteed, exceeded }| QuotaFacts {
+            name: quota.name(),
+            used,
+            limit,
+            guaranteed,
+            exceeded,
+        };
+        ModuleFacts {
+            name,
+            sha256: self.sha256(status),
+            version: status.config.as_ref().and_then(|config| config.version.clone()),
+            kind: kinds.into_iter().filter_map(|(is, name)| is.then_some(name)).collect(),
+            state: status.state.name(),
+            since_ms: ms(status.since),
+            trouble: status.trouble.clone(),
+            refused: status.refused.clone(),
+            warning: None,
+            restarts: status.restarts,
+            reloads: status.reloads,
+            routes: routes.into_iter().flatten().map(ToString::to_string).collect(),
+            instances: counters.instances,
+            memory: counters.memory,
+            answers: counters.answers,
+            commits: counters.commits,
+            denials: counters.denials,
+            cpu_ns: u64::try_from(counters.cpu.as_nanos()).unwrap_or(u64::MAX),
+            quotas: status.module.iter().flat_map(Module::quotas).map(quota).collect(),
+        }
     }
 }
 

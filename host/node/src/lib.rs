@@ -5,23 +5,32 @@
 //! [`Backend`](numax_runtime::Backend). The cluster's protocol is sans-IO; [`cluster`] is the one
 //! task that carries its effects out.
 
+mod added_peers;
 mod cluster;
 pub mod config;
+mod control;
 mod datastore;
 mod discovery;
 mod error;
 mod identity;
 mod introspect;
+pub mod logs;
 mod meters;
 mod modules;
 mod network;
 mod node;
+mod problems;
 pub mod signing;
 mod snapshots;
+mod state_file;
 mod store_sizes;
+mod uploads;
+mod values;
 
 pub use cluster::ClusterAddress;
 pub use error::NodeError;
+pub use introspect::snapshot_facts;
 pub use modules::{ModuleError, Modules, State, Status, audit_log, guarded, load};
 pub use node::Node;
 pub use snapshots::{SnapshotStats, Snapshots, cluster_of};
+pub use uploads::has_uploads;

@@ -7,12 +7,13 @@ use numax_crdt::NodeId;
 use numax_introspect::meters::ClusterMeters;
 use numax_os::files::Space;
 use numax_os::ports::{OwnPort, Protocol};
-use numax_replica::Replica;
+use numax_replica::{OpenError, Replica};
 use numax_runtime::{Backend, Bus, Deterministic};
 use numax_snapshots::Manifest;
 use tokio::sync::watch;
 
 use crate::NodeError;
+use crate::added_peers::AddedPeers;
 use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::config::{NodeConfig, follow};
 use crate::datastore::Datastore;
@@ -24,6 +25,8 @@ use crate::store_sizes::StoreSizes;
 pub struct Node {
     pub(crate) datastore: Arc<Datastore>,
     cluster: Option<Arc<ClusterHandle>>,
+    /// Present if the node is in a cluster.
+    pub(crate) added_peers: Option<Arc<AddedPeers>>,
     snapshots: Arc<Snapshots>,
     pub(crate) sizes: StoreSizes,
     bus: Bus,
@@ -38,6 +41,7 @@ impl Node {
     /// A datastore that cannot be opened, a place of snapshots that cannot be one, certificates that are missing or do
     /// not fit, an address that cannot be listened on.
     pub async fn start(config: &NodeConfig) -> Result<Self, NodeError> {
+        refuse_prerelease(config)?;
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let (bus, settings) = (Bus::default(), follow(config));
@@ -52,11 +56,20 @@ impl Node {
                 None
             }
         };
+        let mut added_peers = None;
+        if let Some(cluster) = &cluster {
+            let added = AddedPeers::load(datastore.path()).map_err(|error| {
+                NodeError::Setting(format!("{error}; repair the file, or delete it and add the peers again"))
+            })?;
+            cluster.net.discover(added.discovery());
+            added_peers = Some(Arc::new(added));
+        }
         let bound = cluster.as_ref().and_then(|cluster| cluster.address().listen);
         let own = |bound| Arc::new([Protocol::Udp, Protocol::Tcp].map(|spoken| OwnPort::new(spoken, bound)));
         Ok(Self {
             datastore,
             cluster,
+            added_peers,
             snapshots,
             sizes: StoreSizes::default(),
             bus,
@@ -71,12 +84,14 @@ impl Node {
     /// # Errors
     /// A place of snapshots that cannot be one.
     pub fn deterministic(config: &NodeConfig, world: Arc<Deterministic>) -> Result<Self, NodeError> {
+        refuse_prerelease(config)?;
         let datastore = Datastore::new(config, Some(world));
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let (_, settings) = watch::channel(config.clone());
         Ok(Self {
             datastore,
             cluster: None,
+            added_peers: None,
             snapshots,
             sizes: StoreSizes::default(),
             bus: Bus::default(),
@@ -159,6 +174,15 @@ impl Node {
         {
             tracing::error!("the datastore did not close in order; it will go on from its log: {error}");
         }
+    }
+}
+
+/// The datastore opens lazily, but modules write to its folder before that.
+fn refuse_prerelease(config: &NodeConfig) -> Result<(), NodeError> {
+    let path = &config.datastore.value;
+    match numax_replica::check_dir(path) {
+        Err(source @ OpenError::Prerelease) => Err(NodeError::Datastore { path: path.clone(), source }),
+        _ => Ok(()),
     }
 }
 

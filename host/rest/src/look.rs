@@ -1,7 +1,10 @@
 //! What `numax keys`, `get` and `inspect` ask of a datastore: the same of one at rest as of one that a node has open.
 
+use std::ops::Bound;
+
 use numax_crdt::{Key, Kind};
 use numax_introspect::{KeyFacts, KeyPage, KeyQuery, ValueFacts, ValueQuery};
+use numax_store::Table;
 use serde_json::{Value as Json, json};
 
 use crate::{
@@ -15,29 +18,103 @@ use crate::{
 /// Keys of one answer, and rows, unless somebody says otherwise.
 const LIMIT: usize = 1000;
 
+/// A page with values ends after this many bytes.
+const PAGE_BYTES: usize = 4 << 20;
+
+/// The name of the node-local store, where a family is expected.
+pub const LOCAL: &str = "local";
+
+/// The prefix of the reserved keys that hold the data of `wasi:keyvalue` stores.
+pub const KEYVALUE_PREFIX: &str = "__nx/kv/";
+
+#[derive(Clone, Copy)]
+enum Family {
+    Replicated(Kind),
+    Local,
+}
+
+impl Family {
+    /// The family with this name, or all replicated families.
+    fn listed(name: Option<&str>) -> Result<Vec<Self>, RestError> {
+        if name == Some(LOCAL) {
+            return Ok(vec![Self::Local]);
+        }
+        let kinds = kinds(name).map_err(|error| RestError::Usage(format!("{error}, {LOCAL}")))?;
+        Ok(kinds.into_iter().map(Self::Replicated).collect())
+    }
+
+    /// The family with this name, or all families including the local store.
+    fn searched(name: Option<&str>) -> Result<Vec<Self>, RestError> {
+        Ok(Self::listed(name)?.into_iter().chain(name.is_none().then_some(Self::Local)).collect())
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Replicated(kind) => kind.config_name(),
+            Self::Local => LOCAL,
+        }
+    }
+
+    fn next_key(self, store: &Store, prefix: &[u8], after: Option<&Key>) -> Result<Option<Key>, RestError> {
+        let after = after.filter(|after| after.as_bytes() >= prefix);
+        if after.is_some_and(|after| !after.as_bytes().starts_with(prefix)) {
+            return Ok(None);
+        }
+        if let Self::Replicated(kind) = self {
+            return Ok(store.rows().next_key(kind, prefix, after)?);
+        }
+        let from = after.map_or(Bound::Included(prefix), |after| Bound::Excluded(after.as_bytes()));
+        let row = store.rows().rows().scan(Table::Local, (from, Bound::Unbounded), false, 1)?.pop();
+        let key = row.filter(|(key, _)| key.starts_with(prefix)).map(|(key, _)| Key::new(key));
+        key.transpose().map_err(|error| RestError::Rows(error.to_string()))
+    }
+
+    fn has(self, store: &Store, key: &Key) -> Result<bool, RestError> {
+        match self {
+            Self::Replicated(kind) => is_there(store, kind, key),
+            Self::Local => Ok(self.read(store, key)? != Value::Register(None)),
+        }
+    }
+
+    fn read(self, store: &Store, key: &Key) -> Result<Value, RestError> {
+        match self {
+            Self::Replicated(kind) => Value::read(store, kind, key),
+            Self::Local => Ok(Value::Register(store.rows().rows().get(Table::Local, key.as_bytes())?)),
+        }
+    }
+}
+
 /// A page of keys that have a value, by family and then in order.
 ///
 /// # Errors
-/// When the question is none, and when rows cannot be read or are damaged.
+/// The query is invalid, or rows cannot be read or are damaged.
 pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
     let prefix = unescape(&query.prefix).map_err(|error| RestError::Usage(format!("PREFIX: {error}")))?;
-    let mut kinds = kinds(query.family.as_deref())?;
+    let mut families = Family::listed(query.family.as_deref())?;
     let mut after = None;
-    if let Some((family, last)) = query.cursor.as_deref().and_then(|cursor| cursor.split_once(' ')) {
-        let kind = Kind::from_config_name(family);
-        kinds.drain(..kinds.iter().position(|found| Some(*found) == kind).unwrap_or_default());
+    if let Some(cursor) = query.cursor.as_deref().filter(|cursor| !cursor.is_empty()) {
+        let invalid = || {
+            RestError::Usage("the cursor is invalid; pass the `next` field of the previous page".to_owned())
+        };
+        let (name, last) = cursor.split_once(' ').ok_or_else(invalid)?;
+        families.drain(..families.iter().position(|family| family.name() == name).ok_or_else(invalid)?);
         after = Some(key(last)?);
     }
-    let mut page = KeyPage::default();
-    for kind in kinds {
-        while let Some(key) = store.rows().next_key(kind, &prefix, after.as_ref())? {
-            if is_there(store, kind, &key)? {
-                if page.keys.len() >= query.limit.unwrap_or(LIMIT).clamp(1, LIMIT) {
+    let (mut page, mut bytes) = (KeyPage::default(), 0);
+    for family in families {
+        while let Some(key) = family.next_key(store, &prefix, after.as_ref())? {
+            if family.has(store, &key)? {
+                if page.keys.len() >= query.limit.unwrap_or(LIMIT).clamp(1, LIMIT) || bytes >= PAGE_BYTES {
                     page.next = page.keys.last().map(|last| format!("{} {}", last.family, last.key));
                     return Ok(page);
                 }
-                let (family, key) = (kind.config_name().to_owned(), escape(key.as_bytes()));
-                page.keys.push(KeyFacts { family, key });
+                let value = if query.values { Some(family.read(store, &key)?.json()) } else { None };
+                bytes += value.as_ref().map_or(0, |value| value.to_string().len());
+                page.keys.push(KeyFacts {
+                    family: family.name().to_owned(),
+                    key: escape(key.as_bytes()),
+                    value,
+                });
             }
             after = Some(key);
         }
@@ -46,24 +123,40 @@ pub fn keys(store: &Store, query: &KeyQuery) -> Result<KeyPage, RestError> {
     Ok(page)
 }
 
+/// The names of the families in which a key has a value. `only` restricts the search to one family.
+///
+/// # Errors
+/// There is no such family, and as [`keys`].
+pub fn families_of(store: &Store, name: &str, only: Option<&str>) -> Result<Vec<&'static str>, RestError> {
+    let (key, mut found) = (key(name)?, Vec::new());
+    for family in Family::searched(only)? {
+        found.extend(family.has(store, &key)?.then(|| family.name()));
+    }
+    if found.is_empty() { Err(RestError::Nothing(absent(name, only))) } else { Ok(found) }
+}
+
+fn absent(name: &str, family: Option<&str>) -> String {
+    let among = family.map(|family| format!(" among the {family}")).unwrap_or_default();
+    format!("there is nothing under {name:?}{among}; `numax keys` lists what there is")
+}
+
 /// What stands under a key, in every family that has it.
 ///
 /// # Errors
 /// When nothing does, and as [`keys`].
 pub fn values(store: &Store, name: &str, query: &ValueQuery) -> Result<ValueFacts, RestError> {
-    let (key, kinds) = (key(name)?, kinds(query.family.as_deref())?);
-    let (lines, json) =
-        if query.rows { rows(store, &key, &kinds, query)? } else { whole(store, &key, &kinds, query.unset)? };
+    let (key, family) = (key(name)?, query.family.as_deref());
+    let (lines, json) = if query.rows {
+        rows(store, &key, &kinds(family)?, query)?
+    } else {
+        whole(store, &key, &Family::searched(family)?, query.unset)?
+    };
     if lines.is_empty() {
         return Err(RestError::Nothing(match &query.row {
             Some(row) => {
                 format!("{name:?} has no row {row:?}; `numax inspect` without --row shows how rows are named")
             }
-            None => {
-                let among =
-                    query.family.as_ref().map(|family| format!(" among the {family}")).unwrap_or_default();
-                format!("there is nothing under {name:?}{among}; `numax keys` lists what there is")
-            }
+            None => absent(name, family),
         }));
     }
     Ok(ValueFacts { text: lines.join("\n"), json: format!("{:#}", Json::Array(json)) })
@@ -72,13 +165,13 @@ pub fn values(store: &Store, name: &str, query: &ValueQuery) -> Result<ValueFact
 fn whole(
     store: &Store,
     key: &Key,
-    kinds: &[Kind],
+    families: &[Family],
     unset: bool,
 ) -> Result<(Vec<String>, Vec<Json>), RestError> {
     let (name, mut found) = (escape(key.as_bytes()), (Vec::new(), Vec::new()));
-    for kind in kinds {
-        if unset || is_there(store, *kind, key)? {
-            let (family, value) = (kind.config_name(), Value::read(store, *kind, key)?);
+    for family in families {
+        if unset || family.has(store, key)? {
+            let (family, value) = (family.name(), family.read(store, key)?);
             found.0.push(format!("{family} {name} = {}", value.shown()));
             found.1.push(json!({ "family": family, "key": name, "value": value.json() }));
         }

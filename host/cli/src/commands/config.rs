@@ -9,10 +9,10 @@ use numax_node::config::{Show, load, template};
 use numax_policy::{Capability, Policy, path_for};
 use numax_runtime::StartError;
 
-use super::node::Running;
 use super::print;
 use crate::exit::{FAILED, Failure};
 use crate::settings::{self, SettingsArgs};
+use crate::target::Running;
 
 #[derive(Debug, Args)]
 pub(crate) struct ConfigArgs {
@@ -56,7 +56,8 @@ pub(crate) fn run(args: &ConfigArgs) -> Result<(), Failure> {
         ConfigCommand::Show { effective, secrets, running, settings } => {
             let config = load(&settings.inputs()).map_err(settings::failure)?;
             let text = match running {
-                true => Running::at(&config.datastore.value)?.get("config", false)?,
+                true => Running::at(&config.datastore.value)?
+                    .call(async |node| node.get("config", false).await)?,
                 false => config.written(Show { defaults: *effective, secrets: *secrets }),
             };
             print(text.trim_end());
@@ -79,6 +80,7 @@ fn validate(settings: &SettingsArgs) -> Result<(), Failure> {
     crate::logging::start(config.log_level.value, config.log_format.value);
     super::run::warn_of_unknown(&inputs, &[]);
     super::run::modules::distinct(&config.modules)?;
+    super::run::api::settings(&config)?;
     let (mut wrong, mut owners) = (false, BTreeMap::new());
     for module in &config.modules {
         let beside = path_for(&module.path);

@@ -1,6 +1,7 @@
 //! Logs: to stderr, for people or as one JSON object a line.
 
 mod backlog;
+mod recent;
 
 use std::io::Write;
 use std::sync::OnceLock;
@@ -15,6 +16,7 @@ use tracing_subscriber::{Registry, reload};
 
 use crate::exit::coloured;
 use backlog::Stderr;
+pub(crate) use recent::RecentLayer;
 
 /// By which the level of the process's one log changes.
 static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
@@ -23,7 +25,7 @@ static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
 pub(crate) fn start(level: LogLevel, format: LogFormat) {
     let (filter, handle) = reload::Layer::new(filter(level));
     FILTER.get_or_init(|| handle);
-    let registry = tracing_subscriber::registry().with(filter);
+    let registry = tracing_subscriber::registry().with(filter).with(RecentLayer);
     let layer = tracing_subscriber::fmt::layer().with_writer(Stderr::IMPORTANT);
     // A second call, in tests, leaves the first in place.
     let _ = match format {

@@ -64,7 +64,20 @@ fn a_running_node_makes_snapshots_when_asked_and_by_itself() {
     let args = ["run", "--data", "data", "--listen", "127.0.0.1:0", "--snapshot-dir", "kept"];
     let mut node = Running::start(at, "asked", &args);
     node.line("cluster listening on");
-    run(at, &["snapshot", "create", "--data", "data"]).expect(1, &["in use by another process"]);
+    while run(at, &["status", "--data", "data"]).code != Some(0) {
+        node.alive();
+    }
+    let create = ["snapshot", "create", "--data", "data"];
+    let id = run(at, &create).expect(0, &["kept"]).out;
+    let listed = run(at, &["snapshot", "list", "--data", "data", "--verify"]).expect(0, &[]).out;
+    assert!(listed.starts_with(id.trim()) && listed.lines().count() == 1, "{listed}");
+    let id = run(at, &[&create[..], &["--snapshots", "elsewhere"]].concat()).expect(0, &[]).out;
+    assert!(at.join("elsewhere").join(id.trim()).join("manifest.json").is_file());
+    // A file in the place of the folder makes the snapshot fail.
+    std::fs::rename(at.join("kept"), at.join("moved")).unwrap();
+    std::fs::write(at.join("kept"), "").unwrap();
+    run(at, &create).expect(1, &["kept"]);
+    std::fs::remove_file(at.join("kept")).unwrap();
     node.signal("USR1");
     let line = node.line("snapshot 2");
     let id = line.rsplit(' ').next().unwrap();

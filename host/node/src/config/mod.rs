@@ -91,6 +91,8 @@ pub struct ModuleConfig {
     pub guarantee_percent: Option<u64>,
     /// Variables of this module alone.
     pub env: Vec<(String, String)>,
+    /// The id of the upload, for a module that came through the API.
+    pub version: Option<String>,
 }
 
 impl ModuleConfig {
@@ -105,6 +107,7 @@ impl ModuleConfig {
             hosts: Vec::new(),
             guarantee_percent: None,
             env: Vec::new(),
+            version: None,
         }
     }
 

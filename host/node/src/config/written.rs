@@ -47,7 +47,8 @@ pub struct Show {
 
 impl NodeConfig {
     /// The settings that have a value, each with its source and what that hides.
-    pub(crate) fn facts(&self, defaults: bool) -> Vec<SettingFacts> {
+    #[must_use]
+    pub fn facts(&self, defaults: bool) -> Vec<SettingFacts> {
         let set = |said: &&Said| said.source != Source::Default;
         let facts = |(key, said): &(&Key, Vec<Said>)| {
             let value = |said: &Said| match &said.words[..] {

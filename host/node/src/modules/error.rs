@@ -47,7 +47,7 @@ pub enum ModuleError {
         name: String,
     },
     /// None runs under this name.
-    #[error("no module is called {name}; `numax modules` lists them, and a new one needs a restart")]
+    #[error("no module is called {name}; `numax modules` lists them, and `numax deploy` adds one")]
     Unknown {
         /// The name.
         name: String,
@@ -79,6 +79,14 @@ pub enum ModuleError {
     NotRevoked {
         /// What became of its `init`.
         why: String,
+    },
+    /// An uploaded version did not start in time.
+    #[error("{name} did not start within {limit:?}; `numax logs` may show what its `init` waits for")]
+    Timeout {
+        /// The module's name.
+        name: String,
+        /// The time limit.
+        limit: std::time::Duration,
     },
     /// It was stopped before it ran.
     #[error("{name} was stopped before it ran")]

@@ -32,9 +32,19 @@ pub fn guarded(node: &NodeConfig, module: &ModuleConfig, policy: &Policy) -> Gua
         ("the settings, with the variables of all modules", Some(&node.file).filter(|file| file.is_file())),
         ("the node's memory", Some(&PathBuf::from(numax_os::process::PROCESSES))),
         ("the node's key", node.tls_key.value.as_ref()),
+        ("the API token", node.api_token_file.value.as_ref()),
+        ("the read-only API token", node.api_read_token_file.value.as_ref()),
+        ("the API's TLS key", node.api_tls_key.value.as_ref().or(node.api_tls_cert.value.as_ref())),
         ("the key for HTTPS", node.http_key.value.as_ref().or(node.http_cert.value.as_ref())),
     ];
-    let settings = [&node.tls_cert, &node.tls_ca, &node.http_cert, &node.discovery_file, &node.audit_log];
+    let settings = [
+        &node.tls_cert,
+        &node.tls_ca,
+        &node.http_cert,
+        &node.api_tls_cert,
+        &node.discovery_file,
+        &node.audit_log,
+    ];
     let settings =
         settings.into_iter().filter_map(|setting| setting.value.clone()).chain(node.compiler.clone());
     // A link that comes with a module can lead anywhere, and would keep all others from their folders. So a name

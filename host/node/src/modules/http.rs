@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 
 use numax_policy::{Capability, KeyPattern, Policy};
 use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
-use tokio::sync::{Mutex, RwLock};
+use tokio::sync::{Mutex, RwLock, SetOnce};
 
 use super::ModuleError;
 use super::last::Last;
@@ -20,7 +20,7 @@ pub(super) struct Http {
     /// The hosts of all modules as routes without a path: they keep others off, whatever has become of their owners.
     hosts: Vec<KeyPattern>,
     server: Mutex<Option<HttpServer>>,
-    address: OnceLock<SocketAddr>,
+    address: SetOnce<SocketAddr>,
     /// Versions that answer, or will when their `init` has run.
     claims: Mutex<Vec<Weak<Module>>>,
     /// The routes of modules that do not run yet, by name.
@@ -163,7 +163,8 @@ impl Http {
             Some(server) => server.add(module)?,
             None => {
                 let server = server.insert(listen(config, runtime, module, self.awaited().await).await?);
-                self.address.get_or_init(|| server.local_addr());
+                // A listener that starts during shutdown finds the address already set.
+                let _ = self.address.set(server.local_addr());
             }
         }
         Ok(())
@@ -177,6 +178,10 @@ impl Http {
 
     pub(super) fn address(&self) -> Option<SocketAddr> {
         self.address.get().copied()
+    }
+
+    pub(super) async fn wait_for_address(&self) -> SocketAddr {
+        *self.address.wait().await
     }
 
     pub(super) async fn take(&self) -> Option<HttpServer> {

@@ -47,6 +47,8 @@ pub enum State {
     Restarting,
     /// It has never run, and is tried again.
     Failing,
+    /// An operator has stopped it.
+    Stopped,
 }
 
 impl State {
@@ -65,6 +67,7 @@ impl State {
             Self::Running => "running",
             Self::Restarting => "restarting",
             Self::Failing => "failing",
+            Self::Stopped => "stopped",
         }
     }
 }
@@ -88,6 +91,10 @@ pub struct Status {
     pub module: Option<Module>,
     /// Where it comes from. None for a command that somebody runs here.
     pub config: Option<ModuleConfig>,
+    /// The hash of a stopped module's component, which is not loaded.
+    pub(crate) stopped_sha256: Option<String>,
+    /// Whether a stricter policy has ended the old version before the new one started.
+    pub(crate) is_revoked: bool,
 }
 
 impl Status {
@@ -102,10 +109,23 @@ impl Status {
             reloads: 0,
             module,
             config,
+            stopped_sha256: None,
+            is_revoked: false,
         }
     }
 
+    pub(crate) fn stopped(config: ModuleConfig, sha256: Option<String>) -> Self {
+        Self { config: Some(config), stopped_sha256: sha256, ..Self::new(State::Stopped) }
+    }
+
+    /// A module keeps serving HTTP while its event handlers restart.
+    pub(crate) fn can_serve(&self) -> bool {
+        let serves_http = !self.is_revoked && self.module.as_ref().is_some_and(|module| module.kind().http);
+        self.state == State::Running || self.state == State::Restarting && serves_http
+    }
+
     fn turn(&mut self, state: State) {
+        self.is_revoked &= state != State::Running;
         if self.state != state {
             (self.state, self.since) = (state, SystemTime::now());
         }
@@ -157,9 +177,7 @@ impl Kept {
         let now = self.status();
         let config = config.or(now.config).ok_or_else(stopped)?;
         let module = self.loader.load(&config, now.module).await;
-        if let Some(status) = self.reports.upgrade() {
-            status.send_modify(|status| status.refused = module.as_ref().err().map(ToString::to_string));
-        }
+        self.set_refusal(module.as_ref().err().map(ToString::to_string));
         let module = module?;
         let (stop, (tell, told)) = (self.stop.child_token(), oneshot::channel());
         let waits = stop.clone().drop_guard();
@@ -173,6 +191,12 @@ impl Kept {
                 () = self.next.closed() => Err(ModuleError::Stopped { name: self.name.clone() }),
             }
         })
+    }
+
+    pub(super) fn set_refusal(&self, refusal: Option<String>) {
+        if let Some(status) = self.reports.upgrade() {
+            status.send_modify(|status| status.refused = refusal);
+        }
     }
 
     /// Ends the module and waits for that.
@@ -421,6 +445,7 @@ impl Keeper {
         self.status.send_modify(|status| {
             status.turn(if status.state.has_run() { State::Restarting } else { State::Failing });
             (status.module, status.config) = (Some(module.clone()), Some(config.clone()));
+            status.is_revoked = true;
             status.trouble = Some(error.to_string());
         });
         error

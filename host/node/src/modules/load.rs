@@ -1,10 +1,13 @@
 //! From a module's files to a loaded module.
 
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, PoisonError, Weak};
+use std::time::{Duration, Instant};
 
-use numax_runtime::{Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleOptions, Runtime};
+use numax_runtime::{
+    Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleGrant, ModuleOptions, Runtime,
+};
+use sha2::{Digest, Sha256};
 use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
@@ -15,6 +18,9 @@ use crate::{Node, NodeError};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
+
+/// How often a long compilation is reported.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// For how long one that has not come as far as the compiler keeps the next waiting.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -32,11 +38,20 @@ pub(super) struct Loader {
     runtime: OnceCell<Runtime>,
     /// Held while a module is loaded: each takes a thread and memory for its file, and compiling all processors and much memory.
     loading: Mutex<()>,
+    /// The SHA-256 of each loaded version, which its grant identifies.
+    hashes: std::sync::Mutex<Vec<(Weak<ModuleGrant>, String)>>,
 }
 
 impl Loader {
     pub(super) fn new(node: Node, config: NodeConfig, cache: Option<PathBuf>) -> Self {
-        Self { node, config, cache, runtime: OnceCell::new(), loading: Mutex::default() }
+        Self {
+            node,
+            config,
+            cache,
+            runtime: OnceCell::new(),
+            loading: Mutex::default(),
+            hashes: std::sync::Mutex::default(),
+        }
     }
 
     /// A version of a module that the node keeps, with the guarantee of its name.
@@ -57,10 +72,15 @@ impl Loader {
     ) -> Result<Module, ModuleError> {
         let turn = self.loading.lock().await;
         let engine = self.runtime().await?.engine();
-        let mut node = Box::new(self.config.clone());
-        node.trusted_keys = self.node.settings().borrow().trusted_keys.clone();
+        let node = self.current_config();
         let queued = options.queued.clone();
-        let mut loading = std::pin::pin!(load(engine, &node, config, options));
+        let mut loading = std::pin::pin!(async {
+            let (module, hash) = load_and_hash(engine, &node, config, options).await?;
+            let mut hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
+            hashes.retain(|(grant, _)| grant.strong_count() > 0);
+            hashes.push((Arc::downgrade(module.grant()), hash));
+            Ok(module)
+        });
         if self.config.compiler.is_some() {
             tokio::select! {
                 loaded = &mut loading => return loaded,
@@ -70,6 +90,32 @@ impl Loader {
             drop(turn);
         }
         loading.await
+    }
+
+    /// The configuration with the keys that are trusted now.
+    fn current_config(&self) -> Box<NodeConfig> {
+        let mut node = Box::new(self.config.clone());
+        node.trusted_keys = self.node.settings().borrow().trusted_keys.clone();
+        node
+    }
+
+    pub(super) fn sha256_of(&self, module: &Module) -> Option<String> {
+        let hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
+        hashes
+            .iter()
+            .find(|(grant, _)| grant.as_ptr() == Arc::as_ptr(module.grant()))
+            .map(|(_, hash)| hash.clone())
+    }
+
+    pub(super) async fn accept_signature(&self, config: ModuleConfig) -> Result<(), ModuleError> {
+        let verifier = Verifier::new(&self.current_config());
+        blocking(move || {
+            let (name, policy_path) = (&config.name(), &config.policy_path());
+            let (policy, module) = (&config.read_policy()?, &Artifact::read_bytes(&config.path)?);
+            let verified = verifier.verify(Subject { name, module, policy, policy_path })?;
+            Ok(verified.map_or(Ok(()), |verified| verifier.accept(verified))?)
+        })
+        .await?
     }
 
     pub(super) async fn runtime(&self) -> Result<&Runtime, ModuleError> {
@@ -138,6 +184,15 @@ pub async fn load(
     config: &ModuleConfig,
     options: ModuleOptions,
 ) -> Result<Module, ModuleError> {
+    Ok(load_and_hash(engine, node, config, options).await?.0)
+}
+
+async fn load_and_hash(
+    engine: &Engine,
+    node: &NodeConfig,
+    config: &ModuleConfig,
+    options: ModuleOptions,
+) -> Result<(Module, String), ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
     let (verifier, node) = (Verifier::new(node), node.clone());
@@ -148,6 +203,7 @@ pub async fn load(
             tracing::warn!("{name}: {warning}");
         }
         let (policy, bytes) = (policy?, Artifact::read_bytes(&config.path)?);
+        let hash = sha256(&bytes);
         if let Some((guarantee, share)) = config.guarantee_percent.zip(policy.quotas().share_percent)
             && share < guarantee
         {
@@ -173,20 +229,32 @@ pub async fn load(
         }
         let module = artifact.signed(verified.is_some()).load(&engine)?;
         // Only now, so that a version that does not compile does not supersede the one that runs.
-        if let Some(verified) = verified {
-            verifier.accept(verified)?;
+        // An upload may be a dry run or be rolled back, so its signature is accepted separately.
+        if config.version.is_none() {
+            if let Some(verified) = verified {
+                verifier.accept(verified)?;
+            }
+            establish(&node, &config, module.grant().policy());
         }
-        establish(&node, &config, module.grant().policy());
-        Ok(module)
+        Ok((module, hash))
     });
     let mut loading = std::pin::pin!(loading);
-    match tokio::time::timeout(SOON, &mut loading).await {
-        Ok(loaded) => loaded?,
-        Err(_) => {
-            tracing::info!("loading {name}; new code is compiled first, which takes a while");
-            loading.await?
+    let began = Instant::now();
+    if let Ok(loaded) = tokio::time::timeout(SOON, &mut loading).await {
+        return loaded?;
+    }
+    tracing::info!("loading {name}; new code is compiled first, which takes a while");
+    loop {
+        match tokio::time::timeout(PROGRESS_INTERVAL, &mut loading).await {
+            Ok(loaded) => return loaded?,
+            Err(_) => tracing::info!("still compiling {name} ({} s)", began.elapsed().as_secs()),
         }
     }
+}
+
+/// The SHA-256 of a component, in hexadecimal.
+pub(crate) fn sha256(bytes: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(bytes))
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, NodeError> {

@@ -10,6 +10,7 @@ mod http;
 mod keeper;
 mod last;
 mod load;
+mod managed;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -34,7 +35,9 @@ use load::Loader;
 pub use error::ModuleError;
 pub use guarded::guarded;
 pub use keeper::{State, Status};
+pub(crate) use load::sha256;
 pub use load::{audit_log, load};
+pub(crate) use managed::ChangeGuard;
 
 /// Everything that runs on a node. Clones are the same.
 #[derive(Clone)]
@@ -46,6 +49,8 @@ struct Inner {
     kept: Mutex<BTreeMap<String, Kept>>,
     /// Commands that run.
     commands: Mutex<Vec<Arc<Status>>>,
+    managed: Mutex<managed::Managed>,
+    in_startup: tokio::sync::watch::Sender<bool>,
     started: SystemTime,
     tasks: Mutex<JoinSet<()>>,
     stop: CancellationToken,
@@ -60,6 +65,8 @@ impl Modules {
             http: Arc::new(Http::new(config)),
             kept: Mutex::default(),
             commands: Mutex::default(),
+            managed: Mutex::default(),
+            in_startup: tokio::sync::watch::Sender::new(false),
             started: SystemTime::now(),
             tasks: Mutex::default(),
             stop: CancellationToken::new(),
@@ -199,6 +206,12 @@ impl Modules {
             kept.settled().await;
         }
         self.0.http.address()
+    }
+
+    /// Like [`Modules::listening`], but if no module serves HTTP yet, waits until one does.
+    pub async fn wait_for_listener(&self) -> SocketAddr {
+        self.listening().await;
+        self.0.http.wait_for_address().await
     }
 
     /// Ends everything, all at once: a request that does not end keeps no module from its own shutdown. What is not done

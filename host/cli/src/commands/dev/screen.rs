@@ -93,7 +93,11 @@ impl Screen {
             crate::logging::filter(numax_node::config::LogLevel::Warn).with_target("numax", Level::INFO);
         let log = Log { screen: self.clone(), denied };
         // A second call, in tests, leaves the first in place.
-        let _ = tracing_subscriber::registry().with(filter).with(log).try_init();
+        let _ = tracing_subscriber::registry()
+            .with(filter)
+            .with(crate::logging::RecentLayer)
+            .with(log)
+            .try_init();
         lines
     }
 }

@@ -1,4 +1,4 @@
-//! What `numax run` takes.
+//! What `numax serve` and `numax run` take.
 
 use std::path::PathBuf;
 
@@ -6,9 +6,10 @@ use clap::{ArgAction, Args};
 
 use super::print::PrintArgs;
 use crate::settings::SettingsArgs;
+use crate::target::AuthArgs;
 
 #[derive(Debug, Args)]
-pub(crate) struct RunArgs {
+pub(crate) struct ServeArgs {
     /// Components to run [default: the modules in numax.toml]
     #[arg(value_name = "APP.wasm")]
     pub modules: Vec<PathBuf>,
@@ -20,15 +21,24 @@ pub(crate) struct RunArgs {
     pub env: Vec<String>,
     #[command(flatten)]
     pub settings: SettingsArgs,
+    /// Reload a module when its component or policy file changes
+    #[arg(long)]
+    pub watch: bool,
+    /// Log more detail: -v for debug, -vv for trace
+    #[arg(short, long, action = ArgAction::Count)]
+    pub verbose: u8,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RunArgs {
+    #[command(flatten)]
+    pub common: ServeArgs,
     #[command(flatten)]
     pub print: PrintArgs,
-    /// Reload a module when its component or policy file changes
-    #[arg(long, conflicts_with = "deterministic")]
-    pub watch: bool,
     /// Run reproducibly: the same seed always writes the same datastore log
     ///
     /// Ids, clocks and random numbers are derived from the seed. The node has no listener and no peers.
-    #[arg(long, requires = "seed")]
+    #[arg(long, requires = "seed", conflicts_with = "watch")]
     pub deterministic: bool,
     /// Seed for a deterministic run
     #[arg(long, value_name = "N", requires = "deterministic")]
@@ -36,7 +46,9 @@ pub(crate) struct RunArgs {
     /// HTTP requests for a deterministic run, one JSON object per line: at_ms, method, path, headers, body
     #[arg(long, value_name = "FILE", requires = "deterministic")]
     pub input: Option<PathBuf>,
-    /// Log more detail: -v for debug, -vv for trace
-    #[arg(short, long, action = ArgAction::Count)]
-    pub verbose: u8,
+    /// Run commands on a running node: the URL of its API, or its datastore directory
+    #[arg(long, value_name = "URL|DIR", requires = "modules", conflicts_with_all = ["deterministic", "watch", "--datastore-path"])]
+    pub node: Option<PathBuf>,
+    #[command(flatten)]
+    pub auth: AuthArgs,
 }

@@ -1,5 +1,6 @@
-//! `numax run`: a node with its modules, from the first listener to the last flush.
+//! `numax run` and `serve`: a node with its modules, from the first listener to the last flush.
 
+pub(crate) mod api;
 mod args;
 mod deterministic;
 mod handed;
@@ -9,14 +10,51 @@ mod print;
 pub(crate) mod session;
 pub(crate) mod signals;
 
-use numax_node::config::{Inputs, LogLevel, ModuleConfig, load, unknown_variables};
+use numax_node::config::{Inputs, LogLevel, ModuleConfig, NodeConfig, load, unknown_variables};
+use numax_node::has_uploads;
 
 use crate::exit::Failure;
 use crate::{logging, settings};
 
-pub(crate) use args::RunArgs;
+pub(crate) use args::{RunArgs, ServeArgs};
+use session::{Lifetime, Plan};
 
 pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
+    let (inputs, mut config, modules) = prepare(&args.common, args.seed.is_none())?;
+    let is_managed = config.api_listen.value.is_some() || has_uploads(&config.datastore.value);
+    if modules.is_empty() && !config.clustered() && !is_managed && args.print.is_empty() {
+        return Err(Failure::usage(
+            "nothing to run: name a component, or list [[module]] in numax.toml; \
+             `numax build DIR` makes one, and `numax serve` starts a node without modules",
+        ));
+    }
+    if args.seed.is_none() && handed::over(&args, &inputs, &config, &modules)? {
+        return Ok(());
+    }
+    config.one_command =
+        matches!(&modules[..], [module] if !config.clustered() && modules::is_small_command(&module.path));
+    if let Some(seed) = args.seed {
+        return block_on(deterministic::run(&config, modules, args.print, seed, args.input.as_deref()));
+    }
+    let only_prints = !args.print.is_empty() && config.listen.value.is_none();
+    let lifetime = if modules.is_empty() && !config.settle_for.explicit() && !only_prints {
+        Lifetime::UntilSignal
+    } else if is_managed && !modules.iter().all(|module| modules::is_command(&module.path)) {
+        Lifetime::Managed
+    } else {
+        Lifetime::Plain
+    };
+    block_on(session::run(&config, Plan { modules, watch: args.common.watch, lifetime }, args.print))
+}
+
+pub(crate) fn serve(args: &ServeArgs) -> Result<(), Failure> {
+    let (_, config, modules) = prepare(args, true)?;
+    let plan = Plan { modules, watch: args.watch, lifetime: Lifetime::UntilSignal };
+    block_on(session::run(&config, plan, print::PrintArgs::default()))
+}
+
+/// Loads the configuration, starts logging and finds the modules.
+fn prepare(args: &ServeArgs, inherit_env: bool) -> Result<(Inputs, NodeConfig, Vec<ModuleConfig>), Failure> {
     let mut inputs = args.settings.inputs();
     if args.verbose > 0 {
         let level = if args.verbose == 1 { LogLevel::Debug } else { LogLevel::Trace };
@@ -24,28 +62,16 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     }
     let mut config = load(&inputs).map_err(settings::failure)?;
     logging::start(config.log_level.value, config.log_format.value);
-    let modules = modules::wanted(&args, &config)?;
+    let modules = modules::wanted(args, &config, inherit_env)?;
     warn_of_unknown(&inputs, &modules);
-    if modules.is_empty() && !config.clustered() && args.print.is_empty() {
-        return Err(Failure::usage(
-            "nothing to run: name a component, or list [[module]] in numax.toml; \
-             `numax build DIR` makes one, `numax run --help` shows examples",
-        ));
-    }
-    if args.seed.is_none() && handed::over(&inputs, &config, &modules, &args.print)? {
-        return Ok(());
-    }
     config.compiler = numax_os::process::own_program();
-    config.one_command =
-        matches!(&modules[..], [module] if !config.clustered() && modules::is_small_command(&module.path));
+    Ok((inputs, config, modules))
+}
+
+fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     let threads = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let threads = threads.map_err(|error| Failure::failed(format!("cannot start threads: {error}")))?;
-    let result = match args.seed {
-        Some(seed) => {
-            threads.block_on(deterministic::run(&config, modules, args.print, seed, args.input.as_deref()))
-        }
-        None => threads.block_on(session::run(&config, modules, args.print, args.watch)),
-    };
+    let result = threads.block_on(work);
     // Whatever still runs was given its time; a blocked thread must not keep the process.
     threads.shutdown_background();
     result

@@ -8,12 +8,17 @@ use numax_node::config::{ModuleConfig, NodeConfig, own_variables};
 use numax_policy::{Handler, legacy};
 use numax_runtime::Artifact;
 
-use super::args::RunArgs;
+use super::args::ServeArgs;
 use crate::commands::build::{BuildArgs, build_with_progress};
 use crate::exit::Failure;
 
 /// Finds the modules, and builds those of `numax.toml` that can be built and are not there yet.
-pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleConfig>, Failure> {
+/// With `inherit_env`, core modules get the variables of this process.
+pub(crate) fn wanted(
+    args: &ServeArgs,
+    config: &NodeConfig,
+    inherit_env: bool,
+) -> Result<Vec<ModuleConfig>, Failure> {
     let mut list: Vec<ModuleConfig> = match args.modules.is_empty() {
         true => config.modules.clone(),
         false => args.modules.iter().map(|path| named(path, config)).collect(),
@@ -36,7 +41,7 @@ pub(crate) fn wanted(args: &RunArgs, config: &NodeConfig) -> Result<Vec<ModuleCo
     for module in &mut list {
         module.policy = args.policy.clone().or(module.policy.take());
         module.env.splice(0..0, common.iter().cloned());
-        if args.seed.is_none() && is_legacy(&module.path) {
+        if inherit_env && is_legacy(&module.path) {
             module.env.splice(0..0, inherited());
         }
     }
@@ -70,8 +75,12 @@ pub(crate) fn distinct(list: &[ModuleConfig]) -> Result<(), Failure> {
 
 /// Whether a file is nothing but a command. A large one is not read for that: it would cost what it saves.
 pub(crate) fn is_small_command(path: &Path) -> bool {
-    path.metadata().is_ok_and(|file| file.len() < 4 << 20)
-        && Artifact::without_policy(path).is_ok_and(|artifact| artifact.handlers() == [Handler::Run])
+    path.metadata().is_ok_and(|file| file.len() < 4 << 20) && is_command(path)
+}
+
+/// Whether a file is nothing but a command. An invalid file is reported when it is loaded.
+pub(super) fn is_command(path: &Path) -> bool {
+    Artifact::without_policy(path).is_ok_and(|artifact| artifact.handlers() == [Handler::Run])
 }
 
 /// Whether a file is a core module. What is wrong with the file is reported when it is loaded.

@@ -5,7 +5,7 @@ use numax_crdt::Kind;
 use numax_introspect::ValueQuery;
 
 /// Values printed on stdout at the end of a run.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct PrintArgs {
     /// Print a grow-only counter before exiting (repeatable)
     #[arg(long, value_name = "KEY")]

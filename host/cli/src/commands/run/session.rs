@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use numax_admin::{Door, Observed};
+use numax_admin::{ApiConfig, ApiListener, Door, Observed};
 use numax_node::config::{LogFormat, ModuleConfig, NodeConfig, Transport};
-use numax_node::{ModuleError, Modules, Node, NodeError};
+use numax_node::{ModuleError, Modules, Node, NodeError, State, Status, has_uploads};
 use numax_os::process::raise_open_files;
 use numax_os::signals::{Listener, Signal};
 use numax_rest::store::Store;
@@ -18,13 +18,26 @@ use super::signals::Signals;
 use crate::exit::Failure;
 use crate::logging::{self, announce};
 
+/// What a process runs, and for how long.
+pub(super) struct Plan {
+    pub modules: Vec<ModuleConfig>,
+    pub watch: bool,
+    pub lifetime: Lifetime,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Lifetime {
+    /// Runs only the given modules, and exits when none is left. A one-off command must not start a server.
+    Plain,
+    /// Also starts the API listener and the uploaded modules.
+    Managed,
+    /// Like `Managed`, but keeps running without modules.
+    UntilSignal,
+}
+
 /// Starts the node, runs the modules, ends the node, whatever happened between.
-pub(crate) async fn run(
-    config: &NodeConfig,
-    wanted: Vec<ModuleConfig>,
-    wanted_values: PrintArgs,
-    watch: bool,
-) -> Result<(), Failure> {
+pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArgs) -> Result<(), Failure> {
+    let api = if plan.lifetime == Lifetime::Plain { None } else { super::api::settings(config)? };
     let signals = Signals::take(config.log_format.value)?;
     raise_open_files();
     let node = Node::start(config).await.map_err(|error| match error {
@@ -47,13 +60,16 @@ pub(crate) async fn run(
     snapshots_on_demand(node.clone(), config.log_format.value)?;
     // The files of all are guarded from the start, also of those on the command line.
     let mut with_all = config.clone();
-    with_all.modules.extend(wanted.iter().filter(|module| !config.modules.contains(module)).cloned());
-    with_all.guarantees = ModuleConfig::guarantees(&wanted);
+    with_all.modules.extend(plan.modules.iter().filter(|module| !config.modules.contains(module)).cloned());
+    with_all.guarantees = ModuleConfig::guarantees(&plan.modules);
     let modules = Modules::new(&node, &with_all, numax_guest::cache::code());
+    if plan.lifetime != Lifetime::Plain {
+        modules.begin_startup();
+    }
     let door = tokio::spawn(door(node.clone(), modules.clone()));
     let _observed = observed(config, &modules).await?;
     let values = Arc::new(wanted_values);
-    let result = with_node(config, &node, &modules, wanted, &values, &signals, watch).await;
+    let result = with_node(config, &node, &modules, plan, api, &values, &signals).await;
     // Its files go before another node can have the datastore.
     door.abort();
     let _ = door.await;
@@ -105,53 +121,44 @@ fn snapshots_on_demand(node: Node, format: LogFormat) -> Result<(), Failure> {
     Ok(())
 }
 
+async fn listen_for_api(
+    config: &NodeConfig,
+    api: Option<ApiConfig>,
+    modules: &Modules,
+) -> Result<Option<ApiListener>, Failure> {
+    let Some(api) = api else { return Ok(None) };
+    let (address, source) = (api.listen, &config.api_listen.source);
+    let listener = ApiListener::start(api, Arc::new(modules.clone())).await;
+    let listener = listener
+        .map_err(|error| Failure::failed(format!("{source}: the API cannot listen on {address}: {error}")))?;
+    announce(config.log_format.value, &format!("API on {}", listener.url()));
+    Ok(Some(listener))
+}
+
 async fn with_node(
     config: &NodeConfig,
     node: &Node,
     modules: &Modules,
-    wanted: Vec<ModuleConfig>,
+    plan: Plan,
+    api: Option<ApiConfig>,
     values: &Arc<PrintArgs>,
     signals: &Signals,
-    watch: bool,
 ) -> Result<(), Failure> {
-    if !values.is_empty() {
-        // Asked for at the end; that it cannot be had is better known at once.
+    if !values.is_empty() || plan.lifetime != Lifetime::Plain {
+        // The datastore is needed later, so report at once if it cannot be opened.
         node.open().await.map_err(Failure::failed)?;
     }
-    let result = match wanted.is_empty() {
-        true => alone(config, signals, !values.is_empty()).await,
-        false => with_modules(config, node, modules, wanted, signals, watch).await,
-    };
-    print_values(node, values).await?;
-    result
-}
-
-/// A node that only replicates: until a signal, or for `--settle-for` if that was given.
-async fn alone(config: &NodeConfig, signals: &Signals, prints: bool) -> Result<(), Failure> {
-    if config.settle_for.explicit() || (prints && config.listen.value.is_none()) {
-        pause(config.settle_for.value, signals).await;
-    } else {
-        signals.stopped().await;
+    let _api = listen_for_api(config, api, modules).await?;
+    if !plan.modules.is_empty() || has_uploads(node.datastore()) {
+        pause(config.wait_before_run.value, signals).await;
     }
-    Ok(())
-}
-
-/// Runs modules until none is left that stays, or until a signal; then ends what still runs, in order.
-async fn with_modules(
-    config: &NodeConfig,
-    node: &Node,
-    modules: &Modules,
-    wanted: Vec<ModuleConfig>,
-    signals: &Signals,
-    watch: bool,
-) -> Result<(), Failure> {
-    pause(config.wait_before_run.value, signals).await;
     let mut result = Ok(());
     tokio::select! {
-        () = until_done(config, node, modules, wanted, watch, &mut result) => pause(config.settle_for.value, signals).await,
+        () = until_done(config, node, modules, plan, &mut result) => pause(config.settle_for.value, signals).await,
         () = signals.stopped() => {}
     }
     modules.shutdown(config.shutdown_timeout.value).await;
+    print_values(node, values).await?;
     result
 }
 
@@ -160,10 +167,10 @@ async fn until_done(
     config: &NodeConfig,
     node: &Node,
     modules: &Modules,
-    wanted: Vec<ModuleConfig>,
-    watch: bool,
+    plan: Plan,
     result: &mut Result<(), Failure>,
 ) {
+    let Plan { modules: wanted, watch, lifetime } = plan;
     let mut running = JoinSet::new();
     for module in wanted {
         let (modules, name, started) = (modules.clone(), module.name(), modules.start(module));
@@ -179,14 +186,19 @@ async fn until_done(
             }
         });
     }
+    if lifetime != Lifetime::Plain {
+        modules.start_uploaded().await;
+    }
+    if lifetime == Lifetime::UntilSignal && modules.all().is_empty() {
+        tracing::info!("the node runs without modules; `numax deploy` adds one");
+    }
     let (serving, node, settings) = (modules.clone(), node.clone(), config.clone());
     tokio::spawn(async move {
-        if let Some(address) = serving.listening().await {
-            announce(settings.log_format.value, &format!("listening on {}", settings.http_url(address)));
-            // The node is asked and told through its datastore, also if its modules want none.
-            if let Err(error) = node.open().await {
-                tracing::warn!("this node cannot be asked how it is: {error}");
-            }
+        let address = serving.wait_for_listener().await;
+        announce(settings.log_format.value, &format!("listening on {}", settings.http_url(address)));
+        // The node is asked and told through its datastore, also if its modules want none.
+        if let Err(error) = node.open().await {
+            tracing::warn!("this node cannot be asked how it is: {error}");
         }
     });
     let mut not_started = Ok(());
@@ -197,7 +209,11 @@ async fn until_done(
         let _ = failure.report();
         *(if started { &mut *result } else { &mut not_started }) = Err(Failure::said(code));
     }
-    if modules.list().iter().any(|(_, status)| status.state.has_run() || watch) {
+    let stays = |status: Status| {
+        let is_uploaded = status.config.is_some_and(|config| config.version.is_some());
+        status.state.has_run() || status.state == State::Stopped || is_uploaded || watch
+    };
+    if lifetime == Lifetime::UntilSignal || modules.all().into_values().any(stays) {
         // What did not start may still: what it needs can come from the others, from peers, or from who mends it.
         return std::future::pending().await;
     }

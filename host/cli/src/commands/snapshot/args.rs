@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use crate::target::RemoteArgs;
+
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotArgs {
     #[command(subcommand)]
@@ -65,10 +67,12 @@ pub(crate) enum SnapshotCommand {
     #[command(after_help = "Examples:\n  \
         numax snapshot create --data ./data\n  \
         numax snapshot create --data ./data --snapshots 's3://backups/node-1?region=eu-central-1'\n  \
-        numax snapshot create --json")]
+        numax snapshot create --node https://shop-1:9102 --token-file api.token")]
     Create {
         #[command(flatten)]
         place: Place,
+        #[command(flatten)]
+        remote: RemoteArgs,
     },
     /// List snapshots, oldest first
     #[command(
@@ -77,6 +81,8 @@ pub(crate) enum SnapshotCommand {
     List {
         #[command(flatten)]
         place: Place,
+        #[command(flatten)]
+        remote: RemoteArgs,
         /// Verify the checksum of every file
         #[arg(long)]
         verify: bool,

@@ -4,25 +4,26 @@ mod args;
 
 use std::path::Path;
 
-use numax_net::NodeKey;
-use numax_node::cluster_of;
-use numax_node::config::{NodeConfig, load};
+use numax_introspect::{ListedSnapshot, SnapshotFacts};
+use numax_node::config::{NodeConfig, Source, load};
+use numax_node::{cluster_of, snapshot_facts};
 use numax_replica::{CoreConfig, Durability, Meta, Replica, ReplicaConfig, engine_of};
 use numax_snapshots::{CreateOptions, Found, Location, RestoreOptions, Snapshot, SnapshotError};
 use numax_store::{Engine, FsDisk};
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(crate) use args::SnapshotArgs;
 use args::{Place, SnapshotCommand};
 
 use super::{print, print_json};
 use crate::exit::{FAILED, Failure};
-use crate::progress::{Meter, size};
+use crate::progress::{Meter, size, with_ticks};
+use crate::target::{RemoteArgs, Running};
 
 pub(crate) fn run(args: &SnapshotArgs) -> Result<(), Failure> {
     match &args.command {
-        SnapshotCommand::Create { place } => create(place),
-        SnapshotCommand::List { place, verify } => list(place, *verify),
+        SnapshotCommand::Create { place, remote } => create(place, remote),
+        SnapshotCommand::List { place, remote, verify } => list(place, remote, *verify),
         SnapshotCommand::Restore { id, place, storage, other_cluster } => {
             restore(id, place, storage.as_deref(), *other_cluster)
         }
@@ -72,9 +73,39 @@ fn find(config: &NodeConfig, id: &str) -> Result<Snapshot, Failure> {
     snapshot.map_err(failed)
 }
 
-fn create(place: &Place) -> Result<(), Failure> {
+/// The node that `--node` names.
+fn named_node(place: &Place, remote: &RemoteArgs) -> Result<Option<Running>, Failure> {
+    let node = remote.connect()?;
+    if node.is_some() && place.flags().contains_key("--snapshot-dir") {
+        return Err(Failure::usage(
+            "--node uses the node's own snapshot_dir; leave out --snapshots, or use --data",
+        ));
+    }
+    Ok(node)
+}
+
+/// The location that a flag or a variable asks for. A running node has read the file itself, and may override it.
+fn requested_location(config: &NodeConfig) -> Option<String> {
+    // Here a path is absolute, and a URL still has its parameters.
+    let setting = config.facts(false).into_iter().find(|setting| setting.name == "snapshot_dir")?;
+    let is_requested = matches!(config.snapshot_dir.source, Source::Flag(_) | Source::Variable(_));
+    setting.value.as_str().filter(|_| is_requested).map(str::to_owned)
+}
+
+fn create(place: &Place, remote: &RemoteArgs) -> Result<(), Failure> {
+    let ask = |node: Running, location: Option<&str>| {
+        let made =
+            node.call(async |node| with_ticks("writing the snapshot", node.create_snapshot(location)).await);
+        made.map(|made| print_created(&made, place.json))
+    };
+    if let Some(node) = named_node(place, remote)? {
+        return ask(node, None);
+    }
     let config = settings(place)?;
     let datastore = &config.datastore.value;
+    if let Some(node) = Running::of(datastore)? {
+        return ask(node, requested_location(&config).as_deref());
+    }
     let known = datastore.is_dir().then(|| FsDisk::open(datastore).map(|disk| Meta::load(&disk)));
     match known {
         Some(Ok(Ok(Some(_)))) => {}
@@ -82,7 +113,7 @@ fn create(place: &Place) -> Result<(), Failure> {
         _ => return Err(Failure::no_datastore(datastore)),
     }
     let repository = config.snapshots().map_err(failed)?;
-    let node = NodeKey::load_or_create(datastore).map_err(Failure::failed)?.id();
+    let node = config.node_key().map_err(Failure::failed)?.id();
     let engine = engine_of(datastore).map_err(Failure::failed)?.unwrap_or_default();
     // Whatever the node runs with: what is written while the datastore is open here is little, and should stay.
     let core = CoreConfig { durability: Durability::Fsync, ..CoreConfig::new(node) };
@@ -97,82 +128,83 @@ fn create(place: &Place) -> Result<(), Failure> {
     let closed = threads.block_on(replica.shutdown());
     let made = made.map_err(failed)?;
     closed.map_err(Failure::failed)?;
-    told(&made, place.json);
+    print_created(&snapshot_facts(&made), place.json);
     Ok(())
 }
 
-/// Prints a snapshot that was made.
-fn told(snapshot: &Snapshot, as_json: bool) {
-    let manifest = snapshot.manifest();
+/// Prints a new snapshot.
+fn print_created(snapshot: &SnapshotFacts, as_json: bool) {
     if as_json {
-        print_json(&described(snapshot));
+        print_json(&json!(snapshot));
     } else {
-        print(&manifest.id);
-        eprintln!("{} rows, {}, in {}", manifest.rows, size(manifest.bytes()), snapshot.place());
+        print(&snapshot.id);
+        eprintln!("{} rows, {}, in {}", snapshot.rows, size(snapshot.bytes), snapshot.path);
     }
 }
 
-fn described(snapshot: &Snapshot) -> Value {
-    let manifest = snapshot.manifest();
-    json!({
-        "id": manifest.id,
-        "path": snapshot.place(),
-        "created_ms": manifest.created_ms,
-        "node": manifest.node,
-        "cluster": manifest.cluster,
-        "engine": manifest.engine,
-        "rows": manifest.rows,
-        "bytes": manifest.bytes(),
-        "row_bytes": manifest.row_bytes,
-        "program": manifest.program,
-    })
-}
-
-fn list(place: &Place, verify: bool) -> Result<(), Failure> {
+fn list(place: &Place, remote: &RemoteArgs, verify: bool) -> Result<(), Failure> {
+    let ask = |node: Running| node.call(async |node| node.snapshots(verify).await);
+    if let Some(node) = named_node(place, remote)? {
+        return print_list(&ask(node)?, "on this node", place.json);
+    }
     let config = settings(place)?;
+    let datastore = &config.datastore.value;
+    // A running node may have got its location from a flag, which this process cannot see.
+    if requested_location(&config).is_none()
+        && let Some(node) = Running::of(datastore)?
+    {
+        return print_list(&ask(node)?, "on this node", place.json);
+    }
     let repository = config.snapshots().map_err(failed)?;
     // The folder of a datastore that is not there has a mistyped name; any other may be about to be made.
-    let datastore = &config.datastore.value;
     if !datastore.is_dir() && Path::new(&repository.to_string()).starts_with(datastore) {
         return Err(Failure::no_datastore(datastore));
     }
-    let mut wrong = false;
-    let mut values = Vec::new();
-    for Found { id, snapshot } in repository.list().map_err(failed)? {
+    let describe = |Found { id, snapshot }| {
         let checked = snapshot.and_then(|snapshot| {
             if verify {
                 let meter = Meter::new(&format!("reading {id}"));
                 snapshot.verify(&|done, total| meter.at(done, total))?;
             }
-            Ok(snapshot)
+            Ok(snapshot_facts(&snapshot))
         });
-        match checked {
-            Ok(snapshot) => {
-                let manifest = snapshot.manifest();
-                if !place.json {
-                    let node = manifest.node.get(..8).unwrap_or(&manifest.node);
-                    let bytes = size(manifest.bytes());
-                    let (engine, rows) = (&manifest.engine, manifest.rows);
-                    print(&format!("{id}  node {node}  {engine}  {rows} rows  {bytes}"));
-                }
-                values.push(described(&snapshot));
+        checked.map_or_else(
+            |error| ListedSnapshot::Damaged { id, error: error.to_string() },
+            ListedSnapshot::Intact,
+        )
+    };
+    let listed = Vec::from_iter(repository.list().map_err(failed)?.into_iter().map(describe));
+    print_list(&listed, &format!("in {repository}"), place.json)
+}
+
+/// Fails if a snapshot is damaged.
+fn print_list(listed: &[ListedSnapshot], whereabouts: &str, as_json: bool) -> Result<(), Failure> {
+    let mut result = Ok(());
+    for entry in listed {
+        let line = match entry {
+            ListedSnapshot::Intact(SnapshotFacts { id, node, engine, rows, bytes, .. }) => {
+                format!(
+                    "{id}  node {}  {engine}  {rows} rows  {}",
+                    node.get(..8).unwrap_or(node),
+                    size(*bytes)
+                )
             }
-            Err(error) => {
-                wrong = true;
-                if !place.json {
-                    print(&format!("{id}  damaged"));
-                }
+            ListedSnapshot::Damaged { id, error } => {
+                result = Err(Failure::said(FAILED));
                 eprintln!("{id}: {error}");
-                values.push(json!({ "id": id, "error": error.to_string() }));
+                format!("{id}  damaged")
             }
+        };
+        if !as_json {
+            print(&line);
         }
     }
-    if place.json {
-        print_json(&json!(values));
-    } else if values.is_empty() {
-        eprintln!("no snapshots in {repository}; `numax snapshot create` makes one");
+    if as_json {
+        print_json(&json!(listed));
+    } else if listed.is_empty() {
+        eprintln!("no snapshots {whereabouts}; `numax snapshot create` makes one");
     }
-    if wrong { Err(Failure::said(FAILED)) } else { Ok(()) }
+    result
 }
 
 fn restore(id: &str, place: &Place, storage: Option<&str>, other_cluster: bool) -> Result<(), Failure> {
@@ -180,7 +212,7 @@ fn restore(id: &str, place: &Place, storage: Option<&str>, other_cluster: bool) 
     let engine = engine(storage)?;
     let snapshot = find(&config, id)?;
     let datastore = &config.datastore.value;
-    let node = NodeKey::load_or_create(datastore).map_err(Failure::failed)?.id();
+    let node = config.node_key().map_err(Failure::failed)?.id();
     let options = RestoreOptions { node, engine, cluster: cluster_of(&config), other_cluster };
     let meter = Meter::new("copying");
     let done = snapshot.restore(datastore, &options, &|done, total| meter.at(done, total)).map_err(failed)?;
@@ -228,7 +260,7 @@ fn import(file: &Path, place: &Place, storage: Option<&str>) -> Result<(), Failu
     let repository = config.snapshots().map_err(failed)?;
     let made = repository.import(file, engine, &|done, total| meter.at(done, total)).map_err(failed)?;
     drop(meter);
-    told(&made, place.json);
+    print_created(&snapshot_facts(&made), place.json);
     if !place.json {
         eprintln!("next:  numax snapshot restore {}{}", made.manifest().id, place.repeated());
     }

@@ -5,94 +5,146 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::settings::DataArgs;
+use crate::target::TargetArgs;
 
-/// Which datastore is looked at, and how.
+/// The node or datastore to read.
 #[derive(Debug, Args)]
 pub(crate) struct LookArgs {
     #[command(flatten)]
-    pub data: DataArgs,
+    pub target: TargetArgs,
     #[command(flatten)]
     pub scratch: ScratchArgs,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ScratchArgs {
-    /// Folder with room for a copy of rows and log, which is removed at the end [default: the system's for temporary files]
+    /// Directory for a temporary copy of a stopped datastore [default: the system's temporary directory]
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct InspectArgs {
-    /// Key; bytes that are no text are written \xNN, and a backslash \\
+    /// Key; write a backslash as \\ and any byte as \xNN
     #[arg(value_name = "KEY")]
     pub key: String,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
-    /// Only this row of the value, named as `diff` and `inspect` name it
+    /// Only the row with this name, as shown by `diff` and `inspect`
     #[arg(long, value_name = "ROW")]
     pub row: Option<String>,
-    /// Rows to show of each family
+    /// Maximum number of rows per family
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub limit: usize,
     #[command(flatten)]
     pub look: LookArgs,
-    /// Prints JSON
+    /// Print JSON
     #[arg(long)]
     pub json: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct KeysArgs {
-    /// Beginning of the keys; bytes that are no text are written \xNN, and a backslash \\
+    /// Key prefix; write a backslash as \\ and any byte as \xNN
     #[arg(value_name = "PREFIX", default_value = "")]
     pub prefix: String,
-    /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs
+    /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, local [default: all except local]
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
     #[command(flatten)]
     pub look: LookArgs,
-    /// Prints JSON
+    /// Print JSON
     #[arg(long)]
     pub json: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct GetArgs {
-    /// Key; bytes that are no text are written \xNN, and a backslash \\
+    /// Key; write a backslash as \\ and any byte as \xNN
     #[arg(value_name = "KEY")]
     pub key: String,
-    /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs
+    /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, local
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
     #[command(flatten)]
     pub look: LookArgs,
-    /// Prints JSON
+    /// Print JSON
     #[arg(long)]
     pub json: bool,
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct SetArgs {
+    /// Key; write a backslash as \\ and any byte as \xNN
+    #[arg(value_name = "KEY")]
+    pub key: String,
+    /// New value: text for registers, docs and local; an integer for counters; JSON for maps, sets and lists
+    #[arg(value_name = "VALUE", allow_negative_numbers = true)]
+    pub value: String,
+    /// Family of the value: counters, pn-counters, registers, maps, sets, lists, docs, local
+    #[arg(long, value_name = "FAMILY", default_value = "registers")]
+    pub family: String,
+    #[command(flatten)]
+    pub target: TargetArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RemoveArgs {
+    /// Key; write a backslash as \\ and any byte as \xNN
+    #[arg(value_name = "KEY")]
+    pub key: String,
+    /// Only this family: registers, maps, sets, lists, docs, local [default: all that have the key]
+    #[arg(long, value_name = "FAMILY")]
+    pub family: Option<String>,
+    #[command(flatten)]
+    pub target: TargetArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ExportKeysArgs {
+    /// Key prefix; write a backslash as \\ and any byte as \xNN
+    #[arg(value_name = "PREFIX", default_value = "")]
+    pub prefix: String,
+    /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, local
+    #[arg(long, value_name = "FAMILY")]
+    pub family: Option<String>,
+    #[command(flatten)]
+    pub look: LookArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ImportArgs {
+    /// File of JSON lines, as written by `numax export`; - reads stdin
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// Check the file, but write nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    #[command(flatten)]
+    pub target: TargetArgs,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
-    /// Folder of a datastore, whose node must not run
+    /// Datastore directory of a stopped node
     #[arg(value_name = "A")]
     pub a: PathBuf,
-    /// Folder of the other
+    /// Datastore directory of another stopped node
     #[arg(value_name = "B")]
     pub b: PathBuf,
-    /// Goes on behind the first difference
+    /// Show all differences instead of only the first
     #[arg(long)]
     pub all: bool,
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
-    /// Only keys that begin so
+    /// Only keys with this prefix
     #[arg(long, value_name = "PREFIX", default_value = "")]
     pub prefix: String,
     #[command(flatten)]
     pub scratch: ScratchArgs,
-    /// Prints JSON
+    /// Print JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -105,9 +157,9 @@ pub(crate) struct LogArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LogCommand {
-    /// Prints a datastore's log as lines of JSON: batches with their names, times and operations
+    /// Print a datastore's log as JSON lines, with the id, time and operations of each batch
     ///
-    /// Without a choice the lines lead back to the datastore: `numax replay`.
+    /// `numax replay` rebuilds the datastore from an unfiltered export.
     #[command(after_help = "Examples:\n  \
         numax log export --data ./data --out log.jsonl\n  \
         numax log export --data ./data --key demo:visits --family counters\n  \
@@ -119,19 +171,19 @@ pub(crate) enum LogCommand {
 pub(crate) struct ExportArgs {
     #[command(flatten)]
     pub data: DataArgs,
-    /// File that gets the lines [default: stdout]
+    /// Output file [default: stdout]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Only records behind this log position
+    /// Only records after this log position
     #[arg(long, value_name = "POSITION")]
     pub after: Option<u64>,
     /// Only records up to this log position
     #[arg(long, value_name = "POSITION")]
     pub until: Option<u64>,
-    /// Only batches of this origin: NODE or NODE/START; the node may be cut
+    /// Only batches from this origin: NODE or NODE/START; a prefix of the node id is enough
     #[arg(long, value_name = "ORIGIN")]
     pub origin: Option<String>,
-    /// Only batches with this number, or these: N or N..M
+    /// Only batches with these sequence numbers: N or N..M
     #[arg(long, value_name = "SEQ")]
     pub seq: Option<String>,
     /// Only batches that write this key
@@ -144,16 +196,16 @@ pub(crate) struct ExportArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
-    /// File of `numax log export`, folder of a datastore, or a folder of its log's segments
+    /// A file from `numax log export`, a datastore directory, or a directory of log segments
     #[arg(value_name = "LOG")]
     pub log: PathBuf,
-    /// Folder for the new datastore, which must not be there or be empty
+    /// Directory for the new datastore; it must be empty or not exist
     #[arg(value_name = "NEW")]
     pub new: PathBuf,
     /// Storage engine of the new datastore: redb, fjall, sled
     #[arg(long, value_name = "ENGINE", default_value = "redb")]
     pub storage: String,
-    /// Prints what was made as JSON
+    /// Print the result as JSON
     #[arg(long)]
     pub json: bool,
 }

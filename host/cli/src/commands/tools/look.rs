@@ -1,26 +1,67 @@
-//! `numax inspect`, `keys` and `get`: of a running node, or of a datastore that none has open.
+//! `numax inspect`, `keys`, `get` and `export`: they read from a running node, or from a datastore that is not in use.
 
 use std::io::{self, BufWriter, Write};
 
-use numax_introspect::{KeyQuery, ValueQuery};
+use numax_crdt::limits::RESERVED_PREFIX;
+use numax_introspect::{KeyFacts, KeyQuery, ValueQuery};
 use numax_rest::store::Store;
 use numax_rest::{RestError, look};
 use serde_json::json;
 
-use super::args::{GetArgs, InspectArgs, KeysArgs, LookArgs};
+use super::args::{ExportKeysArgs, GetArgs, InspectArgs, KeysArgs, LookArgs};
 use super::failure;
 use super::interrupt::clean_up_on_signals;
-use crate::commands::node::Running;
 use crate::commands::print;
 use crate::exit::Failure;
+use crate::target::Running;
 
-fn open(args: &LookArgs) -> Result<Store, Failure> {
-    clean_up_on_signals();
-    let dir = args.data.dir()?;
-    Store::open(&dir, args.scratch.scratch.as_deref()).map_err(|error| match error {
-        RestError::NoDatastore { .. } => Failure::no_datastore(&dir),
-        other => failure(other),
-    })
+enum Source {
+    Node(Box<Running>),
+    Datastore(Box<Store>),
+}
+
+impl Source {
+    fn open(args: &LookArgs) -> Result<Self, Failure> {
+        if let Some(node) = args.target.connect_if_running()? {
+            return Ok(Self::Node(Box::new(node)));
+        }
+        clean_up_on_signals();
+        let dir = args.target.data.dir()?;
+        match Store::open(&dir, args.scratch.scratch.as_deref()) {
+            Ok(store) => Ok(Self::Datastore(Box::new(store))),
+            Err(RestError::NoDatastore { .. }) => Err(Failure::no_datastore(&dir)),
+            Err(other) => Err(failure(other)),
+        }
+    }
+
+    /// Writes the keys page by page, because there may be millions.
+    fn write_keys(
+        &self,
+        mut query: KeyQuery,
+        mut write: impl FnMut(&KeyFacts) -> io::Result<()>,
+    ) -> Result<(), Failure> {
+        loop {
+            let page = match self {
+                Self::Node(node) => node.call(async |node| node.keys(&query).await)?,
+                Self::Datastore(store) => look::keys(store, &query).map_err(failure)?,
+            };
+            let written = page.keys.iter().try_for_each(&mut write);
+            if written.is_err() || page.next.is_none() {
+                return check_output(written);
+            }
+            query.cursor = page.next;
+        }
+    }
+}
+
+/// A closed pipe is no failure, but a full disk is.
+fn check_output(written: io::Result<()>) -> Result<(), Failure> {
+    match written {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Failure::failed(format!("cannot write the output: {error}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 pub(crate) fn inspect(args: &InspectArgs) -> Result<(), Failure> {
@@ -35,10 +76,10 @@ pub(crate) fn get(args: &GetArgs) -> Result<(), Failure> {
 }
 
 fn values(args: &LookArgs, key: &str, query: &ValueQuery, json: bool) -> Result<(), Failure> {
-    let shown = match Running::of(&args.data.dir()?)? {
-        Some(mut node) => node.values(key, query, json)?,
-        None => {
-            let found = look::values(&open(args)?, key, query).map_err(failure)?;
+    let shown = match Source::open(args)? {
+        Source::Node(node) => node.call(async |node| node.values(key, query, json).await)?,
+        Source::Datastore(store) => {
+            let found = look::values(&store, key, query).map_err(failure)?;
             if json { found.json } else { found.text }
         }
     };
@@ -47,39 +88,29 @@ fn values(args: &LookArgs, key: &str, query: &ValueQuery, json: bool) -> Result<
 }
 
 pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
-    let (prefix, family) = (args.prefix.clone(), args.family.clone());
-    let mut query = KeyQuery { prefix, family, ..KeyQuery::default() };
-    let mut node = Running::of(&args.look.data.dir()?)?;
-    let store = if node.is_none() { Some(open(&args.look)?) } else { None };
-    // There may be millions: each page is written as it comes. A reader that has left ends it.
-    let mut out = BufWriter::new(io::stdout().lock());
-    let mut first = true;
-    loop {
-        let page = match (&mut node, &store) {
-            (Some(node), _) => node.keys(&query)?,
-            (None, Some(store)) => look::keys(store, &query).map_err(failure)?,
-            (None, None) => return Ok(()),
-        };
-        for found in &page.keys {
-            let written = if args.json {
-                let found = json!({ "family": found.family, "key": found.key });
-                write!(out, "{}{found}", if first { "[\n  " } else { ",\n  " })
-            } else {
-                writeln!(out, "{} {}", found.family, found.key)
-            };
-            first = false;
-            if written.is_err() {
-                return Ok(());
-            }
-        }
-        query.cursor = page.next;
-        if query.cursor.is_none() {
-            break;
-        }
-    }
+    let query = KeyQuery { prefix: args.prefix.clone(), family: args.family.clone(), ..KeyQuery::default() };
+    let (source, mut out, mut first) = (Source::open(&args.look)?, BufWriter::new(io::stdout().lock()), true);
+    source.write_keys(query, |found| match args.json {
+        true => write!(out, "{}{}", if std::mem::take(&mut first) { "[\n  " } else { ",\n  " }, json!(found)),
+        false => writeln!(out, "{} {}", found.family, found.key),
+    })?;
     if args.json {
-        let _ = writeln!(out, "{}", if first { "[]" } else { "\n]" });
+        check_output(writeln!(out, "{}", if first { "[]" } else { "\n]" }))?;
     }
-    let _ = out.flush();
-    Ok(())
+    check_output(out.flush())
+}
+
+pub(crate) fn export(args: &ExportKeysArgs) -> Result<(), Failure> {
+    let (source, mut out) = (Source::open(&args.look)?, BufWriter::new(io::stdout().lock()));
+    // A query without a family covers only the replicated families.
+    let local = args.family.is_none().then(|| Some(look::LOCAL.to_owned()));
+    for family in [args.family.clone()].into_iter().chain(local) {
+        let query = KeyQuery { prefix: args.prefix.clone(), family, values: true, ..KeyQuery::default() };
+        source.write_keys(query, |found| {
+            let is_internal =
+                found.key.starts_with(RESERVED_PREFIX) && !found.key.starts_with(look::KEYVALUE_PREFIX);
+            if is_internal { Ok(()) } else { writeln!(out, "{}", json!(found)) }
+        })?;
+    }
+    check_output(out.flush())
 }

@@ -1,4 +1,4 @@
-//! Tools for datastores: `inspect`, `keys`, `get`, `diff`, `log export`, `replay`. What they do is in [`numax_rest`]; here
+//! Tools for datastores: `inspect`, `keys`, `get`, `set`, `remove`, `export`, `import`, `diff`, `log export`, `replay`. What they do is in [`numax_rest`]; here
 //! it is asked for and printed.
 
 pub(crate) mod args;
@@ -7,11 +7,13 @@ mod interrupt;
 mod log;
 mod look;
 mod replay;
+mod write;
 
 pub(crate) use diff::run as diff;
 pub(crate) use log::run as log;
-pub(crate) use look::{get, inspect, keys};
+pub(crate) use look::{export, get, inspect, keys};
 pub(crate) use replay::run as replay;
+pub(crate) use write::{import, remove, set};
 
 use numax_rest::RestError;
 

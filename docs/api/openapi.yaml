@@ -1,0 +1,1481 @@
+openapi: 3.1.0
+info:
+  title: numax API
+  description: Manages one running numax node. See docs/guides/api.md.
+  license:
+    name: Apache-2.0
+    identifier: Apache-2.0
+  version: '1'
+servers:
+- url: http://127.0.0.1:9102
+paths:
+  /api/v1/commands:
+    post:
+      tags:
+      - modules
+      summary: Run a command whose files are on the node
+      description: |-
+        Only on the control socket. The response is a sequence of frames: a type byte, a big-endian 32-bit length, and the payload.
+        Type 1 is stdout and type 2 is stderr. Type 0 comes last and holds a JSON object with `code` or `problem`.
+      operationId: run_local_command
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Command'
+        required: true
+      responses:
+        '200':
+          description: The command's output
+          content:
+            application/vnd.numax.frames: {}
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/config:
+    get:
+      tags:
+      - node
+      summary: List the effective settings
+      operationId: get_config
+      responses:
+        '200':
+          description: The settings, without secrets
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/SettingFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/health:
+    get:
+      tags:
+      - node
+      summary: Check whether the node needs a restart
+      operationId: get_health
+      responses:
+        '200':
+          description: The node is alive
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Health'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        '503':
+          description: The node cannot write until it is restarted
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Health'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/import:
+    post:
+      tags:
+      - keys
+      summary: Set many keys
+      description: Each line is a JSON object with `family`, `key` and `value`. Nothing is written if a line is invalid. At most 64 MiB.
+      operationId: import_keys
+      parameters:
+      - name: dry_run
+        in: query
+        description: Validates the lines and writes nothing.
+        required: false
+        schema:
+          type: boolean
+      - name: first_line
+        in: query
+        description: The number that error messages give to the first line, for a file that is sent in parts. The default is 1.
+        required: false
+        schema:
+          type: integer
+          format: int32
+          minimum: 0
+      requestBody:
+        content:
+          text/plain:
+            schema:
+              type: string
+        required: true
+      responses:
+        '200':
+          description: The keys are committed
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Imported'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/keys:
+    get:
+      tags:
+      - keys
+      summary: List keys
+      operationId: list_keys
+      parameters:
+      - name: prefix
+        in: query
+        description: Only keys with this prefix.
+        required: false
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only keys of this family. Without it, all replicated families; `local` selects the node-local keys.
+        required: false
+        schema:
+          type: string
+      - name: cursor
+        in: query
+        description: The `next` field of the previous page.
+        required: false
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: The page size, from 1 to 1000. The default is 1000.
+        required: false
+        schema:
+          type: integer
+          minimum: 0
+      - name: values
+        in: query
+        description: Includes the values. A page then ends after about 4 MiB.
+        required: false
+        schema:
+          type: boolean
+      responses:
+        '200':
+          description: One page
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/KeyPage'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/keys/{key}:
+    get:
+      tags:
+      - keys
+      summary: Read a key
+      operationId: get_key
+      parameters:
+      - name: key
+        in: path
+        required: true
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only this family.
+        required: false
+        schema:
+          type: string
+      - name: rows
+        in: query
+        description: Returns the stored rows with their writers, times and sizes.
+        required: false
+        schema:
+          type: boolean
+      - name: row
+        in: query
+        description: 'With `rows`: only the row with this name.'
+        required: false
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: 'With `rows`: the maximum number of rows.'
+        required: false
+        schema:
+          type: integer
+          minimum: 0
+      - name: unset
+        in: query
+        description: Also returns families in which the key is unset.
+        required: false
+        schema:
+          type: boolean
+      responses:
+        '200':
+          description: The value in each family that has the key
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/KeyFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+    put:
+      tags:
+      - keys
+      summary: Set a key
+      description: Replaces the whole value. A counter is changed by the difference; lowering one of the family `counters` gets 409.
+      operationId: set_key
+      parameters:
+      - name: key
+        in: path
+        required: true
+        schema:
+          type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/NewValue'
+        required: true
+      responses:
+        '204':
+          description: The value is committed
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+    delete:
+      tags:
+      - keys
+      summary: Delete a key
+      description: Counters cannot be deleted, and get 422.
+      operationId: delete_key
+      parameters:
+      - name: key
+        in: path
+        required: true
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only this family. Without it, the key is deleted in every family.
+        required: false
+        schema:
+          type: string
+      responses:
+        '204':
+          description: The key was deleted
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/logs:
+    get:
+      tags:
+      - logs
+      summary: List recent log records
+      operationId: list_logs
+      parameters:
+      - name: module
+        in: query
+        description: Only records about this module.
+        required: false
+        schema:
+          type: string
+      - name: level
+        in: query
+        description: Only records that are at least this severe.
+        required: false
+        schema:
+          $ref: '#/components/schemas/Level'
+      responses:
+        '200':
+          description: The last 256 KiB of records, oldest first
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/LogRecord'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/logs/stream:
+    get:
+      tags:
+      - logs
+      summary: Stream log records
+      description: |-
+        Sends the recent records and then new ones as server-sent events, each with one `LogRecord` as its data.
+        If the client falls behind, a `gap` event holds the number of records that it missed.
+      operationId: stream_logs
+      parameters:
+      - name: module
+        in: query
+        description: Only records about this module.
+        required: false
+        schema:
+          type: string
+      - name: level
+        in: query
+        description: Only records that are at least this severe.
+        required: false
+        schema:
+          $ref: '#/components/schemas/Level'
+      responses:
+        '200':
+          description: An endless stream
+          content:
+            text/event-stream:
+              schema:
+                type: string
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/metrics:
+    get:
+      tags:
+      - node
+      summary: Get the metrics
+      operationId: get_metrics
+      responses:
+        '200':
+          description: The Prometheus text format
+          content:
+            text/plain:
+              schema:
+                type: string
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules:
+    get:
+      tags:
+      - modules
+      summary: List the modules
+      operationId: list_modules
+      responses:
+        '200':
+          description: Modules and running commands, failed ones first
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/ModuleFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules/{name}:
+    get:
+      tags:
+      - modules
+      summary: Get one module
+      operationId: get_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The module
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ModuleFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+    put:
+      tags:
+      - modules
+      summary: Add or replace a module
+      description: |-
+        Responds when the new version runs. If it cannot start, the old version keeps running. A stopped module stays stopped.
+        An invalid upload gets 422. A taken route, a failed `init` or a concurrent change gets 409.
+      operationId: upload_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+          pattern: ^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$
+      - name: dry_run
+        in: query
+        description: Checks and compiles the upload, then discards it. The module's `init` does not run.
+        required: false
+        schema:
+          type: boolean
+      - name: stage
+        in: query
+        description: Checks, compiles and stores the upload, but does not switch to it.
+        required: false
+        schema:
+          type: boolean
+      requestBody:
+        content:
+          multipart/form-data:
+            schema:
+              $ref: '#/components/schemas/ModuleForm'
+        required: true
+      responses:
+        '200':
+          description: The module was replaced, staged or checked
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Uploaded'
+        '201':
+          description: The module was added
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Uploaded'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+    delete:
+      tags:
+      - modules
+      summary: Remove an uploaded module
+      description: Stops the module and deletes its versions. Its keys stay.
+      operationId: remove_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      responses:
+        '204':
+          description: The module was removed
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules/{name}/activate:
+    post:
+      tags:
+      - modules
+      summary: Switch to a staged or previous version
+      operationId: activate_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Activation'
+        required: true
+      responses:
+        '200':
+          description: The version is active
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ModuleFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules/{name}/reload:
+    post:
+      tags:
+      - modules
+      summary: Reload a module from its files on the node
+      operationId: reload_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The module was reloaded
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ModuleFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules/{name}/run:
+    post:
+      tags:
+      - modules
+      summary: Upload a command and run it once
+      description: |-
+        The command ends if the client disconnects. With `Accept: application/vnd.numax.frames` the output is streamed
+        in the format of `POST /api/v1/commands`.
+      operationId: run_uploaded_command
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      requestBody:
+        content:
+          multipart/form-data:
+            schema:
+              $ref: '#/components/schemas/ModuleForm'
+        required: true
+      responses:
+        '200':
+          description: The command has exited
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/CommandResult'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules/{name}/start:
+    post:
+      tags:
+      - modules
+      summary: Start a stopped module
+      operationId: start_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The module is no longer stopped
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ModuleFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/modules/{name}/stop:
+    post:
+      tags:
+      - modules
+      summary: Stop a module
+      description: An uploaded module stays stopped after a restart. A configured module starts again with the node.
+      operationId: stop_module
+      parameters:
+      - name: name
+        in: path
+        required: true
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The module is stopped
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ModuleFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/node:
+    get:
+      tags:
+      - node
+      summary: Get the node's status
+      operationId: get_node
+      responses:
+        '200':
+          description: The status
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NodeFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/peer-addresses:
+    get:
+      tags:
+      - peers
+      summary: List the added peer addresses
+      operationId: list_peer_addresses
+      responses:
+        '200':
+          description: The addresses
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/PeerAddress'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/peers:
+    get:
+      tags:
+      - peers
+      summary: List the other members of the cluster
+      operationId: list_peers
+      parameters:
+      - name: state
+        in: query
+        description: Only members in this state.
+        required: false
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The members
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/MemberFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+    post:
+      tags:
+      - peers
+      summary: Add a peer address
+      description: The node dials the address from now on, also after a restart. A node without a cluster responds with 409.
+      operationId: add_peer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/PeerAddress'
+        required: true
+      responses:
+        '202':
+          description: The address is stored
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PeerAddress'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/peers/{peer}:
+    get:
+      tags:
+      - peers
+      summary: Get one member
+      operationId: get_peer
+      parameters:
+      - name: peer
+        in: path
+        description: The member's id or name
+        required: true
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The member
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/MemberFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+    delete:
+      tags:
+      - peers
+      summary: Remove an added peer address
+      description: A node that is running at the address stays a member. To exclude it, use `numax ca revoke`.
+      operationId: remove_peer
+      parameters:
+      - name: peer
+        in: path
+        description: The address that was added
+        required: true
+        schema:
+          type: string
+      responses:
+        '204':
+          description: The address was removed
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/ready:
+    get:
+      tags:
+      - node
+      summary: Check whether the node can serve requests
+      operationId: get_ready
+      responses:
+        '200':
+          description: The node is ready
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Health'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        '503':
+          description: The node is not ready
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Health'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/snapshot:
+    post:
+      tags:
+      - snapshots
+      summary: Create a snapshot
+      description: Responds when the snapshot is complete. The node keeps serving meanwhile.
+      operationId: create_snapshot
+      parameters:
+      - name: location
+        in: query
+        description: A folder or bucket other than the node's `snapshot_dir`. Only on the control socket.
+        required: false
+        schema:
+          type: string
+      responses:
+        '201':
+          description: The new snapshot
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/SnapshotFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/snapshots:
+    get:
+      tags:
+      - snapshots
+      summary: List the snapshots
+      operationId: list_snapshots
+      parameters:
+      - name: verify
+        in: query
+        description: Reads every file and compares it with the manifest.
+        required: false
+        schema:
+          type: boolean
+      responses:
+        '200':
+          description: The snapshots, oldest first
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/ListedSnapshot'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+components:
+  schemas:
+    Activation:
+      type: object
+      description: A request to switch to a version that the node has stored.
+      required:
+      - version
+      properties:
+        provisional:
+          type: boolean
+          description: |-
+            Does not record the serial of the signature, so that an older signed version can still be activated.
+            Activate the version again without this flag to record it.
+        version:
+          type: string
+          description: The id of the staged, the active or the previous version.
+      additionalProperties: false
+    Command:
+      type: object
+      description: A command whose files are on the node's machine.
+      required:
+      - path
+      - env
+      properties:
+        env:
+          type: array
+          items:
+            type: array
+            items:
+              type: string
+          description: Environment variables, as pairs of name and value.
+        name:
+          type:
+          - string
+          - 'null'
+          description: The module name. The default is the component's file name without the extension.
+        path:
+          type: string
+          description: The path of the component.
+        policy:
+          type:
+          - string
+          - 'null'
+          description: The path of the policy. The default is the file next to the component.
+      additionalProperties: false
+    CommandResult:
+      type: object
+      description: The result of a command.
+      required:
+      - exit_code
+      - stdout
+      - stderr
+      - truncated
+      properties:
+        exit_code:
+          type: integer
+          format: int32
+          description: The command's exit code.
+        stderr:
+          type: string
+          description: The first MiB of standard error.
+        stdout:
+          type: string
+          description: The first MiB of standard output.
+        truncated:
+          type: boolean
+          description: Whether the command printed more than that.
+    Health:
+      type: object
+      description: The result of a health check.
+      required:
+      - state
+      properties:
+        state:
+          $ref: '#/components/schemas/NodeState'
+    Imported:
+      type: object
+      description: The result of an import.
+      required:
+      - keys
+      properties:
+        keys:
+          type: integer
+          description: The number of keys in the request.
+          minimum: 0
+    KeyFacts:
+      type: object
+      description: A key that has a value.
+      required:
+      - family
+      - key
+      properties:
+        family:
+          type: string
+          description: The family of the value.
+        key:
+          type: string
+          description: The key. Control characters and invalid UTF-8 are written `\xNN`, and a backslash is doubled.
+        value:
+          description: The value, if it was requested.
+    KeyPage:
+      type: object
+      description: A page of keys, ordered by family and then by key.
+      required:
+      - keys
+      properties:
+        keys:
+          type: array
+          items:
+            $ref: '#/components/schemas/KeyFacts'
+          description: The keys.
+        next:
+          type:
+          - string
+          - 'null'
+          description: The cursor of the next page. Null on the last page.
+    Level:
+      type: string
+      description: The severity of a log record, most severe first.
+      enum:
+      - error
+      - warn
+      - info
+      - debug
+      - trace
+    ListedSnapshot:
+      oneOf:
+      - $ref: '#/components/schemas/SnapshotFacts'
+        description: A snapshot that can be read.
+      - type: object
+        description: A snapshot that cannot be read.
+        required:
+        - id
+        - error
+        properties:
+          error:
+            type: string
+            description: What is wrong with it.
+          id:
+            type: string
+            description: The snapshot id.
+      description: An entry in the list of snapshots.
+    LogRecord:
+      type: object
+      description: One record of the node's log.
+      required:
+      - seq
+      - time_ms
+      - level
+      - message
+      properties:
+        level:
+          $ref: '#/components/schemas/Level'
+          description: The severity.
+        message:
+          type: string
+          description: The message, followed by the other fields as `name=value`.
+        module:
+          type:
+          - string
+          - 'null'
+          description: The module that the record is about, if any.
+        seq:
+          type: integer
+          format: int64
+          description: The sequence number, counted from 1 since the node started.
+          minimum: 0
+        time_ms:
+          type: integer
+          format: int64
+          description: The time, in Unix milliseconds.
+          minimum: 0
+    MemberFacts:
+      type: object
+      description: Another member of the cluster.
+      required:
+      - id
+      - name
+      - address
+      - state
+      - revoked
+      properties:
+        address:
+          type: string
+          description: The cluster address, or empty if the member does not listen.
+        certificate_days_left:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Whole days until a connected member's certificate expires, if fewer than 30.
+          minimum: 0
+        id:
+          type: string
+          description: The node id.
+        name:
+          type: string
+          description: The node name, or empty.
+        revoked:
+          type: boolean
+          description: Whether the certificate authority has revoked the member.
+        rtt_us:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The round-trip time in microseconds, if measured.
+          minimum: 0
+        state:
+          type: string
+          description: '`alive`, `suspect`, `dead` or `left`.'
+        transport:
+          type:
+          - string
+          - 'null'
+          description: '`quic` or `tcp`, if the member is connected to this node.'
+    ModuleFacts:
+      type: object
+      description: The status of a module.
+      required:
+      - name
+      - kind
+      - state
+      - since_ms
+      - restarts
+      - reloads
+      - routes
+      - instances
+      - memory
+      - answers
+      - commits
+      - denials
+      - cpu_ns
+      - quotas
+      properties:
+        answers:
+          type: array
+          items:
+            type: integer
+            format: int64
+            minimum: 0
+          description: The number of HTTP responses in each status class, 1xx to 5xx.
+        commits:
+          type: integer
+          format: int64
+          description: The number of committed batches.
+          minimum: 0
+        cpu_ns:
+          type: integer
+          format: int64
+          description: The CPU time of all calls, in nanoseconds.
+          minimum: 0
+        denials:
+          type: integer
+          format: int64
+          description: The number of calls that the policy denied.
+          minimum: 0
+        instances:
+          type: integer
+          format: int64
+          description: The current number of instances.
+          minimum: 0
+        kind:
+          type: array
+          items:
+            type: string
+          description: Any of `command`, `http` and `reactive`. Empty while the module is not loaded.
+        memory:
+          type: integer
+          format: int64
+          description: The memory of all instances, in bytes.
+          minimum: 0
+        name:
+          type: string
+          description: The module name.
+        quotas:
+          type: array
+          items:
+            $ref: '#/components/schemas/QuotaFacts'
+          description: The usage of each quota.
+        refused:
+          type:
+          - string
+          - 'null'
+          description: Why the last reload left the old version running.
+        reloads:
+          type: integer
+          format: int64
+          description: The number of times a new version took over.
+          minimum: 0
+        restarts:
+          type: integer
+          format: int64
+          description: The number of restarts after a failure.
+          minimum: 0
+        routes:
+          type: array
+          items:
+            type: string
+          description: The HTTP routes.
+        sha256:
+          type:
+          - string
+          - 'null'
+          description: The SHA-256 of the component, in hexadecimal. Null until the component is loaded.
+        since_ms:
+          type: integer
+          format: int64
+          description: When the module entered this state, in Unix milliseconds.
+          minimum: 0
+        state:
+          type: string
+          description: '`loading`, `starting`, `running`, `restarting`, `failing` or `stopped`.'
+        trouble:
+          type:
+          - string
+          - 'null'
+          description: The most recent failure.
+        version:
+          type:
+          - string
+          - 'null'
+          description: The id of the upload. Null for a module from `numax.toml` or the command line.
+        warning:
+          type:
+          - string
+          - 'null'
+          description: 'Only in the response to a reload: edits to the policy or configuration that did not take effect.'
+    ModuleForm:
+      type: object
+      description: A module with its policy. At most 128 MiB in total.
+      required:
+      - component
+      - policy
+      properties:
+        component:
+          type: string
+          format: binary
+          description: The WebAssembly component.
+        env:
+          type: array
+          items:
+            type: string
+          description: Environment variables, one `NAME=VALUE` per part.
+        files:
+          type: array
+          items:
+            type: string
+            format: binary
+          description: Static files, one per part. The part's `filename` is the relative path, such as `css/site.css`.
+        policy:
+          type: string
+          description: The policy, in TOML.
+        signature:
+          type: string
+          description: The file that `numax policy sign` wrote.
+    NewValue:
+      type: object
+      description: The new value of a key.
+      required:
+      - family
+      - value
+      properties:
+        family:
+          type: string
+          description: '`counters`, `pn-counters`, `registers`, `maps`, `sets`, `lists`, `docs` or `local`.'
+          examples:
+          - registers
+        value:
+          description: An integer for counters, an object of strings for maps, an array of strings for sets and lists, otherwise a string.
+      additionalProperties: false
+    NodeFacts:
+      type: object
+      description: The status of a node.
+      required:
+      - version
+      - started_ms
+      - state
+      - troubles
+      - listeners
+      - datastore
+      - durability
+      - log_budget
+      properties:
+        certificate_end_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: When the cluster certificate expires, in Unix milliseconds.
+          minimum: 0
+        cluster:
+          type:
+          - string
+          - 'null'
+          description: The cluster name, if the node is in a cluster.
+        datastore:
+          type: string
+          description: The datastore folder.
+        disk_free:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Free bytes on the datastore's disk.
+          minimum: 0
+        durability:
+          type: string
+          description: When a commit is acknowledged.
+        engine:
+          type:
+          - string
+          - 'null'
+          description: The storage engine. Null until the datastore is open.
+        id:
+          type:
+          - string
+          - 'null'
+          description: The node id. Null until the datastore is open.
+        listeners:
+          type: object
+          description: The `http` and `cluster` addresses.
+          additionalProperties:
+            type: string
+          propertyNames:
+            type: string
+        log_budget:
+          type: integer
+          format: int64
+          description: Bytes of log kept for peers that are behind.
+          minimum: 0
+        name:
+          type:
+          - string
+          - 'null'
+          description: The configured node name.
+        started_ms:
+          type: integer
+          format: int64
+          description: The start time, in Unix milliseconds.
+          minimum: 0
+        state:
+          $ref: '#/components/schemas/NodeState'
+          description: Whether the node is ready.
+        troubles:
+          type: array
+          items:
+            $ref: '#/components/schemas/Trouble'
+          description: Problems that need an operator's attention.
+        version:
+          type: string
+          description: The numax version.
+    NodeState:
+      type: string
+      description: Whether a node is ready, and if not, why.
+      enum:
+      - starting
+      - catching-up
+      - ready
+      - read-only
+      - unavailable
+    PeerAddress:
+      type: object
+      description: The cluster address of another node.
+      required:
+      - address
+      properties:
+        address:
+          type: string
+          description: '`HOST:PORT` or `NODEID@HOST:PORT`.'
+      additionalProperties: false
+    ProblemDetails:
+      type: object
+      description: Why a request failed.
+      required:
+      - title
+      - status
+      - detail
+      properties:
+        detail:
+          type: string
+          description: What is wrong, and what to do.
+        status:
+          type: integer
+          format: int32
+          description: The HTTP status.
+          minimum: 0
+        title:
+          type: string
+          description: The name of the HTTP status.
+    QuotaFacts:
+      type: object
+      description: The usage of one quota.
+      required:
+      - name
+      - exceeded
+      properties:
+        exceeded:
+          type: integer
+          format: int64
+          description: The number of times the quota was exceeded.
+          minimum: 0
+        guaranteed:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The amount of a shared resource that is reserved for this module.
+          minimum: 0
+        limit:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The limit, if there is one.
+          minimum: 0
+        name:
+          type: string
+          description: The quota name, which includes the unit.
+        used:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The amount in use, if measured.
+          minimum: 0
+    SettingFacts:
+      type: object
+      description: A setting and its value.
+      required:
+      - section
+      - name
+      - value
+      - source
+      - hides
+      - live
+      properties:
+        hides:
+          type: object
+          description: Overridden values, by source.
+          additionalProperties: {}
+          propertyNames:
+            type: string
+        live:
+          type: boolean
+          description: Whether a change in the file takes effect without a restart.
+        name:
+          type: string
+          description: The key in that section.
+        section:
+          type: string
+          description: The section in `numax.toml`.
+        source:
+          type: string
+          description: The flag, variable or line that set the value, or `default`.
+        value:
+          description: A string, a number, a boolean or a list of strings.
+    SnapshotFacts:
+      type: object
+      description: A snapshot of a datastore.
+      required:
+      - id
+      - path
+      - created_ms
+      - node
+      - engine
+      - rows
+      - bytes
+      - row_bytes
+      - program
+      properties:
+        bytes:
+          type: integer
+          format: int64
+          description: The size of the files, in bytes.
+          minimum: 0
+        cluster:
+          type:
+          - string
+          - 'null'
+          description: The id of that node's cluster, if known.
+        created_ms:
+          type: integer
+          format: int64
+          description: When the snapshot was started, in Unix milliseconds.
+          minimum: 0
+        engine:
+          type: string
+          description: The storage engine of the files.
+        id:
+          type: string
+          description: The snapshot id.
+        node:
+          type: string
+          description: The id of the node that made it.
+        path:
+          type: string
+          description: The snapshot's folder or URL.
+        program:
+          type: string
+          description: The program and version that wrote it.
+        row_bytes:
+          type: integer
+          format: int64
+          description: The size of the keys and values, in bytes.
+          minimum: 0
+        rows:
+          type: integer
+          format: int64
+          description: The number of rows.
+          minimum: 0
+    Trouble:
+      type: object
+      description: A problem that needs an operator's attention.
+      required:
+      - what
+      - next
+      properties:
+        next:
+          type: string
+          description: What to do about it.
+        what:
+          type: string
+          description: What is wrong.
+    Uploaded:
+      type: object
+      description: The result of an upload.
+      required:
+      - name
+      - sha256
+      - gained
+      - lost
+      - changed
+      properties:
+        changed:
+          type: array
+          items:
+            type: string
+          description: Changed quotas and settings, and the names of changed environment variables.
+        gained:
+          type: array
+          items:
+            type: string
+          description: Grants that the new policy adds.
+        lost:
+          type: array
+          items:
+            type: string
+          description: Grants that the new policy removes.
+        module:
+          oneOf:
+          - $ref: '#/components/schemas/ModuleFacts'
+            description: The module's status after the switch. Null for a dry run or a staged upload.
+          - type: 'null'
+        name:
+          type: string
+          description: The module name.
+        previous:
+          type:
+          - string
+          - 'null'
+          description: The version that was active before the upload. Null for a new module.
+        sha256:
+          type: string
+          description: The SHA-256 of the component, in hexadecimal.
+        version:
+          type:
+          - string
+          - 'null'
+          description: The id of this upload. Null for a dry run.
+  responses:
+    Problem:
+      description: The request failed. The `detail` field says why and what to do.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/ProblemDetails'
+  securitySchemes:
+    token:
+      type: http
+      scheme: bearer
+security:
+- token: []

@@ -1,0 +1,42 @@
+//! Reads the settings of the API's TCP listener.
+
+use std::path::PathBuf;
+
+use numax_admin::{ApiConfig, TlsFiles, Token};
+use numax_node::config::{API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, NodeConfig, Setting};
+
+use crate::exit::Failure;
+
+/// Returns the validated settings, or `None` if no address is configured.
+pub(crate) fn settings(config: &NodeConfig) -> Result<Option<ApiConfig>, Failure> {
+    let Some(listen) = config.api_listen.value else { return Ok(None) };
+    let missing = || {
+        Failure::usage(format!(
+            "{}: the API needs a token; create one with `openssl rand -hex 32 > api.token` and pass \
+             --api-token-file api.token, or set {API_TOKEN_VARIABLE}",
+            config.api_listen.source
+        ))
+    };
+    let (cert, key) = (config.api_tls_cert.value.as_ref(), config.api_tls_key.value.as_ref());
+    let api = ApiConfig {
+        listen: listen.into(),
+        token: token(&config.api_token_file, API_TOKEN_VARIABLE)?.ok_or_else(missing)?,
+        read_token: token(&config.api_read_token_file, API_READ_TOKEN_VARIABLE)?,
+        // One file may hold both. A key alone is then an error, and never plain HTTP.
+        tls: cert.or(key).cloned().zip(key.or(cert).cloned()).map(|(cert, key)| TlsFiles { cert, key }),
+        behind_proxy: config.api_behind_proxy.value,
+        hosts: config.api_hosts.value.clone(),
+    };
+    api.validate().map_err(Failure::usage)?;
+    Ok(Some(api))
+}
+
+fn token(file: &Setting<Option<PathBuf>>, variable: &'static str) -> Result<Option<Token>, Failure> {
+    match (file.value.clone(), Token::from_variable(variable)) {
+        (Some(_), Some(_)) => Err(Failure::usage(format!(
+            "{} and {variable} both set the same API token; remove one",
+            file.source
+        ))),
+        (file, variable) => Ok(file.map(Token::File).or(variable)),
+    }
+}

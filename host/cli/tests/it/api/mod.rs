@@ -1,0 +1,23 @@
+//! The API, and the commands that use it, against real nodes.
+
+mod access;
+mod curl;
+mod deploy;
+mod keys;
+mod modules;
+mod support;
+
+#[test]
+fn the_openapi_document_matches_the_handlers() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/api/openapi.yaml");
+    let generated = numax_admin::openapi_yaml().unwrap();
+    if std::env::var_os("UPDATE_OPENAPI").is_some() {
+        std::fs::write(path, &generated).unwrap();
+    }
+    let stored = std::fs::read_to_string(path).unwrap();
+    assert!(stored == generated, "docs/api/openapi.yaml is out of date; run this test with UPDATE_OPENAPI=1");
+    for reference in generated.lines().filter_map(|line| line.split_once("$ref: '#/components/")) {
+        let name = reference.1.trim_end_matches('\'').rsplit('/').next().unwrap();
+        assert!(generated.contains(&format!("\n    {name}:\n")), "{name} is not defined");
+    }
+}

@@ -1,0 +1,209 @@
+//! The node's implementation of [`RuntimeControl`].
+
+use bytes::Bytes;
+use numax_introspect::{
+    Activation, Command, KeyWrite, ModuleFacts, Problem, RuntimeControl, SnapshotFacts, Upload, UploadMode,
+    Uploaded,
+};
+use numax_net::PeerAddr;
+use numax_runtime::Module;
+use numax_snapshots::{CreateOptions, Location, quiet};
+use tokio::sync::mpsc::Sender;
+use tokio::task::spawn_blocking;
+
+use crate::config::{ModuleConfig, entry_warning};
+use crate::introspect::{look, snapshot_facts};
+use crate::modules::{ModuleError, Modules, State};
+use crate::problems::{blocking, of_module, unavailable};
+use crate::uploads::{Change, load_command};
+use crate::values;
+
+/// Runs a change in its own task, so that a client that disconnects cannot leave it half done.
+async fn detached<T: Send + 'static>(
+    work: impl Future<Output = Result<T, Problem>> + Send + 'static,
+) -> Result<T, Problem> {
+    tokio::spawn(work).await.map_err(unavailable)?
+}
+
+async fn run_loaded(modules: &Modules, module: Module, output: [Sender<Bytes>; 2]) -> Result<i32, Problem> {
+    let name = module.name();
+    if !module.kind().command {
+        return Err(Problem::usage(format!("{name} is not a command; start it with `numax deploy`")));
+    }
+    output[0].send(Bytes::new()).await.map_err(unavailable)?;
+    let interrupted = || {
+        unavailable(format!(
+            "the node is shutting down and ended {name}; its uncommitted writes were rolled back"
+        ))
+    };
+    modules.run(&module, Some(output)).await.ok_or_else(interrupted)?.map_err(of_module)
+}
+
+#[async_trait::async_trait]
+impl RuntimeControl for Modules {
+    async fn run(&self, command: Command, output: [Sender<Bytes>; 2]) -> Result<i32, Problem> {
+        let Command { path, policy, name, env } = command;
+        let config = ModuleConfig { policy, name, env, ..ModuleConfig::file(path) };
+        run_loaded(self, self.load(&config).await.map_err(of_module)?, output).await
+    }
+
+    async fn run_upload(
+        &self,
+        name: String,
+        upload: Upload,
+        output: [Sender<Bytes>; 2],
+    ) -> Result<i32, Problem> {
+        run_loaded(self, detached(load_command(self.clone(), name, upload)).await?, output).await
+    }
+
+    async fn reload(&self, module: String) -> Result<ModuleFacts, Problem> {
+        let status = self.all().remove(&module);
+        if status.as_ref().is_some_and(|status| status.state == State::Stopped) {
+            return Err(Problem::conflict(format!(
+                "{module} is stopped; start it with `numax start {module}`"
+            )));
+        }
+        // A configured module is not locked: a second reload may overtake one whose `init` hangs.
+        let _change = match status.and_then(|status| status.config?.version) {
+            Some(_) => Some(Change::begin(self.clone(), &module).await?),
+            None => None,
+        };
+        let reloaded = Modules::reload(self, &module).await;
+        // The log must show attempts with an old or a forged signature.
+        let reloaded = reloaded.inspect_err(|error| tracing::warn!(module, %error, "a reload has failed"));
+        reloaded.map_err(|error| match of_module(error) {
+            // Its `init` failed, and the old version keeps running.
+            Problem { status: 422, detail } => Problem::conflict(detail),
+            other => other,
+        })?;
+        tracing::info!(module, "reloaded, with its policy");
+        let status = self.status(&module);
+        let status = status.ok_or_else(|| of_module(ModuleError::Stopped { name: module.clone() }))?;
+        let (config, name, in_force) =
+            (status.config.clone(), module.clone(), self.node().settings().borrow().clone());
+        let warning = move || {
+            let all = [entry_warning(&in_force, &name), config.and_then(|config| config.policy_warning())];
+            all.into_iter().flatten().reduce(|one, other| format!("{one}; also, {other}"))
+        };
+        let warning = spawn_blocking(warning).await.unwrap_or_default();
+        Ok(ModuleFacts { warning, ..self.facts(module, &status) })
+    }
+
+    async fn upload_module(
+        &self,
+        name: String,
+        upload: Upload,
+        mode: UploadMode,
+    ) -> Result<Uploaded, Problem> {
+        let mut change = Change::begin(self.clone(), &name).await?;
+        let (uploaded, status) =
+            detached(async move { Ok((change.upload(upload, mode).await?, change.status())) }).await?;
+        let module =
+            status.ok().filter(|_| mode == UploadMode::Activate).map(|status| self.facts(name, &status));
+        Ok(Uploaded { module, ..uploaded })
+    }
+
+    async fn activate_module(&self, name: String, activation: Activation) -> Result<ModuleFacts, Problem> {
+        let mut change = Change::begin(self.clone(), &name).await?;
+        let status = detached(async move { change.activate(activation).await.and(change.status()) }).await?;
+        Ok(self.facts(name, &status))
+    }
+
+    async fn stop_module(&self, name: String) -> Result<ModuleFacts, Problem> {
+        let mut change = Change::begin(self.clone(), &name).await?;
+        let status = detached(async move { change.stop().await.and(change.status()) }).await?;
+        Ok(self.facts(name, &status))
+    }
+
+    async fn start_module(&self, name: String) -> Result<ModuleFacts, Problem> {
+        let mut change = Change::begin(self.clone(), &name).await?;
+        let status = detached(async move { change.start().await.and(change.status()) }).await?;
+        Ok(self.facts(name, &status))
+    }
+
+    async fn remove_module(&self, name: String) -> Result<(), Problem> {
+        let mut change = Change::begin(self.clone(), &name).await?;
+        detached(async move { change.remove().await }).await
+    }
+
+    async fn add_peer(&self, address: String) -> Result<String, Problem> {
+        let peer = address.parse::<PeerAddr>().map_err(|error| Problem::invalid(error.to_string()))?;
+        let added = self.node().added_peers.clone().ok_or_else(|| {
+            Problem::conflict(
+                "this node runs without a cluster; restart it with --listen, or `listen` under [network]",
+            )
+        })?;
+        // The same rule applies as for a peer in the configuration.
+        let (address, mut config) = (peer.to_string(), self.config().clone());
+        config.peers.value.push(peer);
+        let certified = crate::identity::is_certified(&config, self.node().datastore());
+        certified.map_err(|error| Problem::conflict(error.to_string()))?;
+        blocking(move || {
+            added.update(|all| all.insert(address.clone())).map(|_| {
+                tracing::info!(address, "added a peer address");
+                address
+            })
+        })
+        .await
+    }
+
+    async fn remove_peer(&self, address: String) -> Result<(), Problem> {
+        let absent = Problem::absent(format!(
+            "the address {address:?} was not added through the API; GET /api/v1/peer-addresses lists those that were"
+        ));
+        let (Some(added), Ok(peer)) = (self.node().added_peers.clone(), address.parse::<PeerAddr>()) else {
+            return Err(absent);
+        };
+        blocking(move || added.update(|all| all.remove(&peer.to_string()))).await?.then_some(()).ok_or(absent)
+    }
+
+    async fn set_keys(&self, writes: Vec<KeyWrite>, dry_run: bool) -> Result<(), Problem> {
+        let replica = writable(self).await?;
+        spawn_blocking(move || values::set(&replica, writes, dry_run)).await.map_err(unavailable)?
+    }
+
+    async fn delete_key(&self, key: String, family: Option<String>) -> Result<(), Problem> {
+        let (replica, name) = (writable(self).await?, key.clone());
+        let families =
+            look(self, move |store| numax_rest::look::families_of(store, &name, family.as_deref())).await?;
+        spawn_blocking(move || values::delete(&replica, &key, &families)).await.map_err(unavailable)?
+    }
+
+    async fn create_snapshot(&self, location: Option<String>) -> Result<SnapshotFacts, Problem> {
+        let location = location.map(|text| text.parse::<Location>()).transpose();
+        let location = location.map_err(|error| Problem::usage(error.to_string()))?;
+        let config = self.config().clone();
+        let snapshot = match location.filter(|other| !is_same(other, &config.snapshot_location())) {
+            None => self.node().snapshots().create_with(None).await.map_err(unavailable)?,
+            Some(other) => {
+                let replica = self.node().open().await.map_err(unavailable)?;
+                blocking(move || {
+                    let options =
+                        CreateOptions { cluster: crate::cluster_of(&config), ..CreateOptions::default() };
+                    config.snapshots_at(&other)?.create(&replica, &options, &quiet)
+                })
+                .await?
+            }
+        };
+        Ok(snapshot_facts(&snapshot))
+    }
+}
+
+/// Setting a value depends on the current one, which a node that is catching up does not have yet.
+async fn writable(modules: &Modules) -> Result<numax_replica::Replica, Problem> {
+    if !modules.node().is_caught_up() {
+        return Err(unavailable(
+            "the node is still fetching data from its peers; try again when it is ready",
+        ));
+    }
+    modules.node().open().await.map_err(unavailable)
+}
+
+fn is_same(one: &Location, other: &Location) -> bool {
+    match (one, other) {
+        (Location::Folder(one), Location::Folder(other)) => {
+            std::path::absolute(one).ok() == std::path::absolute(other).ok()
+        }
+        _ => one == other,
+    }
+}

@@ -1,0 +1,106 @@
+//! What the API needs on top of running modules: stopped modules, one change at a time, and checks without a start.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{MutexGuard, PoisonError};
+
+use numax_runtime::Module;
+
+use super::{ModuleError, Modules, Status};
+use crate::config::ModuleConfig;
+
+#[derive(Default)]
+pub(super) struct Managed {
+    stopped: BTreeMap<String, Status>,
+    /// The modules with a change in progress.
+    changing: BTreeSet<String>,
+}
+
+/// Blocks other changes to a module until it is dropped.
+pub(crate) struct ChangeGuard {
+    modules: Modules,
+    name: String,
+}
+
+impl Drop for ChangeGuard {
+    fn drop(&mut self) {
+        self.modules.managed().changing.remove(&self.name);
+    }
+}
+
+impl Modules {
+    fn managed(&self) -> MutexGuard<'_, Managed> {
+        self.0.managed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reports the node as starting, and holds back changes to modules, until [`Modules::start_uploaded`] has run.
+    pub fn begin_startup(&self) {
+        self.0.in_startup.send_replace(true);
+    }
+
+    pub(crate) fn end_startup(&self) {
+        self.0.in_startup.send_replace(false);
+    }
+
+    pub(crate) fn is_in_startup(&self) -> bool {
+        *self.0.in_startup.borrow()
+    }
+
+    pub(crate) async fn wait_for_startup(&self) {
+        // This cannot fail, because `self` holds the sender.
+        let _ = self.0.in_startup.subscribe().wait_for(|in_startup| !in_startup).await;
+    }
+
+    /// Returns `None` if another change to the module is in progress.
+    pub(crate) async fn lock_for_change(&self, name: &str) -> Option<ChangeGuard> {
+        self.wait_for_startup().await;
+        let is_free = self.managed().changing.insert(name.to_owned());
+        is_free.then(|| ChangeGuard { modules: self.clone(), name: name.to_owned() })
+    }
+
+    pub(crate) fn is_changing(&self, name: &str) -> bool {
+        self.managed().changing.contains(name)
+    }
+
+    /// The running and the stopped modules, by name.
+    #[must_use]
+    pub fn all(&self) -> BTreeMap<String, Status> {
+        let running = self.list();
+        let mut all = self.managed().stopped.clone();
+        all.extend(running);
+        all
+    }
+
+    /// Sets or clears the entry that is listed for a module while it does not run.
+    pub(crate) fn set_stopped(&self, name: &str, status: Option<Status>) {
+        match status {
+            Some(status) => self.managed().stopped.insert(name.to_owned(), status),
+            None => self.managed().stopped.remove(name),
+        };
+    }
+
+    /// Loads a module and checks that its routes are free, without starting it.
+    pub(crate) async fn check(&self, config: &ModuleConfig) -> Result<Module, ModuleError> {
+        let module = self.load(config).await?;
+        self.0.http.claim(&module).await?;
+        Ok(module)
+    }
+
+    /// Records the serial of an uploaded module's signature. Older signatures are refused from then on.
+    pub(crate) async fn accept_signature(&self, config: &ModuleConfig) -> Result<(), ModuleError> {
+        self.0.loader.accept_signature(config.clone()).await
+    }
+
+    pub(crate) fn clear_refusal(&self, name: &str) {
+        if let Ok(kept) = self.kept(name) {
+            kept.set_refusal(None);
+        }
+    }
+
+    /// The SHA-256 of the component that a status describes.
+    pub(crate) fn sha256(&self, status: &Status) -> Option<String> {
+        status
+            .module
+            .as_ref()
+            .map_or_else(|| status.stopped_sha256.clone(), |module| self.0.loader.sha256_of(module))
+    }
+}

@@ -1,0 +1,71 @@
+//! Starts the uploaded modules when a node starts.
+
+use std::io;
+
+use numax_introspect::Problem;
+
+use super::store::{ModuleStore, Version};
+use crate::modules::{Modules, State, Status};
+use crate::problems::{blocking, unavailable};
+
+impl Modules {
+    /// Starts the modules that were uploaded before the last shutdown, and ends [`Modules::begin_startup`].
+    /// A module that fails is logged and retried, and does not affect the others.
+    pub async fn start_uploaded(&self) {
+        match self.stored().await {
+            Ok(stored) => stored.into_iter().for_each(|(name, active)| self.restore(name, active)),
+            Err(error) => tracing::error!("uploaded modules cannot be started: {error}"),
+        }
+        self.end_startup();
+    }
+
+    async fn stored(&self) -> Result<Vec<(String, io::Result<Active>)>, Problem> {
+        // Only the process that holds the datastore's lock may touch the uploads.
+        self.node().open().await.map_err(unavailable)?;
+        let datastore = self.node().datastore().to_owned();
+        let read = |store: ModuleStore| {
+            // A crash can leave a partial upload behind.
+            store.prune();
+            Some((store.name.clone(), active(&store).transpose()?))
+        };
+        blocking(move || ModuleStore::all(&datastore).map(|all| all.into_iter().filter_map(read).collect()))
+            .await
+    }
+
+    fn restore(&self, module: String, active: io::Result<Active>) {
+        match active {
+            _ if self.status(&module).is_some() => {
+                tracing::warn!(
+                    module,
+                    "the uploaded version is ignored, because a configured module has the same name"
+                );
+            }
+            Ok(Active { version, stopped: true }) => {
+                self.set_stopped(&module, Some(Status::stopped(version.config, Some(version.sha256))));
+            }
+            Ok(Active { version, stopped: false }) => {
+                let started = self.start(version.config);
+                tokio::spawn(async move {
+                    if let Err(error) = started.await {
+                        tracing::error!(module, "the uploaded module did not start: {error}");
+                    }
+                });
+            }
+            Err(error) => {
+                tracing::error!(module, "the uploaded module cannot be started: {error}");
+                let trouble = Some(error.to_string());
+                self.set_stopped(&module, Some(Status { trouble, ..Status::new(State::Stopped) }));
+            }
+        }
+    }
+}
+
+struct Active {
+    version: Version,
+    stopped: bool,
+}
+
+fn active(store: &ModuleStore) -> io::Result<Option<Active>> {
+    let record = store.record()?;
+    record.active.map(|id| Ok(Active { version: store.version(&id)?, stopped: record.stopped })).transpose()
+}

@@ -1,0 +1,184 @@
+//! The files of uploaded modules. All functions block.
+//!
+//! ```text
+//! uploaded-modules/NAME/module.json            which version is active
+//! uploaded-modules/NAME/VERSION/version.json   hash and environment
+//! uploaded-modules/NAME/VERSION/NAME.wasm      and its policy, signature and static files, as `numax build` lays them out
+//! ```
+//!
+//! A version never changes after it is written. Replacing `module.json` is the one step that switches versions on disk.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+
+use numax_introspect::{Problem, Upload};
+use numax_os::owner::create_private_dir;
+use serde::{Deserialize, Serialize};
+
+use crate::config::ModuleConfig;
+use crate::modules::{ModuleError, sha256};
+use crate::{problems, state_file};
+
+const ROOT: &str = "uploaded-modules";
+const RECORD: &str = "module.json";
+const MANIFEST: &str = "version.json";
+
+/// Holds uploaded commands while they load. No module can have this name.
+const COMMANDS: &str = ".commands";
+
+/// The versions of one module.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub active: Option<String>,
+    pub previous: Option<String>,
+    pub staged: Option<String>,
+    pub stopped: bool,
+}
+
+impl Record {
+    pub(super) fn versions(&self) -> impl Iterator<Item = &str> {
+        [&self.active, &self.previous, &self.staged].into_iter().flatten().map(String::as_str)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Manifest {
+    id: String,
+    sha256: String,
+    env: BTreeMap<String, String>,
+}
+
+/// A stored version.
+#[derive(Clone)]
+pub(super) struct Version {
+    pub id: String,
+    pub sha256: String,
+    pub config: ModuleConfig,
+}
+
+impl Version {
+    /// Converts an error, and leaves out the storage folder, which means nothing to the client.
+    pub(super) fn problem(&self, error: ModuleError) -> Problem {
+        let Problem { status, detail } = problems::of_upload(error);
+        let folder = self.config.path.parent().unwrap_or(&self.config.path).display();
+        Problem { status, detail: detail.replace(&format!("{folder}{MAIN_SEPARATOR}"), "") }
+    }
+}
+
+/// The folder of one module.
+#[derive(Clone)]
+pub(super) struct ModuleStore {
+    pub name: String,
+    folder: PathBuf,
+}
+
+/// Whether modules were uploaded to the node of this datastore. Blocking.
+#[must_use]
+pub fn has_uploads(datastore: &Path) -> bool {
+    ModuleStore::all(datastore).is_ok_and(|all| !all.is_empty())
+}
+
+impl ModuleStore {
+    /// The name must have been validated before any file is accessed.
+    pub(super) fn new(datastore: &Path, name: &str) -> Self {
+        Self { name: name.to_owned(), folder: datastore.join(ROOT).join(name) }
+    }
+
+    pub(super) fn for_command(datastore: &Path, name: &str) -> Self {
+        Self { name: name.to_owned(), ..Self::new(datastore, COMMANDS) }
+    }
+
+    pub(super) fn all(datastore: &Path) -> io::Result<Vec<Self>> {
+        Ok(entries(&datastore.join(ROOT))?.iter().map(|name| Self::new(datastore, name)).collect())
+    }
+
+    pub(super) fn record(&self) -> io::Result<Record> {
+        Ok(state_file::read(&self.folder.join(RECORD))?.unwrap_or_default())
+    }
+
+    pub(super) fn save(&self, record: &Record) -> io::Result<()> {
+        if record.versions().next().is_some() {
+            return state_file::write(&self.folder.join(RECORD), record);
+        }
+        fs::remove_file(self.folder.join(RECORD))?;
+        numax_os::files::sync_dir(&self.folder)
+    }
+
+    pub(super) fn version(&self, id: &str) -> io::Result<Version> {
+        let folder = self.folder.join(id);
+        let manifest = state_file::read::<Manifest>(&folder.join(MANIFEST))?.filter(|it| it.id == id);
+        let missing =
+            || io::Error::other(format!("{} is incomplete; upload the module again", folder.display()));
+        let Manifest { id, sha256, env } = manifest.ok_or_else(missing)?;
+        let config = ModuleConfig {
+            name: Some(self.name.clone()),
+            env: env.into_iter().collect(),
+            version: Some(id.clone()),
+            ..ModuleConfig::file(folder.join(format!("{}.wasm", self.name)))
+        };
+        Ok(Version { id, sha256, config })
+    }
+
+    /// Writes a new version durably.
+    pub(super) fn add(&self, upload: &Upload) -> io::Result<Version> {
+        let id = format!("{:016x}", rand::random::<u64>());
+        self.write(&id, upload).map_err(|error| {
+            self.discard(&id);
+            io::Error::other(format!("cannot store the upload in {}: {error}", self.folder.display()))
+        })
+    }
+
+    fn write(&self, id: &str, upload: &Upload) -> io::Result<Version> {
+        let folder = self.folder.join(id);
+        create_private_dir(&folder)?;
+        // The manifest comes first: it proves that numax wrote the folder and may delete it.
+        let manifest =
+            Manifest { id: id.to_owned(), sha256: sha256(&upload.component), env: upload.env.clone() };
+        state_file::write(&folder.join(MANIFEST), &manifest)?;
+        let version = self.version(id)?;
+        let (component, policy) = (&version.config.path, version.config.policy_path());
+        let mut files = vec![(component.clone(), &upload.component), (policy.clone(), &upload.policy)];
+        files
+            .extend(upload.signature.iter().map(|bytes| (numax_policy::signature::path_for(&policy), bytes)));
+        files.extend(
+            upload.files.iter().map(|(path, bytes)| (component.with_extension("public").join(path), bytes)),
+        );
+        // Each folder up to the datastore may have a new entry.
+        let mut folders = BTreeSet::from_iter(self.folder.ancestors().take(3));
+        for (path, bytes) in &files {
+            path.parent().map_or(Ok(()), create_private_dir)?;
+            let mut file = File::create_new(path)?;
+            file.write_all(bytes)?;
+            file.sync_all()?;
+            folders.extend(path.ancestors().skip(1).take_while(|above| above.starts_with(&folder)));
+        }
+        folders.into_iter().try_for_each(numax_os::files::sync_dir)?;
+        Ok(version)
+    }
+
+    /// Deletes a version. A folder without a matching manifest is not ours, and stays.
+    pub(super) fn discard(&self, id: &str) {
+        if self.version(id).is_ok()
+            && let Err(error) = fs::remove_dir_all(self.folder.join(id))
+        {
+            tracing::warn!(module = self.name, version = id, %error, "cannot delete an unused version");
+        }
+    }
+
+    /// Deletes the versions that the stored record does not name.
+    pub(super) fn prune(&self) {
+        let (Ok(record), Ok(ids)) = (self.record(), entries(&self.folder)) else { return };
+        ids.iter().filter(|id| record.versions().all(|kept| kept != *id)).for_each(|id| self.discard(id));
+        // This fails, as intended, unless the folder is empty.
+        let _ = fs::remove_dir(&self.folder);
+    }
+}
+
+fn entries(folder: &Path) -> io::Result<Vec<String>> {
+    match fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        entries => entries?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect(),
+    }
+}

@@ -1,0 +1,56 @@
+//! Checks an upload before anything is written to disk.
+
+use numax_introspect::{Problem, Upload};
+use numax_policy::Policy;
+
+/// The name becomes part of file names, so it is short and portable.
+pub(super) fn is_module_name(name: &str) -> bool {
+    name.len() <= 64
+        && name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+}
+
+fn is_relative_path(path: &str) -> bool {
+    path.len() <= 512
+        && !path.contains(|letter: char| letter.is_control() || matches!(letter, '\\' | ':'))
+        && path.split('/').all(|part| !matches!(part, "" | "." | "..") && part.len() <= 255)
+}
+
+/// Returns the parsed policy.
+pub(super) fn upload(name: &str, upload: &Upload) -> Result<Policy, Problem> {
+    check(name, upload).map_err(Problem::invalid)
+}
+
+fn check(name: &str, upload: &Upload) -> Result<Policy, String> {
+    if !is_module_name(name) {
+        return Err(format!(
+            "{name:?} is not a valid module name; use up to 64 letters, digits, `.`, `_` and `-`, starting with a letter or digit"
+        ));
+    }
+    for path in upload.files.keys() {
+        if !is_relative_path(path) {
+            return Err(format!(
+                "{path:?} is not a valid path for a static file; use a relative path such as css/site.css, \
+                 of up to 512 bytes and without `..`, `:` or `\\`"
+            ));
+        }
+        let mut folders = path.match_indices('/').filter_map(|(at, _)| path.get(..at));
+        if let Some(folder) = folders.find(|folder| upload.files.contains_key(*folder)) {
+            return Err(format!("{folder:?} is both a static file and the folder of {path:?}; rename one"));
+        }
+    }
+    let text =
+        str::from_utf8(&upload.policy).map_err(|_| "the policy is not UTF-8 text; send a TOML file")?;
+    let policy = Policy::parse(text, &format!("{name}.policy.toml")).map_err(|error| error.to_string())?;
+    if let Some(folder) = policy.fs().iter().find(|folder| folder.host.is_relative()) {
+        return Err(format!(
+            "the policy grants the relative folder {:?}; an uploaded module needs an absolute path on the node",
+            folder.host
+        ));
+    }
+    match (policy.http().files.is_some(), upload.files.is_empty()) {
+        (true, true) => Err("the policy sets `files` under [http], but the upload has no static files; add them or remove that line".into()),
+        (false, false) => Err("the upload has static files, but the policy does not serve them; add `files = \"public\"` under [http]".into()),
+        _ => Ok(policy),
+    }
+}

@@ -1,0 +1,108 @@
+//! Parses values from the JSON form that reads return, and checks them against the datastore's limits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use numax_crdt::limits::{MAX_FIELD, MAX_TEXT, MAX_VALUE, RESERVED_PREFIX};
+use numax_crdt::{Key, Kind};
+use numax_introspect::KeyWrite;
+use numax_rest::look::{KEYVALUE_PREFIX, LOCAL};
+use serde_json::Value;
+
+/// A key and the value that it should have.
+pub(super) struct Target {
+    pub key: Key,
+    pub value: NewValue,
+}
+
+/// `None` or an empty collection deletes the key.
+pub(super) enum NewValue {
+    Counter(u64),
+    PnCounter(i64),
+    Register(Option<Bytes>),
+    Local(Option<Bytes>),
+    Map(BTreeMap<Bytes, Bytes>),
+    Set(BTreeSet<Bytes>),
+    List(Vec<Bytes>),
+    Text(String),
+}
+
+pub(super) fn write(KeyWrite { family, key, value, .. }: &KeyWrite) -> Result<Target, String> {
+    let expected = |form: &str| format!("a value of the family {family} must be {form}");
+    let string = |value: &Value, form, limit| bytes(value.as_str().ok_or_else(|| expected(form))?, limit);
+    let (array, object) = ("an array of strings", "an object whose values are strings");
+    let elements = || value.as_array().map(|all| all.iter()).ok_or_else(|| expected(array));
+    let value = match Kind::from_config_name(family) {
+        Some(Kind::Counter) => {
+            NewValue::Counter(value.as_u64().ok_or_else(|| expected("an unsigned 64-bit integer"))?)
+        }
+        Some(Kind::PnCounter) => {
+            NewValue::PnCounter(value.as_i64().ok_or_else(|| expected("a signed 64-bit integer"))?)
+        }
+        Some(Kind::Register) => NewValue::Register(Some(string(value, "a string", MAX_VALUE)?)),
+        Some(Kind::Map) => {
+            let fields = value.as_object().ok_or_else(|| expected(object))?.iter();
+            let fields =
+                fields.map(|(name, value)| Ok((bytes(name, MAX_FIELD)?, string(value, object, MAX_VALUE)?)));
+            NewValue::Map(fields.collect::<Result<_, String>>()?)
+        }
+        Some(Kind::Set) => {
+            NewValue::Set(elements()?.map(|it| string(it, array, MAX_FIELD)).collect::<Result<_, _>>()?)
+        }
+        Some(Kind::List) => {
+            // Reads return each element as an object with an id and a value.
+            let values = elements()?.map(|it| string(it.get("value").unwrap_or(it), array, MAX_VALUE));
+            NewValue::List(values.collect::<Result<_, _>>()?)
+        }
+        Some(Kind::Doc) => {
+            let text = value.as_str().ok_or_else(|| expected("a string"))?;
+            within(text.len(), MAX_TEXT)?;
+            NewValue::Text(text.to_owned())
+        }
+        _ if family == LOCAL => NewValue::Local(Some(string(value, "a string", MAX_VALUE)?)),
+        _ => {
+            let known = Kind::ALL.map(Kind::config_name).join(", ");
+            return Err(format!("{family:?} is not a family; use one of: {known}, {LOCAL}"));
+        }
+    };
+    target(key, value)
+}
+
+pub(super) fn deletion(family: &str, key: &str) -> Result<Target, String> {
+    let empty = match Kind::from_config_name(family) {
+        Some(Kind::Register) => NewValue::Register(None),
+        Some(Kind::Map) => NewValue::Map(BTreeMap::new()),
+        Some(Kind::Set) => NewValue::Set(BTreeSet::new()),
+        Some(Kind::List) => NewValue::List(Vec::new()),
+        Some(Kind::Doc) => NewValue::Text(String::new()),
+        _ if family == LOCAL => NewValue::Local(None),
+        _ => {
+            return Err(format!(
+                "{key:?} is in the family {family}, and counters cannot be deleted; set a pn-counter to 0, or name another family"
+            ));
+        }
+    };
+    target(key, empty)
+}
+
+fn target(name: &str, value: NewValue) -> Result<Target, String> {
+    let key = numax_rest::store::key(name).map_err(|error| error.to_string())?;
+    let has_prefix = |prefix: &str| key.as_bytes().starts_with(prefix.as_bytes());
+    let is_keyvalue =
+        has_prefix(KEYVALUE_PREFIX) && matches!(value, NewValue::Map(_) | NewValue::PnCounter(_));
+    if has_prefix(RESERVED_PREFIX) && !is_keyvalue {
+        return Err(format!("keys that begin with {RESERVED_PREFIX} are reserved; choose another key"));
+    }
+    Ok(Target { key, value })
+}
+
+fn bytes(text: &str, limit: usize) -> Result<Bytes, String> {
+    let bytes = numax_rest::escape::unescape(text).map_err(|error| {
+        format!("{:?} has an invalid escape; write a backslash as \\\\ and a byte as \\xNN", error.text)
+    })?;
+    within(bytes.len(), limit).map(|()| bytes.into())
+}
+
+fn within(size: usize, limit: usize) -> Result<(), String> {
+    if size > limit { Err(format!("a string of {size} bytes exceeds the limit of {limit}")) } else { Ok(()) }
+}

@@ -1,0 +1,161 @@
+//! Turns a wanted value into the operations that lead to it. Writes go into one batch until that is full.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use numax_crdt::{Key, Range};
+use numax_introspect::Problem;
+use numax_replica::{CommitError, Draft, DraftError, Page, Place, Replica, WriterId};
+use tokio::runtime::Handle;
+
+use super::parse::{NewValue, Target};
+use crate::problems::unavailable;
+
+/// Guest instances count from 1, so no watcher takes these writes for its own.
+const OPERATOR: WriterId = WriterId::MAX;
+
+/// Entries that are read at once.
+const PAGE: usize = 1000;
+
+/// Bytes of text in one commit: half of what an update may hold.
+const TEXT_CHUNK: usize = numax_crdt::limits::MAX_TEXT_UPDATE / 2;
+
+pub(super) struct Writer<'a> {
+    replica: &'a Replica,
+    draft: Draft,
+    /// The log position of the last commit.
+    position: u64,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(replica: &'a Replica) -> Self {
+        let mut draft = Draft::new(replica.reader(), OPERATOR);
+        draft.load_inline(true);
+        Self { replica, draft, position: 0 }
+    }
+
+    pub(super) fn counter(&mut self, key: &Key) -> Result<u64, Problem> {
+        self.step(|draft| draft.counter_value(key))
+    }
+
+    pub(super) fn write(&mut self, Target { key, value }: Target) -> Result<(), Problem> {
+        let key = &key;
+        match value {
+            NewValue::Counter(wanted) => {
+                let missing = wanted.saturating_sub(self.counter(key)?);
+                self.step(|draft| draft.counter_increment(key, missing))
+            }
+            NewValue::PnCounter(wanted) => self.step(|draft| match draft.pn_counter_value(key)? {
+                current if current < wanted => draft.pn_counter_increment(key, wanted.abs_diff(current)),
+                current => draft.pn_counter_decrement(key, wanted.abs_diff(current)),
+            }),
+            NewValue::Register(Some(value)) => self.step(|draft| draft.register_set(key, value.clone())),
+            NewValue::Register(None) => self.step(|draft| draft.register_clear(key)),
+            NewValue::Local(Some(value)) => self.step(|draft| draft.kv_set(key.as_bytes(), value.clone())),
+            NewValue::Local(None) => self.step(|draft| draft.kv_delete(key.as_bytes())),
+            NewValue::Map(fields) => self.write_map(key, &fields),
+            NewValue::Set(elements) => self.write_set(key, &elements),
+            NewValue::List(elements) => self.write_list(key, &elements),
+            NewValue::Text(text) => self.write_text(key, &text),
+        }
+    }
+
+    /// Commits the rest, and waits until everything is durable.
+    pub(super) fn finish(mut self) -> Result<(), Problem> {
+        self.commit()?;
+        let mut durable = self.replica.durable();
+        let reached = durable.wait_for(|it| it.position >= self.position || it.failed.is_some());
+        let reached = Handle::current().block_on(reached).map_err(unavailable)?;
+        match &reached.failed {
+            Some(why) if reached.position < self.position => {
+                Err(unavailable(format!("the write was rolled back: {why}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn write_map(&mut self, key: &Key, fields: &BTreeMap<Bytes, Bytes>) -> Result<(), Problem> {
+        self.for_each(
+            |draft, range| draft.map_entries(key, range, PAGE),
+            |draft, (name, _)| if fields.contains_key(name) { Ok(()) } else { draft.map_remove(key, name) },
+        )?;
+        fields.iter().try_for_each(|(name, value)| self.step(|draft| draft.map_set(key, name, value.clone())))
+    }
+
+    fn write_set(&mut self, key: &Key, elements: &BTreeSet<Bytes>) -> Result<(), Problem> {
+        self.for_each(
+            |draft, range| draft.set_elements(key, range, PAGE),
+            |draft, element| if elements.contains(element) { Ok(()) } else { draft.set_remove(key, element) },
+        )?;
+        elements.iter().try_for_each(|element| self.step(|draft| draft.set_add(key, element.clone())))
+    }
+
+    fn write_list(&mut self, key: &Key, elements: &[Bytes]) -> Result<(), Problem> {
+        loop {
+            let page = self.step(|draft| draft.list_entries(key, None, None, false, PAGE))?;
+            page.items.iter().try_for_each(|(id, _)| self.step(|draft| draft.list_remove(key, id)))?;
+            if page.next.is_none() {
+                break;
+            }
+        }
+        elements.iter().try_for_each(|value| {
+            self.step(|draft| draft.list_insert(key, &Place::Last, value.clone()).map(drop))
+        })
+    }
+
+    /// Commits after each chunk. That also releases the text, so the writer never holds one text while it waits for another.
+    fn write_text(&mut self, key: &Key, mut rest: &str) -> Result<(), Problem> {
+        if self.step(|draft| draft.text_read(key))? == rest {
+            return Ok(());
+        }
+        self.step(|draft| draft.text_clear(key))?;
+        while !rest.is_empty() {
+            let chunk;
+            (chunk, rest) = rest.split_at(rest.floor_char_boundary(TEXT_CHUNK));
+            self.step(|draft| draft.text_size(key).and_then(|end| draft.text_insert(key, end, chunk)))?;
+            self.commit()?;
+        }
+        self.commit()
+    }
+
+    fn for_each<T>(
+        &mut self,
+        read: impl Fn(&mut Draft, &Range) -> Result<Page<T>, DraftError>,
+        visit: impl Fn(&mut Draft, &T) -> Result<(), DraftError>,
+    ) -> Result<(), Problem> {
+        let mut rest = Some(Range::default());
+        while let Some(range) = rest {
+            let page = self.step(|draft| read(draft, &range))?;
+            page.items.iter().try_for_each(|item| self.step(|draft| visit(draft, item)))?;
+            rest = page.next.map(|last| range.behind(&last));
+        }
+        Ok(())
+    }
+
+    fn step<T>(&mut self, operation: impl Fn(&mut Draft) -> Result<T, DraftError>) -> Result<T, Problem> {
+        if self.draft.is_nearly_full() {
+            self.commit()?;
+        }
+        loop {
+            // The parser has decided which reserved keys are allowed.
+            match self.draft.as_system(&operation) {
+                Ok(result) => return Ok(result),
+                Err(DraftError::Busy(busy)) => self.draft.admit(Handle::current().block_on(busy.wait())),
+                Err(DraftError::Invalid(detail)) => return Err(Problem::invalid(detail)),
+                Err(other) => return Err(unavailable(other)),
+            }
+        }
+    }
+
+    fn commit(&mut self) -> Result<(), Problem> {
+        let ticket =
+            Handle::current().block_on(self.replica.commit(self.draft.take())).map_err(
+                |error| match error {
+                    CommitError::Invalid(detail) => Problem::invalid(detail),
+                    other => unavailable(other),
+                },
+            )?;
+        self.position = self.position.max(ticket.position);
+        Ok(())
+    }
+}
