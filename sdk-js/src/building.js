@@ -2,7 +2,10 @@
 // line that asked for it: without this a call would end the engine, and a random number would be the same in every instance.
 
 import { refuse } from './errors.js';
+import { installMultipartParser } from './multipart.js';
 import { endRegistration } from './values.js';
+
+installMultipartParser();
 
 const kept = [];
 

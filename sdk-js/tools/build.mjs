@@ -105,6 +105,11 @@ async function bundle({ entry, sdk }, exports) {
       .filter(([path, { bytesInOutput }]) => path.startsWith('uses:') && bytesInOutput > 0)
       .map(([path]) => path.slice('uses:numax-uses:'.length)),
   );
+  // The engine draws a random boundary when it encodes a form. Frameworks that only parse forms do not count.
+  const own = Object.keys(first.inputs).filter((path) => !path.includes('node_modules/') && !isOurs(path));
+  const ownFiles = own.map((path) => resolve(dirname(entry), path)).filter((path) => existsSync(path));
+  const readsForm = ownFiles.some((path) => /\bformData\b/.test(readFileSync(path, 'utf8')));
+  if (readsForm || /\bnew FormData\b/.test(seen.outputFiles[0].text)) names.add('crypto');
   const all = EVERYTHING.some((name) => names.has(name));
   const features = Object.keys(FEATURES).filter((feature) => all || FEATURES[feature].some((name) => names.has(name)));
 
