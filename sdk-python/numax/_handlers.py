@@ -4,14 +4,13 @@ modules do not."""
 from __future__ import annotations
 
 import os
-import random
 import sys
 import traceback
 from collections.abc import Callable
 from functools import cache
 from typing import Any
 
-from numax import _host, events
+from numax import _frozen, _host, events
 
 module: Any = None
 """The module whose functions are called; the engine sets it."""
@@ -19,9 +18,9 @@ module: Any = None
 
 @cache
 def settle() -> None:
-    """Replaces what an instance has inherited from the build: the seed of `random`, the arguments and the environment."""
+    """Replaces what an instance has inherited from the build: the seeds of `random`, the arguments and the environment."""
     events.is_built = True
-    random.seed()
+    _frozen.reseed()
     sys.argv[:] = _host.environment.get_arguments()
     os.environ.clear()
     os.environ.update(_host.environment.get_environment())

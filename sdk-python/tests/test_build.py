@@ -107,8 +107,7 @@ class Warnings(unittest.TestCase):
             ("import time as t\nclass C:\n    now = t.time()\n", "app.py:3: time.time"),
             ("import datetime\nx = datetime.datetime.now()\n", "datetime.datetime.now"),
             ("from datetime import datetime\nx = datetime.now()\n", "datetime.datetime.now"),
-            ("import os\nx = os.environ['A']\n", "os.environ"),
-            ("import uuid\ndef f(x=uuid.uuid4()): pass\n", "uuid.uuid4"),
+            ("import uuid\ndef f(x=uuid.uuid1()): pass\n", "uuid.uuid1"),
         ]:
             found = self.warnings(line)
             self.assertEqual(len(found), 1, (line, found))

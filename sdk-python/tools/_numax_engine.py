@@ -43,7 +43,7 @@ INTERFACES = {
 host = sys.modules["numax._host"] = ModuleType("numax._host")
 vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 
-from numax import _handlers  # noqa: E402
+from numax import _frozen, _handlers  # noqa: E402
 from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._incoming import IncomingHandler  # noqa: E402, F401
 from numax._outgoing import send  # noqa: E402
@@ -70,7 +70,7 @@ def refuse(interface: ModuleType, why: str) -> dict[str, object]:
     return real
 
 
-def explain(error: BaseException) -> str:
+def explain(error: BaseException, reads: list[_frozen.Read]) -> str:
     """The traceback, without the frames of the SDK and of the import system."""
     told = traceback.TracebackException.from_exception(error)
     told.stack[:] = [frame for frame in told.stack if frame.filename.startswith(("/app/", "/packages/"))]
@@ -82,6 +82,8 @@ def explain(error: BaseException) -> str:
         text += "A package from PyPI belongs into `dependencies` under [project] in pyproject.toml.\n"
     if isinstance(error, FileNotFoundError):
         text += "A file of the project is found beside the code: Path(__file__).parent / NAME.\n"
+    if any(read.name and read.name in text for read in reads):
+        text += 'No environment variable is set during the build. See "Settings and secrets" in .numax/sdk/README.md.\n'
     return text.encode(errors="backslashreplace").decode()
 
 
@@ -105,9 +107,11 @@ class WitWorld:
         sys.pycache_prefix = "/bytecode"
         real = {name: refuse(interface, TOP_LEVEL) for name, interface in INTERFACES.items()}
         try:
-            _handlers.module = importlib.import_module(module["entry"])
+            with _frozen.watch() as reads:
+                _handlers.module = importlib.import_module(module["entry"])
         except BaseException as error:
-            raise Err(explain(error)) from None
+            raise Err(explain(error, reads)) from None
+        Path("/out/frozen-reads.json").write_text(json.dumps([read._asdict() for read in reads]), encoding="utf-8")
         for name, interface in INTERFACES.items():
             vars(interface).update(real[name])
             if name.replace("_", "-") not in module["imports"]:

@@ -53,18 +53,15 @@ ALWAYS = ["environment", "turn"]
 
 FROZEN = {
     "random": "draws its numbers while the module is built: every instance gets the same",
-    "secrets": "draws its numbers while the module is built: every instance gets the same",
     "uuid": "draws its numbers while the module is built: every instance gets the same",
     "time": "reads the clock of the build",
     "datetime": "reads the clock of the build",
-    "os.environ": "reads the environment of the build, not the module's settings",
-    "os.getenv": "reads the environment of the build, not the module's settings",
 }
-"""What top-level code should not use, and why."""
+"""What top-level code should not use, and why. `numax._frozen` finds uses of the environment and of `os.urandom`."""
 
 HARMLESS = {"datetime.timedelta", "datetime.timezone", "datetime.date", "datetime.time", "datetime.datetime", "uuid.UUID",
-    "random.Random", "datetime.datetime.fromisoformat", "datetime.datetime.strptime", "time.sleep"}
-"""What is of those modules and does not ask the system."""
+    "random.Random", "random.SystemRandom", "uuid.uuid4", "datetime.datetime.fromisoformat", "datetime.datetime.strptime", "time.sleep"}
+"""What is of those modules and does not ask the system, or is left to `numax._frozen`."""
 
 MISSING = {"ssl", "ctypes", "lzma", "bz2"}
 """Parts of the standard library that do not exist for WebAssembly."""
@@ -137,13 +134,8 @@ class Source:
     def warnings(self, loaded: set[str]) -> Iterator[str]:
         """What works otherwise than it looks. `loaded`: modules that some file imports at its top level."""
         for node in at_top(self.tree):
-            name = None
-            if isinstance(node, ast.Call):
-                name = self.dotted(node.func)
-            elif isinstance(node, ast.Attribute):
-                name = self.dotted(node)
-                name = name if name == "os.environ" else None
-            why = name and (FROZEN.get(name) or FROZEN.get(name.partition(".")[0]))
+            name = self.dotted(node.func) if isinstance(node, ast.Call) else None
+            why = name and FROZEN.get(name.partition(".")[0])
             if why and name not in HARMLESS:
                 yield f"{self.at(node)}: {name} at the top level {why}. Call it in a handler."
         for function in ast.walk(self.tree):
@@ -246,7 +238,6 @@ def prepare(project: Path, entry: Path, out: Path, data: Sequence[Path] = ()) ->
         needless = {name for name in names if (path := Path(folder, name)) in only_data or not path.exists()}
         return needless | shutil.ignore_patterns(*IGNORED)(folder, names)
 
-    shutil.rmtree(out, ignore_errors=True)
     shutil.copytree(project, out, ignore=ignored)
     name = ".".join(entry.relative_to(project).with_suffix("").parts)
     return {"entry": name, "imports": ALWAYS + interfaces, "exports": found, "warnings": list(dict.fromkeys(warnings))}

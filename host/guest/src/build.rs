@@ -1,10 +1,14 @@
 //! The whole of `numax build`: language, cache, tools, output, policy.
 
 use crate::cache::Cache;
+use crate::output::Output;
 use crate::{BuildCtx, BuildError, BuildOptions, Language, Project, files, policy, sdk};
+use numax_policy::Policy;
 use numax_runtime::Artifact;
 use std::fs;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 /// What was built.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,20 +39,21 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     let _lock = ctx.lock(&format!("build-{}-{}", project.name, project.language.name().to_lowercase()))?;
     // First, so that no new component comes to lie beside an old policy.
     policy::read_own(&project, &wasm)?;
-    sdk::ensure(&project)?;
+    check_replaceable(&wasm)?;
+    ctx.warn(&sdk::ensure(&project)?);
     let toolchain = project.language.toolchain();
     let inputs = toolchain.inputs(&project, &mut ctx)?;
     let cache = Cache::open(&project);
     let key = inputs.key(project.language)?;
     let cached = match cache.get(&key) {
         Some(found) => {
-            copy(&found, &wasm)?;
+            ctx.warn(&copy(&found, &wasm, &cache)?);
             true
         }
         None => {
             let made = toolchain.build(&project, &mut ctx)?;
             Artifact::without_policy(&made)?.check()?;
-            copy(&made, &wasm)?;
+            ctx.warn(&copy(&made, &wasm, &cache)?);
             // After an edit during the build nobody knows which of the two versions the tools have read.
             if inputs.key(project.language).is_ok_and(|now| now == key) {
                 cache.put(&key, &wasm);
@@ -58,7 +63,10 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     };
     let policy = policy::ensure(&project, &wasm)?;
     policy::unasked(&project, &wasm).iter().for_each(|line| ctx.output(line));
-    files::publish(&project, &wasm)?;
+    ctx.warn(&files::publish_with_warnings(&project, &wasm)?);
+    if project.language == Language::Python {
+        ctx.warn(&frozen_warnings(&wasm)?);
+    }
     if options.precompile {
         ctx.step("compile it for this machine");
         let bytes = fs::read(&wasm).map_err(BuildError::io("read", &wasm))?;
@@ -69,14 +77,41 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
     Ok(BuildOutput { wasm, policy, cached, language: project.language, sources })
 }
 
-/// Copies by way of a neighbour and a rename: whoever runs the old file never sees half a new one.
-fn copy(from: &Path, to: &Path) -> Result<(), BuildError> {
-    if from == to {
-        return Ok(());
+/// Warnings about the variables and random bytes that the module's top level read.
+fn frozen_warnings(wasm: &Path) -> Result<Vec<String>, BuildError> {
+    let policy = Policy::load_beside(wasm).unwrap_or_else(|_| Policy::default_denied());
+    let artifact = Artifact::without_policy(wasm)?;
+    let warnings = artifact.surface().frozen.iter().filter_map(|read| read.build_warning(&policy));
+    Ok(warnings.map(|warning| format!("warning: {warning}")).collect())
+}
+
+/// Refuses an output path that is probably a mistake, such as `--out main.py` or a folder.
+fn check_replaceable(wasm: &Path) -> Result<(), BuildError> {
+    let Ok(about) = fs::metadata(wasm) else { return Ok(()) };
+    let mut magic = Vec::new();
+    if about.is_file() {
+        let read = fs::File::open(wasm).and_then(|file| file.take(4).read_to_end(&mut magic));
+        read.map_err(BuildError::io("read", wasm))?;
+        if b"\0asm".starts_with(&magic) {
+            return Ok(());
+        }
     }
-    let folder = to.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(folder).map_err(BuildError::io("create", folder))?;
-    let part = to.with_extension("wasm.part");
-    fs::copy(from, &part).map_err(BuildError::io("write", &part))?;
-    fs::rename(&part, to).map_err(BuildError::io("write", to))
+    Err(BuildError::OutputTaken { file: wasm.to_owned() })
+}
+
+/// Puts the component in place atomically, and returns warnings.
+fn copy(from: &Path, to: &Path, cache: &Cache) -> Result<Vec<String>, BuildError> {
+    if from == to {
+        return Ok(Vec::new());
+    }
+    let outcome = Output::update(to, |output| {
+        // Earlier releases kept no record, but cached what they built. An empty file is a placeholder, as from `mktemp`.
+        if !Output::is_recorded(to)
+            && (cache.has_copy_of(to) || fs::metadata(to).is_ok_and(|it| it.len() == 0))
+        {
+            output.adopt(to);
+        }
+        output.copy(from, to, SystemTime::now())
+    })?;
+    Ok(outcome.warnings)
 }

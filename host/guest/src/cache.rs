@@ -1,5 +1,6 @@
 //! Components by the content of everything that went into them.
 
+use crate::output::{BACKUP, Output, fingerprint};
 use crate::wit::Wit;
 use crate::{BuildError, Language, Project};
 use numax_os::files::is_own_output;
@@ -25,6 +26,7 @@ const IGNORED: &[&str] = &[
     ".idea",
     ".vscode",
     ".numax",
+    BACKUP,
     ".venv",
     ".mypy_cache",
     ".pytest_cache",
@@ -204,10 +206,7 @@ impl Cache {
     /// Keeps a copy of `component`, and drops the entries that were not used for longest.
     pub fn put(&self, key: &str, component: &Path) {
         let path = self.file(key);
-        let part = self.dir.join(format!("{key}.{}.part", std::process::id()));
-        let kept = fs::create_dir_all(&self.dir)
-            .and_then(|()| fs::copy(component, &part))
-            .and_then(|_| fs::rename(&part, &path));
+        let kept = Output::update(&path, |output| output.copy(component, &path, SystemTime::now()));
         if let Err(error) = kept {
             tracing::warn!(%error, path = %path.display(), "the component was not cached");
             return;
@@ -215,14 +214,24 @@ impl Cache {
         self.trim();
     }
 
+    /// Whether an entry has the same content as `file`.
+    pub(crate) fn has_copy_of(&self, file: &Path) -> bool {
+        let (Ok(entries), Ok(about)) = (fs::read_dir(&self.dir), fs::metadata(file)) else { return false };
+        let wanted = fingerprint(file);
+        let mut same_size =
+            entries.flatten().filter(|e| e.metadata().is_ok_and(|it| it.len() == about.len()));
+        same_size.any(|entry| fingerprint(&entry.path()) == wanted)
+    }
+
     fn trim(&self) {
         let Ok(entries) = fs::read_dir(&self.dir) else { return };
         let mut files: Vec<(SystemTime, PathBuf)> =
             entries.flatten().filter_map(|e| Some((e.metadata().ok()?.modified().ok()?, e.path()))).collect();
+        files.retain(|(_, path)| Output::is_recorded(path));
         files.sort();
         let surplus = files.len().saturating_sub(MAX_ENTRIES);
         for (_, path) in &files[..surplus] {
-            let _ = fs::remove_file(path);
+            let _ = Output::update(path, |_| Ok(()));
         }
     }
 }
@@ -285,6 +294,9 @@ mod tests {
         let cache = Cache { dir: dir.path().join("c") };
         let component = dir.path().join("x.wasm");
         fs::write(&component, "component").unwrap();
+        let foreign = cache.file(&"0".repeat(64));
+        crate::wit::write_changed(&foreign, "only named like an entry").unwrap();
+        fs::File::open(&foreign).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
         for i in 0..MAX_ENTRIES {
             cache.put(&format!("key{i}"), &component);
             let old = SystemTime::UNIX_EPOCH + Duration::from_secs(i as u64);
@@ -297,7 +309,9 @@ mod tests {
         }
         assert!(cache.get("key0").is_some());
         cache.put("new", &component);
-        assert_eq!(fs::read_dir(&cache.dir).unwrap().count(), MAX_ENTRIES);
+        assert!(foreign.exists());
+        // Each entry has its record.
+        assert_eq!(fs::read_dir(&cache.dir).unwrap().count(), 2 * MAX_ENTRIES + 1);
         assert!(cache.get("key0").is_some() && cache.get("new").is_some());
         assert!(cache.get("key1").is_none());
     }

@@ -97,7 +97,8 @@ impl<'p> BuildCtx<'p> {
     }
 
     fn lock_file(&mut self, path: &Path) -> Result<Lock, BuildError> {
-        let file = File::create(path).map_err(BuildError::io("create", path))?;
+        let file =
+            File::options().append(true).create(true).open(path).map_err(BuildError::io("create", path))?;
         if file.try_lock().is_err() {
             self.step("wait for another build, such as the first one that `numax new` began");
             file.lock().map_err(BuildError::io("lock", path))?;
@@ -120,6 +121,11 @@ impl<'p> BuildCtx<'p> {
         {
             f(Progress::Output(line));
         }
+    }
+
+    /// Shows warnings to the user.
+    pub(crate) fn warn(&mut self, warnings: &[String]) {
+        warnings.iter().for_each(|line| self.output(line));
     }
 
     /// Asks a program for something: as [`BuildCtx::run`], but what it prints is the answer and nobody else sees it.

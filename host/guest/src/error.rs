@@ -122,6 +122,12 @@ pub enum BuildError {
         /// Beside the component.
         beside: PathBuf,
     },
+    /// The component would replace something that is not WebAssembly.
+    #[error("{} exists and is not a WebAssembly file, so it was not replaced. Move it, or name another file with --out", file.display())]
+    OutputTaken {
+        /// Where the component was to go.
+        file: PathBuf,
+    },
     /// The module that the language's tools made does not fit a numax world.
     #[error("{}: not a numax guest: {detail}", file.display())]
     Component {

@@ -1,8 +1,8 @@
 //! The files that the node serves for a module: a build puts them beside the component.
 
+use crate::output::{Outcome, Output};
 use crate::{BuildError, Project};
 use numax_policy::Policy;
-use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
@@ -18,6 +18,22 @@ const TICK: Duration = Duration::from_secs(2);
 /// # Errors
 /// When there is no such folder, or a file cannot be copied.
 pub fn publish(project: &Project, wasm: &Path) -> Result<Option<PathBuf>, BuildError> {
+    let Some((from, outcome)) = update(project, wasm)? else { return Ok(None) };
+    outcome.warnings.iter().for_each(|warning| tracing::warn!("{}", warning.trim_start_matches("warning: ")));
+    Ok(Some(from))
+}
+
+/// As [`publish`], but returns warnings about the files in the served folder that numax did not write.
+pub(crate) fn publish_with_warnings(project: &Project, wasm: &Path) -> Result<Vec<String>, BuildError> {
+    let (_, Outcome { mut warnings, foreign }) = update(project, wasm)?.unwrap_or_default();
+    let served = foreign.iter().filter(|file| !file.file_name().is_some_and(is_private));
+    warnings.extend(served.map(|file| {
+        format!("warning: {file:?} is served, but is not in the project. numax has no record of it: remove it if it is stale")
+    }));
+    Ok(warnings)
+}
+
+fn update(project: &Project, wasm: &Path) -> Result<Option<(PathBuf, Outcome)>, BuildError> {
     // A wrong policy is shown, with its line, by whoever runs the module.
     let Ok(policy) = Policy::load_beside(wasm) else { return Ok(None) };
     let (Some(folder), Some(to)) = (&policy.http().files, policy.files(wasm)) else { return Ok(None) };
@@ -36,8 +52,11 @@ pub fn publish(project: &Project, wasm: &Path) -> Result<Option<PathBuf>, BuildE
         Ok(_) => return wrong("which is hidden or holds what is built: everybody could read that"),
         Err(_) => return wrong("which is a link out of the project: copy the files into it"),
     }
-    copy(&from, &to, &root).map_err(BuildError::io("copy files to", &to))?;
-    Ok(Some(from))
+    if to.canonicalize().is_ok_and(|to| to == root) {
+        return Ok(Some((from, Outcome::default())));
+    }
+    let outcome = Output::update(&to, |output| copy(&from, &to, &root, output))?;
+    Ok(Some((from, outcome)))
 }
 
 /// Whether nobody means to publish something of this name: `.env`, `index.html~`.
@@ -46,10 +65,9 @@ fn is_private(name: &OsStr) -> bool {
     (name.starts_with('.') && name != ".well-known") || name.ends_with('~')
 }
 
-/// Copies what has changed, and removes what is gone. Links out of `root` are no files of the module.
-fn copy(from: &Path, to: &Path, root: &Path) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    let mut names = BTreeSet::new();
+/// Copies what has changed. Links out of `root` are no files of the module.
+fn copy(from: &Path, to: &Path, root: &Path, output: &mut Output) -> io::Result<()> {
+    output.folder(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?.path();
         let name = entry.file_name().filter(|name| !is_private(name));
@@ -57,31 +75,15 @@ fn copy(from: &Path, to: &Path, root: &Path) -> io::Result<()> {
         let (Some(name), Ok(about)) = (name, fs::metadata(&entry)) else { continue };
         let there = to.join(name);
         if about.is_dir() && !entry.is_symlink() {
-            // A file of this name may have become a folder.
-            let _ = fs::remove_file(&there);
-            copy(&entry, &there, root)?;
+            copy(&entry, &there, root, output)?;
         } else if about.is_file() && entry.canonicalize()?.starts_with(root) {
             let written = about.modified()?;
             let same = |old: fs::Metadata| Ok(old.len() == about.len() && old.modified()? == written);
-            if !fs::metadata(&there).and_then(same).unwrap_or(false) {
-                let _ = fs::remove_dir_all(&there);
-                // A node may be sending the old one.
-                let part = to.join(".numax-part");
-                fs::copy(&entry, &part)?;
+            if !(fs::symlink_metadata(&there).and_then(same).unwrap_or(false) && output.keep(&there)) {
                 // A copy has the time of its file, unless another edit could still get the same.
                 let is_settled = written.elapsed().map_or(true, |since| since > TICK);
-                fs::File::open(&part)?.set_modified(if is_settled { written } else { SystemTime::now() })?;
-                fs::rename(&part, &there)?;
+                output.copy(&entry, &there, if is_settled { written } else { SystemTime::now() })?;
             }
-        } else {
-            continue;
-        }
-        names.insert(name.to_owned());
-    }
-    for entry in fs::read_dir(to)? {
-        let entry = entry?;
-        if !names.contains(&entry.file_name()) {
-            fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()))?;
         }
     }
     Ok(())

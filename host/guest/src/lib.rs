@@ -13,6 +13,7 @@
 //! - [`sdk`]: the SDKs themselves, for projects anywhere;
 //! - [`policy`]: the policy file beside the output, [`grant`]: what is added to it;
 //! - [`files`]: what the node serves beside the module;
+//! - `output`: replaces files without losing those that numax did not write;
 //! - [`tools`]: the programs that all this needs;
 //! - [`watch`]: whether a project's files have changed.
 //!
@@ -28,6 +29,7 @@ pub mod files;
 pub mod grant;
 pub mod lang;
 pub mod new;
+mod output;
 pub mod policy;
 mod project;
 pub mod sdk;

@@ -29,6 +29,8 @@ pub struct Made {
     pub written: Vec<String>,
     /// Files that were there, and stay as they were.
     pub kept: Vec<String>,
+    /// Lines for the user about edited SDK files that were moved to a backup folder.
+    pub warnings: Vec<String>,
 }
 
 /// Makes a project in `dir`, or adds what is missing there. `lang` is one of [`LANGS`], or what the folder holds; `kind` is one
@@ -67,8 +69,8 @@ pub fn new(dir: &Path, lang: Option<&str>, kind: &str) -> Result<Made, BuildErro
         }
     }
     let project = Project::open(dir)?;
-    sdk::write(&project)?;
-    Ok(Made { project, written, kept })
+    let warnings = sdk::write(&project)?;
+    Ok(Made { project, written, kept, warnings })
 }
 
 /// The name that a folder gives its module: that of a package in every language, and the beginning of its keys.

@@ -30,7 +30,10 @@ pub fn ensure(project: &Project, wasm: &Path) -> Result<PathBuf, BuildError> {
         Some(text) => text,
         None => Artifact::without_policy(wasm)?.least_policy(false),
     };
-    let there = fs::read_to_string(&path).unwrap_or_default();
+    let there = match fs::read(&path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
+        read => String::from_utf8_lossy(&read.map_err(BuildError::io("read", &path))?).into_owned(),
+    };
     if there.is_empty() || is_as_built(&there) {
         write_changed(&path, &format!("{}{policy}", mark(&policy)))?;
     } else if let Some(own) = own.filter(|_| there != policy) {

@@ -3,8 +3,8 @@
 //! A project has the one of its language in `.numax/sdk`, where editors, test runners and the language's own tools look for
 //! it; git ignores that folder. What is in it was compiled into this program: so it fits the host, and nothing is fetched.
 
-use crate::lang::embedded::{self, Files, hash};
-use crate::wit::write_changed;
+use crate::lang::embedded::{Files, hash};
+use crate::output::Output;
 use crate::{BuildError, Language, Project};
 use numax_os::files::symlink;
 use std::fs;
@@ -25,25 +25,56 @@ pub fn files(language: Language) -> &'static Files {
     }
 }
 
-/// Writes the SDK into the project's `.numax/sdk`, unless it is there and of this program.
+/// Writes the SDK into the project's `.numax/sdk`, unless it is there and of this program. Returns warnings.
 ///
 /// # Errors
 /// When a file cannot be written.
-pub fn write(project: &Project) -> Result<(), BuildError> {
+pub fn write(project: &Project) -> Result<Vec<String>, BuildError> {
     let dir = project.dir.join(FOLDER);
     let files = files(project.language);
     let (version, current) = (dir.join(".version"), hash(&[files]));
     if project.language == Language::JavaScript {
         link(project)?;
     }
-    if fs::read_to_string(&version).is_ok_and(|there| there == current) {
-        return Ok(());
+    let installed = fs::read_to_string(&version).unwrap_or_default();
+    if installed == current {
+        return Ok(Vec::new());
     }
-    if dir.exists() {
-        fs::remove_dir_all(&dir).map_err(BuildError::io("remove", &dir))?;
+    let outcome = Output::update(&dir, |output| {
+        adopt_unchanged(&dir, &installed, output);
+        files.iter().try_for_each(|(name, text)| output.write(&dir.join(name), text))?;
+        output.write(&version, &current)
+    })?;
+    Ok(outcome.warnings)
+}
+
+/// Earlier releases kept no record of each file. Their `.version` is a hash of all files, which proves an unchanged SDK.
+fn adopt_unchanged(dir: &Path, version: &str, output: &mut Output) {
+    let mut found = Vec::new();
+    read_sources(dir, "", &mut found);
+    found.sort();
+    let found: Vec<_> = found.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+    if hash(&[&found]) == version {
+        found.iter().for_each(|(name, _)| output.adopt(&dir.join(name)));
+        output.adopt(&dir.join(".version"));
     }
-    embedded::write(files, &dir)?;
-    write_changed(&version, &current)
+}
+
+/// Collects the names and texts of the files below `dir`, without what editors and test runners leave there.
+fn read_sources(dir: &Path, prefix: &str, found: &mut Vec<(String, String)>) {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with('.') || name == "Cargo.lock" || crate::cache::is_made(&entry.path()) {
+            continue;
+        }
+        match entry.file_type() {
+            Ok(kind) if kind.is_dir() => read_sources(&entry.path(), &format!("{prefix}{name}/"), found),
+            Ok(kind) if kind.is_file() => {
+                found.extend(fs::read_to_string(entry.path()).map(|text| (format!("{prefix}{name}"), text)));
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Puts the SDK where Node and editors look for packages, as npm would: so they need no npm.
@@ -62,18 +93,19 @@ fn link(project: &Project) -> Result<(), BuildError> {
 ///
 /// # Errors
 /// As [`write`].
-pub fn ensure(project: &Project) -> Result<(), BuildError> {
+pub fn ensure(project: &Project) -> Result<Vec<String>, BuildError> {
     let names =
         |file: &str| fs::read_to_string(project.dir.join(file)).is_ok_and(|text| text.contains(FOLDER));
     if project.language == Language::Python || project.language.markers().iter().any(|file| names(file)) {
-        write(project)?;
+        return write(project);
     }
-    Ok(())
+    Ok(Vec::new())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wit::write_changed;
 
     #[test]
     fn a_project_that_names_the_folder_has_the_sdk_of_this_program() {
@@ -86,8 +118,10 @@ mod tests {
 
         fs::write(&manifest, r#"{"dependencies":{"@numax/sdk":"file:.numax/sdk"}}"#).unwrap();
         let old = dir.path().join(FOLDER).join("src/gone.js");
+        // An SDK as earlier releases wrote it.
         write_changed(&old, "").unwrap();
-        ensure(&project).unwrap();
+        write_changed(&dir.path().join(FOLDER).join(".version"), &hash(&[&[("src/gone.js", "")]])).unwrap();
+        assert_eq!(ensure(&project).unwrap(), [""; 0]);
         assert!(!old.exists() && dir.path().join(FOLDER).join("src/index.js").is_file());
     }
 

@@ -35,7 +35,8 @@ pub(crate) fn run(args: &NewArgs) -> Result<(), Failure> {
         }
         other => Failure::failed(other),
     })?;
-    let Made { project, written, kept } = made;
+    let Made { project, written, kept, warnings } = made;
+    warnings.iter().for_each(|warning| eprintln!("{warning}"));
     match written.is_empty() {
         true => print("nothing was missing"),
         false => print(&format!("written: {}", written.join(" "))),

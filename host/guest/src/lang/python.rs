@@ -6,6 +6,7 @@
 
 use crate::cache::Inputs;
 use crate::lang::Toolchain;
+use crate::output::{Output, scratch};
 use crate::uses::Uses;
 use crate::wit::internal;
 use crate::{BuildCtx, BuildError, Language, Project, sdk};
@@ -19,7 +20,7 @@ mod prune;
 mod seal;
 mod tools;
 
-use engine::Engine;
+use engine::{Engine, PACKAGES};
 use manifest::Manifest;
 use tools::Tools;
 
@@ -56,10 +57,12 @@ impl Toolchain for Python {
         let manifest = Manifest::read(&project.dir)?;
         let tools = Tools::ready(ctx)?;
         let work = ctx.work_dir()?;
+        let temporary = scratch(&work)?;
+        let temporary = temporary.path();
 
         ctx.step("read the module");
-        let (mut prepare, file) = (tools.script(&["-S"]), work.join("report.json"));
-        prepare.arg(&tools.driver).args([&project.dir, &manifest.entry, &work.join("source"), &file]);
+        let (mut prepare, file) = (tools.script(&["-S"]), temporary.join("report.json"));
+        prepare.arg(&tools.driver).args([&project.dir, &manifest.entry, &temporary.join("source"), &file]);
         let own =
             numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
         if let Some(Ok(policy)) = own.map(|file| numax_policy::Policy::load(&file)) {
@@ -75,9 +78,9 @@ impl Toolchain for Python {
 
         let engine = Engine::ready(&tools, ctx)?;
         ctx.step("run its top level");
-        let memory = engine.load(&text, &work, ctx)?;
+        let snapshot = engine.load(&text, &work, temporary, ctx)?;
         let component = work.join(format!("{}.wasm", project.name));
-        let bytes = engine.component(&report.uses, &memory)?;
+        let bytes = engine.component(&report.uses, &snapshot)?;
         fs::write(&component, bytes).map_err(BuildError::io("write", &component))?;
         Ok(component)
     }
@@ -90,24 +93,32 @@ fn install(
     tools: &Tools,
     ctx: &mut BuildCtx<'_>,
 ) -> Result<(), BuildError> {
-    let (packages, done) = (work.join("packages"), work.join("packages.txt"));
+    let packages = work.join(PACKAGES);
     let wanted = dependencies.join("\n");
-    if fs::read_to_string(&done).is_ok_and(|there| there == wanted) {
+    if Output::has_version(&packages, &wanted) {
         return Ok(());
     }
-    for old in [&packages, &done] {
-        let _ = fs::remove_file(old).or_else(|_| fs::remove_dir_all(old));
+    let staged = scratch(work)?;
+    if !dependencies.is_empty() {
+        pip_install(dependencies, staged.path(), tools, ctx)?;
     }
-    if dependencies.is_empty() {
-        return Ok(());
-    }
+    ctx.warn(&Output::install(&packages, &staged, &wanted)?.warnings);
+    Ok(())
+}
+
+fn pip_install(
+    dependencies: &[String],
+    into: &Path,
+    tools: &Tools,
+    ctx: &mut BuildCtx<'_>,
+) -> Result<(), BuildError> {
     ctx.step("install the project's dependencies from PyPI");
     let pip = |platforms: &[&str]| {
         let mut pip = tools.script(&["-m", "pip"]);
         pip.args(["install", "--quiet", "--only-binary=:all:", "--python-version", GUEST_PYTHON]);
         pip.args(platforms.iter().flat_map(|platform| ["--platform", platform]));
         pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"]);
-        pip.arg(&packages).args(dependencies);
+        pip.arg(into).args(dependencies);
         pip
     };
     let hint = format!("Check the names and the network. A package needs a wheel for Python {GUEST_PYTHON}.");
@@ -115,5 +126,5 @@ fn install(
     if ctx.ask(&mut pip(&["any"]), &hint).is_err() {
         ctx.run(&mut pip(&NATIVE), &hint)?;
     }
-    fs::write(&done, wanted).map_err(BuildError::io("write", &done))
+    Ok(())
 }

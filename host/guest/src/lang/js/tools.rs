@@ -1,6 +1,7 @@
 //! esbuild and ComponentizeJS, installed from npm into a folder of their own.
 
 use crate::lang::embedded::{self, Files};
+use crate::output::back_up;
 use crate::tools::{NODE, NPM};
 use crate::{BuildCtx, BuildError};
 use std::fs;
@@ -60,6 +61,9 @@ fn install(dir: &Path, ctx: &mut BuildCtx<'_>) -> Result<(), BuildError> {
     NODE.ready()?;
     embedded::write(PACKAGES, dir)?;
     ctx.step("install ComponentizeJS and esbuild from npm (53 MB, once)");
+    // `npm ci` would empty this folder, and nothing proves that an interrupted installation left it.
+    let packages = dir.join("node_modules");
+    ctx.warn(back_up(&packages, dir).map_err(BuildError::io("move", &packages))?.as_slice());
     npm(dir, &["ci"], ctx)?;
     let done = dir.join(DONE);
     fs::write(&done, "").map_err(BuildError::io("write", &done))

@@ -11,9 +11,11 @@ use crate::snapshot::{component_with_memory, types};
 use crate::uses::Uses;
 use crate::wit::{Wit, everything, internal};
 use crate::{BuildCtx, BuildError, Language, sdk};
+use numax_policy::frozen;
 use numax_runtime::Preinit;
 use std::fs;
 use std::path::{Path, PathBuf};
+use wasm_encoder::{ComponentSection as _, CustomSection};
 
 /// Bindings are named after their interface; `types` alone would depend on what else is imported.
 const HTTP_TYPES: &str = "wasi:http/types@0.2.12=http_types";
@@ -25,6 +27,16 @@ const LOAD: &str = "  export load: func(report: string) -> result<_, string>;\n"
 /// written last.
 const ENGINE: &str = "engine.wasm";
 const LOADER: &str = "loader.wasm";
+
+/// In a project's work folder: its installed dependencies.
+pub(super) const PACKAGES: &str = "site-packages";
+
+/// What a module's top level left behind.
+pub(super) struct Snapshot {
+    memory: Vec<u8>,
+    /// The content of the section [`frozen::SECTION`].
+    frozen_reads: Vec<u8>,
+}
 
 /// The engine, by its folder.
 pub(super) struct Engine(PathBuf);
@@ -63,43 +75,51 @@ impl Engine {
         Ok(engine)
     }
 
-    /// The memory after the top level has run of the module that `report` describes. `work` has its sources and packages.
+    /// Runs the top level of the module that `report` describes. `work` has its packages, and `temporary` its sources.
     pub(super) fn load(
         &self,
         report: &str,
         work: &Path,
+        temporary: &Path,
         ctx: &mut BuildCtx<'_>,
-    ) -> Result<Vec<u8>, BuildError> {
-        let (packages, bytecode) = (work.join("packages"), work.join("bytecode"));
+    ) -> Result<Snapshot, BuildError> {
+        let (packages, bytecode) = (work.join(PACKAGES), work.join("bytecode"));
         // Python trusts bytecode by the second and the size of its source: it would miss the second of two quick edits.
-        let _ = fs::remove_dir_all(bytecode.join("app"));
-        for folder in [&packages, &bytecode] {
+        let app_bytecode = temporary.join("bytecode");
+        let out = temporary.join("out");
+        for folder in [&bytecode, &app_bytecode, &out] {
             fs::create_dir_all(folder).map_err(BuildError::io("create", folder))?;
         }
         let done = crate::cache::compiler()?.preinitialise(&Preinit {
             component: &self.read(LOADER)?,
             argument: report,
             read: &[
-                ("/app", work.join("source")),
+                ("/app", temporary.join("source")),
                 ("/packages", packages),
                 ("/python", self.0.join("source/stdlib")),
             ],
-            write: &[("/bytecode", bytecode)],
+            write: &[("/bytecode", bytecode), ("/bytecode/app", app_bytecode), ("/out", out.clone())],
             limit: crate::lang::TOP_LEVEL,
         });
         done.output.lines().for_each(|line| ctx.output(line));
-        done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))
+        let memory = done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))?;
+        let file = out.join("frozen-reads.json");
+        Ok(Snapshot { memory, frozen_reads: fs::read(&file).map_err(BuildError::io("read", &file))? })
     }
 
-    /// The component of a module that uses this, and left this memory.
-    pub(super) fn component(&self, uses: &Uses, memory: &[u8]) -> Result<Vec<u8>, BuildError> {
+    /// The component of a module that uses this, and left this snapshot.
+    pub(super) fn component(&self, uses: &Uses, snapshot: &Snapshot) -> Result<Vec<u8>, BuildError> {
         let (resolve, world) = uses.resolve()?;
         let world = &resolve.worlds[world];
         let pruned = self.pruned(|side, name| {
             let items = if side == Side::Import { &world.imports } else { &world.exports };
             items.keys().any(|key| resolve.name_world_key(key) == name)
         })?;
-        component_with_memory(&pruned, memory).map_err(internal)
+        let mut component = component_with_memory(&pruned, &snapshot.memory).map_err(internal)?;
+        let reads =
+            CustomSection { name: frozen::SECTION.into(), data: snapshot.frozen_reads.as_slice().into() };
+        reads.append_to_component(&mut component);
+        Ok(component)
     }
 
     /// The engine with what is `wanted`, and what CPython itself imports.

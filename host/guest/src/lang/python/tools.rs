@@ -1,6 +1,7 @@
 //! componentize-py, installed from PyPI into a folder of its own.
 
 use crate::lang::embedded::{self, Files};
+use crate::output::{Output, scratch};
 use crate::tools::{PIP, PYTHON};
 use crate::{BuildCtx, BuildError};
 use std::fs;
@@ -81,10 +82,7 @@ impl Tools {
         embedded::write(PACKAGES, &self.dir)?;
         PIP.ready()?;
         ctx.step("install componentize-py from PyPI (47 MB, once)");
-        let packages = self.packages();
-        if packages.exists() {
-            fs::remove_dir_all(&packages).map_err(BuildError::io("remove", &packages))?;
-        }
+        let staged = scratch(&self.dir)?;
         let mut pip = self.script(&["-m", "pip"]);
         pip.args([
             "install",
@@ -95,11 +93,12 @@ impl Tools {
             "--no-input",
         ]);
         pip.args(["--disable-pip-version-check", "--requirement", "requirements.txt", "--target"])
-            .arg(packages);
+            .arg(staged.path());
         ctx.run(
             &mut pip,
             "The package comes from PyPI. Check the network, and `python3 -m pip config list`.",
         )?;
+        ctx.warn(&Output::install(&self.packages(), &staged, &embedded::hash(&[PACKAGES]))?.warnings);
         let done = self.dir.join(DONE);
         fs::write(&done, "").map_err(BuildError::io("write", &done))
     }

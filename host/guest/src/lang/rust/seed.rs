@@ -4,15 +4,16 @@
 //! One target folder for all would not do: cargo takes two projects of the same name for one.
 
 use super::{Metadata, TARGET, cargo, version};
+use crate::output::{Output, scratch, staged};
 use crate::{BuildCtx, BuildError, Project};
 use std::path::Path;
 use std::{fs, io};
 
 /// The folder among the user's tools.
-const FOLDER: &str = "rust-seed";
+const FOLDER: &str = "rust-packages";
 
-/// The file in it that names the compiler and the packages. It is written last.
-const MADE_OF: &str = "made-of.txt";
+/// The copy itself, in that folder.
+const COPY: &str = "target";
 
 /// A copy that is still to be made, by what it will be made of.
 pub(super) struct Seed(String);
@@ -28,7 +29,8 @@ impl Seed {
         let fetched = meta.packages.iter().filter(|package| package.source.is_some());
         let made_of = fetched.fold(version(project, ctx).ok()?, |all, package| all + &package.id + "\n");
         let (dir, _lock) = ctx.tools(FOLDER).ok()?;
-        if !fs::read_to_string(dir.join(MADE_OF)).is_ok_and(|there| there == made_of) {
+        let dir = dir.join(COPY);
+        if !Output::has_version(&dir, &made_of) {
             return Some(Self(made_of));
         }
         // What is missing is compiled.
@@ -44,15 +46,16 @@ impl Seed {
         ctx: &mut BuildCtx<'_>,
     ) -> Result<(), BuildError> {
         let (dir, _lock) = ctx.tools(FOLDER)?;
-        let copied = fs::remove_dir_all(&dir).and_then(|()| copy_release(&meta.target_directory, &dir));
-        copied.map_err(BuildError::io("copy files to", &dir))?;
+        let new = scratch(&dir)?;
+        copy_release(&meta.target_directory, new.path()).map_err(BuildError::io("copy files to", &dir))?;
         let mut clean = cargo(project)?;
-        clean.args(["clean", "--release", "--target", TARGET, "--target-dir"]).arg(&dir);
+        clean.args(["clean", "--release", "--target", TARGET, "--target-dir"]).arg(new.path());
         for package in meta.packages.iter().filter(|package| package.source.is_none()) {
             clean.args(["--package", &package.id]);
         }
         ctx.ask(&mut clean, "")?;
-        fs::write(dir.join(MADE_OF), self.0).map_err(BuildError::io("write to", &dir))
+        ctx.warn(&Output::install(&dir.join(COPY), &new, &self.0)?.warnings);
+        Ok(())
     }
 }
 
@@ -64,7 +67,7 @@ fn copy_release(from: &Path, to: &Path) -> io::Result<()> {
     ["release", TARGET].iter().try_for_each(|name| copy(&from.join(name), &to.join(name)))
 }
 
-/// Copies with the times of files, which cargo compares. No file is ever half there.
+/// Copies with the times of files, which cargo compares. No file is ever half there, and none is overwritten.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let about = fs::metadata(from)?;
     if about.is_dir() {
@@ -74,8 +77,12 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
             copy(&from.join(&name), &to.join(&name))
         });
     }
-    let part = to.with_extension("part");
-    fs::copy(from, &part)?;
-    fs::File::options().append(true).open(&part)?.set_modified(about.modified()?)?;
-    fs::rename(part, to)
+    if to.symlink_metadata().is_ok() {
+        return Ok(());
+    }
+    staged(to, |part| {
+        fs::copy(from, part)?;
+        fs::File::open(part)?.set_modified(about.modified()?)?;
+        fs::rename(part, to)
+    })
 }

@@ -1,0 +1,134 @@
+"""Finds what a module's top level freezes into its component: environment variables and random state.
+
+The top level runs once, during the build, with an empty environment. Every instance starts from a copy of that memory.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import sys
+from collections.abc import Callable, Iterator, MutableMapping
+from contextlib import ExitStack, contextmanager
+from types import FrameType
+from typing import Any, NamedTuple
+
+APP = "/app/"
+PACKAGES = "/packages/"
+
+_unseeded: dict[int, random.Random] = {}
+"""The generators that the top level left without an explicit seed, by their id."""
+
+
+class Read(NamedTuple):
+    """One read during the build. `FrozenRead` of the crate numax-policy has the same fields."""
+
+    kind: str
+    """`variable`, `environment` (all of it was listed or copied) or `random`."""
+    name: str
+    """The name of the variable, or an empty string."""
+    place: str
+    """The innermost line of the project that led to it."""
+    library: str
+    """The line of the library that did it, or an empty string."""
+
+
+class _Recorder:
+    def __init__(self) -> None:
+        self.reads: list[Read] = []
+        # The top level can keep a wrapper, as `from os import urandom` does, and call it at run time.
+        self.active = True
+
+    def record(self, kind: str, name: str = "") -> None:
+        if not self.active:
+            return
+        library = ""
+        frame: FrameType | None = sys._getframe()
+        while frame and not frame.f_code.co_filename.startswith(APP):
+            code = frame.f_code
+            if not library and code.co_filename.startswith(PACKAGES):
+                library = f"{code.co_filename.removeprefix(PACKAGES)}:{frame.f_lineno}"
+            elif not library and code.co_name == "<module>":
+                # A module of the standard library is being imported. Only the variables that it names can matter.
+                if kind != "variable":
+                    return
+                library = frame.f_globals.get("__name__", "")
+            frame = frame.f_back
+        if frame:
+            read = Read(kind, name, f"{frame.f_code.co_filename.removeprefix(APP)}:{frame.f_lineno}", library)
+            if read not in self.reads:
+                self.reads.append(read)
+
+
+class _WatchedVariables(MutableMapping[bytes, bytes]):
+    """Replaces the storage behind `os.environ` and `os.environb`, which every way of reading them goes through."""
+
+    def __init__(self, variables: dict[bytes, bytes], recorder: _Recorder) -> None:
+        self._variables = variables
+        self._recorder = recorder
+
+    def __getitem__(self, name: bytes) -> bytes:
+        self._recorder.record("variable", name.decode(errors="replace"))
+        return self._variables[name]
+
+    def __iter__(self) -> Iterator[bytes]:
+        self._recorder.record("environment")
+        return iter(self._variables)
+
+    def __len__(self) -> int:
+        self._recorder.record("environment")
+        return len(self._variables)
+
+    def __setitem__(self, name: bytes, value: bytes) -> None:
+        self._variables[name] = value
+
+    def __delitem__(self, name: bytes) -> None:
+        del self._variables[name]
+
+
+@contextmanager
+def watch() -> Iterator[list[Read]]:
+    """Records the reads of the code inside the `with` block, and notes its unseeded generators for `reseed`."""
+    recorder = _Recorder()
+    real_urandom, real_setstate = os.urandom, random.Random.setstate
+    real_seed: Callable[..., None] = random.Random.seed
+
+    def urandom(size: int, /) -> bytes:
+        recorder.record("random")
+        return real_urandom(size)
+
+    def seed(generator: random.Random, a: object = None, version: int = 2) -> None:
+        real_seed(generator, a, version)
+        if a is None:
+            _unseeded[id(generator)] = generator
+        else:
+            _unseeded.pop(id(generator), None)
+
+    def setstate(generator: random.Random, state: tuple[Any, ...]) -> None:
+        # `copy` and `pickle` come through here. A copy of an unseeded generator is unseeded too.
+        if not any(random.Random.getstate(other) == state for other in _unseeded.values()):
+            _unseeded.pop(id(generator), None)
+        real_setstate(generator, state)
+
+    variables = _WatchedVariables(vars(os.environ)["_data"], recorder)
+    replacements: list[tuple[object, str, object]] = [
+        (os.environ, "_data", variables),
+        (os.environb, "_data", variables),
+        (os, "urandom", urandom),
+        (random, "_urandom", urandom),
+        (random.Random, "seed", seed),
+        (random.Random, "setstate", setstate),
+    ]
+    with ExitStack() as undo:
+        undo.callback(setattr, recorder, "active", False)
+        for owner, name, replacement in replacements:
+            undo.callback(setattr, owner, name, getattr(owner, name))
+            setattr(owner, name, replacement)
+        yield recorder.reads
+
+
+def reseed() -> None:
+    """Gives the global generator and every unseeded one a new seed. Each instance calls this once."""
+    random.seed()
+    for generator in _unseeded.values():
+        random.Random.seed(generator)
