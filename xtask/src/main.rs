@@ -12,6 +12,7 @@ mod foreground;
 mod fuzz;
 mod guests;
 mod lan;
+mod lint;
 mod others;
 mod product;
 mod setup;
@@ -35,7 +36,7 @@ struct Cli {
 enum Command {
     /// Set up, build, and run four nodes in four languages; the exit status says whether all agreed.
     Demo(demo::Options),
-    /// Format, clippy, all tests of all languages, whole-product tests.
+    /// Format, clippy, linters, all tests of all languages, whole-product tests.
     Test(test::Options),
     /// Real nodes under faults, with clients that check what they are told.
     Chaos(chaos::Options),
@@ -47,6 +48,8 @@ enum Command {
     Product(product::Options),
     /// Licences, origins and known holes of what comes in with dependencies (part of `test`).
     Dependencies,
+    /// Linters and type checkers for Python, JavaScript, TypeScript and Go (part of `test`).
+    Lint,
     /// Benchmarks, each beside its limit, as a table and JSON.
     Bench {
         /// Passed on: `cargo xtask bench --help` lists the groups; `data` as the first is the datastore's own
@@ -80,6 +83,7 @@ fn main() -> ExitCode {
         Command::Upgrade(options) => upgrade::run(&options),
         Command::Product(options) => product::run(&options),
         Command::Dependencies => dependencies::check(),
+        Command::Lint => lint::run(),
         Command::Dist(options) => dist::run(&options),
         Command::Bench { rest } => bench(&rest),
         Command::Sim { rest } => passed_on("numax-sim", &rest),

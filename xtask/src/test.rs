@@ -1,7 +1,7 @@
 //! `cargo xtask test`: the gate in front of every change.
 
 use crate::setup::{self, Language};
-use crate::{dependencies, others, product, shell};
+use crate::{dependencies, lint, others, product, shell};
 use anyhow::Result;
 
 /// Options of `cargo xtask test`.
@@ -25,6 +25,7 @@ pub fn run(options: &Options) -> Result<()> {
         let all = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
         shell::run(shell::cargo().args(all))
     })?;
+    shell::step("lint", lint::run)?;
     shell::step("dependencies", dependencies::check)?;
     // The simulator switches a feature of the replica on; apart, it does not make everything above the replica
     // compile twice.

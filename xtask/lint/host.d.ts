@@ -1,0 +1,3 @@
+// The host's interfaces are bound while a module is built, and have no declarations.
+declare module 'wasi:*';
+declare module 'numax:*';
