@@ -4,7 +4,7 @@
 //! it builds new rows from the best rows that there are and every readable record of the log. They replace the old
 //! ones in one step, and the log restarts. Lost batches, and those that depend on them, come back from peers.
 
-use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use numax_crdt::{BatchHeader, Dot, NodeId, VersionVector};
@@ -15,10 +15,7 @@ use numax_replica::{
 };
 use numax_store::{FsDisk, FsGenerations, Generations, KvRead, Table, WriteBatch, copy_rows};
 
-use crate::{RestError, apply::Applier, put::put_held};
-
-/// Where the new rows are made.
-const DRAFT: &str = "repair.new";
+use crate::{RestError, apply::Applier, put::put_held, scratch::Scratch};
 
 /// What was found and done.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -119,16 +116,15 @@ pub fn repair(
         return Ok(report);
     }
     progress("making rows of what can be read");
-    let draft = dir.join(DRAFT);
-    remove(&draft)?;
-    let made = make(&draft, node, engine, base.as_ref(), &disk);
-    let (locals, left_out, has) = made.inspect_err(|_| drop(fs::remove_dir_all(&draft)))?;
+    let scratch = Scratch::make(dir)
+        .map_err(RestError::io(format!("making a scratch directory in {}", dir.display())))?;
+    let draft = scratch.path();
+    let (locals, left_out, has) = make(draft, node, engine, base.as_ref(), &disk)?;
     report.left_out = left_out;
     if let Some(detail) =
         loss(&log, position, has_gap || left_out == 0 && !has.covers_vector(&had), is_missing, left_out)
         && !accept_loss
     {
-        remove(&draft)?;
         return Err(OpenError::WouldLose { detail }.into());
     }
     // Engines that are open have locks.
@@ -140,7 +136,6 @@ pub fn repair(
         |to| Ok(FsGenerations::take(&draft.join(ROWS), to)?),
         |rows| Ok(rows.commit(locals)?),
     )?;
-    remove(&draft)?;
     report.done.push("rebuilt the rows from what could be read; the log begins after them".to_string());
     Ok(report)
 }
@@ -211,13 +206,4 @@ fn loss(log: &Salvaged, position: u64, has_gap: bool, is_missing: bool, left_out
             "the log is damaged in {file} at byte {offset}: what stood there is lost here, unless a peer has it"
         )
     })
-}
-
-fn remove(path: &Path) -> Result<(), RestError> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(RestError::io(format!("removing {}", path.display()))(error))
-        }
-        _ => Ok(()),
-    }
 }

@@ -1,93 +1,124 @@
-//! Scratch directories for copies of rows, which may be as large as the datastore: none may be left over.
+//! Scratch directories for copies of rows, which may be as large as the datastore.
 //!
-//! One goes with its value. A process that is about to end by a signal calls [`remove_all`]. What a process that was killed
-//! has left is removed by the next one that makes one in the same place: it knows it by a lock file that nobody holds.
+//! A directory is removed when its value is dropped. A process that is about to end by a signal calls [`remove_all`].
+//! What a killed process leaves is removed by the next one that creates a scratch directory in the same place. That
+//! process needs proof: a marker file that names the directory, and whose lock nobody holds.
 
 use std::{
-    fs::{self, File, TryLockError},
-    io,
+    fs::{self, File},
+    io::{self, Read, Write},
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use tempfile::TempDir;
-
-/// What their names begin with.
-const PREFIX: &str = "numax-look-";
-/// The file that is locked while the directory is in use.
-const LOCK: &str = "lock";
+/// The start of every scratch directory's name.
+const PREFIX: &str = ".numax-tmp-";
+/// The marker file. It is locked while the directory is in use.
+const MARKER: &str = "lock";
+/// The subdirectory that the caller fills.
+const CONTENT: &str = "content";
 /// How often [`remove_all`] tries: another thread may still be filling the directory.
 const TRIES: u32 = 100;
 
-/// Those of this process.
+/// The scratch directories of this process.
 static MADE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
 fn made() -> MutexGuard<'static, Vec<PathBuf>> {
     MADE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A directory that goes with this value.
+/// A temporary directory that is removed on drop, or after a crash by a later process.
 #[derive(Debug)]
-pub(crate) struct Scratch {
-    dir: TempDir,
-    _lock: File,
+pub struct Scratch {
+    root: PathBuf,
+    content: PathBuf,
+    marker: Option<File>,
 }
 
 impl Scratch {
-    /// Makes one within a directory, and removes there what ended processes have left.
-    pub(crate) fn make(within: &Path) -> io::Result<Self> {
-        remove_left(within);
+    /// Creates one inside an existing directory, and removes those that ended processes left there.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub fn make(within: &Path) -> io::Result<Self> {
+        remove_abandoned(within);
         let mut all = made();
-        let dir = tempfile::Builder::new().prefix(PREFIX).tempdir_in(within)?;
-        all.push(dir.path().to_path_buf());
-        drop(all);
-        // It gets its name when it is locked, so that nobody takes it for one that is not.
-        let early = dir.path().join("new");
-        let lock = File::create(&early)?;
-        lock.lock()?;
-        fs::rename(&early, dir.path().join(LOCK))?;
-        Ok(Self { dir, _lock: lock })
+        let root = tempfile::Builder::new().prefix(PREFIX).tempdir_in(within)?;
+        let mut marker = File::create_new(root.path().join(MARKER))?;
+        // Locked before it is written, so that no process finds it valid and unlocked.
+        marker.lock()?;
+        marker.write_all(marker_text(root.path()).as_bytes())?;
+        marker.sync_all()?;
+        let content = root.path().join(CONTENT);
+        fs::create_dir(&content)?;
+        let root = root.keep();
+        all.push(root.clone());
+        Ok(Self { root, content, marker: Some(marker) })
     }
 
-    pub(crate) fn path(&self) -> &Path {
-        self.dir.path()
+    /// An empty directory at first. The caller may rename it to keep it.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.content
     }
 }
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        made().retain(|path| path != self.dir.path());
+        remove(&self.root, self.marker.take());
+        made().retain(|path| *path != self.root);
     }
 }
 
-/// Removes all scratch directories of this process, in use or not; no more can be made. For one that ends now.
+/// Removes all scratch directories of this process, in use or not. No more can be created afterwards.
 pub fn remove_all() {
-    // Held from here on, so that no other begins.
     let mut all = made();
     for path in all.drain(..) {
         for _ in 0..TRIES {
-            match fs::remove_dir_all(&path) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {}
-                _ => break,
+            if remove_tree(&path) {
+                break;
             }
         }
     }
     std::mem::forget(all);
 }
 
-/// Removes those whose processes have ended. What cannot be removed, or is another user's, stays.
-fn remove_left(within: &Path) {
-    let Ok(entries) = fs::read_dir(within) else { return };
-    for entry in entries.flatten() {
-        if !entry.file_name().to_string_lossy().starts_with(PREFIX) {
-            continue;
-        }
-        let Ok(lock) = File::open(entry.path().join(LOCK)) else { continue };
-        match lock.try_lock() {
-            Ok(()) => drop(fs::remove_dir_all(entry.path())),
-            Err(TryLockError::WouldBlock | TryLockError::Error(_)) => {}
+fn marker_text(root: &Path) -> String {
+    format!("numax scratch directory {}\n", root.file_name().unwrap_or_default().display())
+}
+
+/// Returns whether the tree is gone.
+fn remove_tree(path: &Path) -> bool {
+    !fs::remove_dir_all(path).is_err_and(|error| error.kind() != io::ErrorKind::NotFound)
+}
+
+/// The marker goes last, so that a later process can finish an interrupted removal.
+fn remove(root: &Path, marker: Option<File>) {
+    if remove_tree(&root.join(CONTENT)) {
+        // NFS keeps the name of a file that is still open.
+        drop(marker);
+        let _ = fs::remove_file(root.join(MARKER)).and_then(|()| fs::remove_dir(root));
+    }
+}
+
+fn remove_abandoned(within: &Path) {
+    for entry in fs::read_dir(within).into_iter().flatten().flatten() {
+        if entry.file_name().to_string_lossy().starts_with(PREFIX)
+            && entry.file_type().is_ok_and(|kind| kind.is_dir())
+            && let Some(marker) = lock_abandoned(&entry.path())
+        {
+            remove(&entry.path(), Some(marker));
         }
     }
+}
+
+fn lock_abandoned(root: &Path) -> Option<File> {
+    let path = Some(root.join(MARKER)).filter(|path| path.is_file())?;
+    // NFS grants an exclusive lock only on a file that is open for writing.
+    let marker = File::options().read(true).write(true).open(path).ok()?;
+    let mut text = String::new();
+    (&marker).take(512).read_to_string(&mut text).ok()?;
+    (text == marker_text(root) && marker.try_lock().is_ok()).then_some(marker)
 }
 
 #[cfg(test)]
@@ -95,20 +126,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_an_ended_process_left_goes_and_what_is_in_use_stays() {
+    fn only_abandoned_directories_with_a_valid_marker_are_removed() {
         let dir = tempfile::tempdir().unwrap();
-        let left = dir.path().join("numax-look-left");
-        fs::create_dir(&left).unwrap();
-        fs::write(left.join(LOCK), b"").unwrap();
-        fs::write(left.join("rows"), b"rows").unwrap();
-        let others = dir.path().join("numax-look-of-somebody-else");
-        fs::create_dir(&others).unwrap();
+        let [left, copy, foreign] =
+            ["left", "copy", "foreign"].map(|name| dir.path().join(format!("{PREFIX}{name}")));
+        for (root, marker) in
+            [(&left, marker_text(&left)), (&copy, marker_text(&left)), (&foreign, String::new())]
+        {
+            fs::create_dir_all(root.join(CONTENT).join("rows")).unwrap();
+            fs::write(root.join(MARKER), marker).unwrap();
+        }
         let used = Scratch::make(dir.path()).unwrap();
-        assert!(!left.exists() && others.exists());
+        assert!(!left.exists() && copy.join(CONTENT).exists() && foreign.join(CONTENT).exists());
         let second = Scratch::make(dir.path()).unwrap();
         assert!(used.path().exists() && second.path().exists());
-        let path = used.path().to_path_buf();
+        let root = used.root.clone();
         drop(used);
-        assert!(!path.exists());
+        assert!(!root.exists());
     }
 }

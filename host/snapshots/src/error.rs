@@ -33,11 +33,14 @@ pub enum SnapshotError {
         /// What exists.
         path: String,
     },
-    /// Another process is making a snapshot there.
-    #[error("another process is writing a snapshot to {folder}; wait for it, or choose another folder")]
-    Busy {
-        /// The folder.
-        folder: String,
+    /// A pre-release build wrote it. Its format carries the same version number as the first released one.
+    #[error(
+        "{file} was written by a pre-release numax (such as commit 57b55d5), whose format this release cannot read; \
+         nothing was changed. Keep it, and restore it with the build that wrote it"
+    )]
+    Prerelease {
+        /// The manifest or the exported file.
+        file: String,
     },
     /// What was written is not what is read.
     #[error(

@@ -1,9 +1,9 @@
-//! A folder of snapshots.
+//! A folder of snapshots. Several processes may write to it at once: each builds in a directory of its own.
 
 use std::{
-    fs::{self, File, TryLockError},
+    fs,
     io::ErrorKind,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
@@ -16,10 +16,8 @@ use crate::{
     source::FolderSource,
 };
 
-/// What names of snapshots begin with while they are made.
-const TEMPORARY: &str = ".new-";
-/// Held by whoever writes to the folder.
-const LOCK: &str = ".lock";
+/// The manifest's name while its snapshot is being removed. It tells a later process which files are left to remove.
+const REMOVING: &str = "manifest.removing.json";
 
 /// A folder of snapshots.
 #[derive(Debug, Clone)]
@@ -30,6 +28,20 @@ pub(crate) struct Folder {
 impl Folder {
     pub(crate) fn new(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into() }
+    }
+
+    /// Finishes interrupted removals. A failure here must not prevent a new snapshot.
+    fn finish_removals(&self) {
+        for entry in fs::read_dir(&self.path).into_iter().flatten().flatten() {
+            if entry.file_type().is_ok_and(|kind| kind.is_dir())
+                && let Ok(manifest) = Manifest::read(&entry.path().join(REMOVING))
+                && entry.file_name() == *manifest.id
+                && !entry.path().join(manifest::FILE).exists()
+                && let Err(error) = remove_files(&entry.path(), &manifest)
+            {
+                tracing::warn!("an old snapshot cannot be removed: {error}");
+            }
+        }
     }
 }
 
@@ -61,12 +73,11 @@ impl Shelf for Folder {
         Snapshot::open(&self.path.join(id))
     }
 
-    fn remove(&self, id: &str) -> Result<(), SnapshotError> {
-        // First out of the list, then file by file: nobody sees half a snapshot.
-        let (path, gone) = (self.path.join(id), self.path.join(format!("{TEMPORARY}{id}")));
-        fs::rename(&path, &gone).map_err(failed("renaming", &path))?;
-        files::sync_dir(&self.path)?;
-        fs::remove_dir_all(&gone).map_err(failed("removing", &gone))
+    fn remove(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
+        let dir = self.path.join(&manifest.id);
+        let listed = dir.join(manifest::FILE);
+        fs::rename(&listed, dir.join(REMOVING)).map_err(failed("renaming", &listed))?;
+        remove_files(&dir, manifest)
     }
 
     fn absent(&self, id: &str) -> Result<(), SnapshotError> {
@@ -78,26 +89,8 @@ impl Shelf for Folder {
     }
 
     fn begin(&self) -> Result<Draft, SnapshotError> {
-        fs::create_dir_all(&self.path).map_err(failed("creating", &self.path))?;
-        let path = self.path.join(LOCK);
-        let options = File::options().create(true).truncate(false).write(true).open(&path);
-        let lock = options.map_err(failed("opening", &path))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                return Err(SnapshotError::Busy { folder: self.path.display().to_string() });
-            }
-            Err(TryLockError::Error(error)) => return Err(failed("locking", &path)(error)),
-        }
-        for entry in fs::read_dir(&self.path).map_err(failed("listing", &self.path))? {
-            let entry = entry.map_err(failed("listing", &self.path))?;
-            if entry.file_name().to_string_lossy().starts_with(TEMPORARY) {
-                fs::remove_dir_all(entry.path()).map_err(failed("removing", &entry.path()))?;
-            }
-        }
-        let path = self.path.join(format!("{TEMPORARY}{}", std::process::id()));
-        fs::create_dir(&path).map_err(failed("creating", &path))?;
-        Ok(Draft { path, _lock: lock })
+        self.finish_removals();
+        Draft::new(&self.path, None)
     }
 
     fn publish(
@@ -106,12 +99,41 @@ impl Shelf for Folder {
         manifest: Manifest,
         _progress: Progress<'_>,
     ) -> Result<Snapshot, SnapshotError> {
-        manifest.store(&draft.path)?;
-        files::sync_dir(&draft.path)?;
+        manifest.store(draft.path())?;
+        files::sync_dir(draft.path())?;
         self.absent(&manifest.id)?;
         let path = self.path.join(&manifest.id);
-        fs::rename(&draft.path, &path).map_err(failed("renaming", &draft.path))?;
+        fs::rename(draft.path(), &path).map_err(failed("renaming", draft.path()))?;
         files::sync_dir(&self.path)?;
         Ok(Snapshot { source: Arc::new(FolderSource(path)), manifest })
     }
+}
+
+/// Removes the files that a manifest names, then the manifest, then the directories that are left empty.
+fn remove_files(dir: &Path, manifest: &Manifest) -> Result<(), SnapshotError> {
+    for name in manifest.files.iter().map(|file| file.name.as_str()).chain([REMOVING]) {
+        let path = dir.join(name);
+        // numax writes no links, so whatever is behind one is somebody else's.
+        if path.ancestors().take_while(|step| *step != dir).any(Path::is_symlink) {
+            continue;
+        }
+        match fs::remove_file(&path) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                return Err(failed("removing", &path)(error));
+            }
+            _ => {}
+        }
+    }
+    remove_empty_dirs(dir);
+    Ok(())
+}
+
+/// Engines also create directories without files, which no manifest names.
+fn remove_empty_dirs(dir: &Path) {
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_empty_dirs(&entry.path());
+        }
+    }
+    let _ = fs::remove_dir(dir);
 }

@@ -14,6 +14,13 @@ pub(crate) fn is_valid(id: &str) -> bool {
     !id.is_empty() && id.len() <= 64 && !id.starts_with('.') && id.chars().all(plain)
 }
 
+/// Whether a name has the form that [`new`] gives. This selects what to read; it never justifies a removal.
+pub(crate) fn is_generated(id: &str) -> bool {
+    const FORM: &[u8] = b"00000000T000000.000Z-00000000";
+    let fits = |(byte, form): (u8, &u8)| if *form == b'0' { byte.is_ascii_hexdigit() } else { byte == *form };
+    id.len() == FORM.len() && id.bytes().zip(FORM).all(fits)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -21,6 +28,7 @@ mod tests {
     #[test]
     fn ids_are_names_of_folders() {
         let id = new(951_782_399_999, &blake3::hash(b"x"));
+        assert!(is_generated(&id) && !is_generated("postgres"));
         assert!(is_valid(&id) && id.starts_with("20000228T235959.999Z-"), "{id}");
         for bad in ["", ".", "..", ".new-1", "a/b", "a\\b", "ü", &"a".repeat(65)] {
             assert!(!is_valid(bad), "{bad:?}");

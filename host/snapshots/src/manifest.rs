@@ -156,6 +156,7 @@ impl Manifest {
             format: u32,
             #[serde(default)]
             program: String,
+            epoch: Option<serde::de::IgnoredAny>,
         }
         // The version first: another format may have other fields.
         let version: Version = serde_json::from_slice(text)
@@ -167,6 +168,9 @@ impl Manifest {
                 want: FORMAT.into(),
                 program: version.program,
             });
+        }
+        if version.epoch.is_some() && version.program.starts_with("numax ") {
+            return Err(SnapshotError::Prerelease { file: file.to_string() });
         }
         let manifest: Self = serde_json::from_slice(text)
             .map_err(|error| damaged(file, format!("it cannot be read: {error}")))?;
@@ -204,12 +208,16 @@ impl Manifest {
 
     /// Reads the manifest of a snapshot's folder.
     pub(crate) fn load(dir: &Path) -> Result<Self, SnapshotError> {
-        let path = dir.join(FILE);
-        let bytes = fs::metadata(&path).map_err(failed("reading", &path))?.len();
+        Self::read(&dir.join(FILE))
+    }
+
+    /// Reads a manifest under any name.
+    pub(crate) fn read(path: &Path) -> Result<Self, SnapshotError> {
+        let bytes = fs::metadata(path).map_err(failed("reading", path))?.len();
         if bytes > MAX_BYTES {
             return Err(damaged(path.display(), "it is too large for a manifest"));
         }
-        let text = fs::read(&path).map_err(failed("reading", &path))?;
+        let text = fs::read(path).map_err(failed("reading", path))?;
         Self::parse(&text, &path.display().to_string())
     }
 

@@ -13,7 +13,7 @@ use numax_store::Engine;
 use crate::bucket::Bucket;
 use crate::{
     AwsVariables, CreateOptions, Found, Location, Progress, Snapshot, SnapshotError, create, folder::Folder,
-    portable, quiet, shelf::Shelf,
+    id, portable, quiet, shelf::Shelf,
 };
 
 /// Where snapshots lie. All calls block: not for an async worker.
@@ -102,7 +102,9 @@ impl Repository {
     pub fn list(&self) -> Result<Vec<Found>, SnapshotError> {
         let ids = self.0.ids()?;
         let loaded = self.0.load_all(&ids);
-        Ok(ids.into_iter().zip(loaded).map(|(id, snapshot)| Found { id, snapshot }).collect())
+        let all = ids.into_iter().zip(loaded).map(|(id, snapshot)| Found { id, snapshot });
+        // Other programs have a manifest.json too, and their folders are not damaged snapshots.
+        Ok(all.filter(|found| found.snapshot.is_ok() || id::is_generated(&found.id)).collect())
     }
 
     /// The snapshot whose id is or begins with `id`; `latest` is the newest one that is not damaged.
@@ -114,6 +116,8 @@ impl Repository {
         let mut ids = self.0.ids()?;
         let missing = || SnapshotError::NotFound { id: id.to_string(), folder: self.to_string() };
         if id == "latest" {
+            // A renamed copy such as `before-upgrade` sorts after every date, but is not the newest.
+            ids.sort_by_key(|id| id::is_generated(id));
             let mut why = None;
             for id in ids.iter().rev() {
                 match self.0.load(id) {
@@ -136,21 +140,20 @@ impl Repository {
     }
 
     /// Removes the oldest snapshots until `keep` are left, and returns what was removed. With a node named, only
-    /// those that it made count and go; damaged ones do neither.
+    /// those that it made count and go; damaged ones, renamed copies and links do neither.
     ///
     /// # Errors
     /// When one cannot be removed.
     pub fn prune(&self, keep: usize, node: Option<&str>) -> Result<Vec<String>, SnapshotError> {
-        let mut found = self.list()?;
-        found.retain(|found| {
-            let manifest = found.snapshot.as_ref().map(Snapshot::manifest);
-            manifest.is_ok_and(|manifest| node.is_none_or(|node| manifest.node == node))
-        });
-        found.truncate(found.len().saturating_sub(keep));
-        for found in &found {
-            self.0.remove(&found.id)?;
-        }
-        Ok(found.into_iter().map(|found| found.id).collect())
+        let removable = |Found { id, snapshot }| {
+            let snapshot: Snapshot = snapshot.ok()?;
+            let is_original = snapshot.manifest.id == id && !snapshot.path().is_some_and(Path::is_symlink);
+            (is_original && node.is_none_or(|node| snapshot.manifest.node == node))
+                .then_some(snapshot.manifest)
+        };
+        let mut manifests: Vec<_> = self.list()?.into_iter().filter_map(removable).collect();
+        manifests.truncate(manifests.len().saturating_sub(keep));
+        manifests.into_iter().map(|manifest| self.0.remove(&manifest).map(|()| manifest.id)).collect()
     }
 }
 

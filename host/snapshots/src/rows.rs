@@ -5,6 +5,7 @@
 
 use std::{fs, path::Path};
 
+use numax_rest::scratch::Scratch;
 use numax_store::{Table, for_each_row};
 
 use crate::{
@@ -28,11 +29,8 @@ impl Snapshot {
         self.manifest.check_schema()?;
         fs::create_dir_all(scratch).map_err(failed("creating", scratch))?;
         files::check_room(scratch, self.manifest.bytes())?;
-        let copy = scratch.join(format!(".rows-{}-{}", self.manifest.id, std::process::id()));
-        fs::create_dir(&copy).map_err(failed("creating", &copy))?;
-        let read = self.read_copy(&copy, progress, visit);
-        let _ = fs::remove_dir_all(&copy);
-        read
+        let copy = Scratch::make(scratch).map_err(failed("writing to", scratch))?;
+        self.read_copy(copy.path(), progress, visit)
     }
 
     fn read_copy(

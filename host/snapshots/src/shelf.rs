@@ -3,10 +3,12 @@
 use std::{
     fmt,
     fs::{self, File},
-    path::{Path, PathBuf},
+    path::Path,
 };
 
-use crate::{Progress, Snapshot, SnapshotError, files, id, manifest::Manifest};
+use numax_rest::scratch::Scratch;
+
+use crate::{Progress, Snapshot, SnapshotError, error::failed, files, id, manifest::Manifest};
 
 /// What a folder and a bucket do each in its own way.
 pub(crate) trait Shelf: fmt::Debug + Send + Sync {
@@ -24,8 +26,8 @@ pub(crate) trait Shelf: fmt::Debug + Send + Sync {
         ids.iter().map(|id| self.load(id)).collect()
     }
 
-    /// Removes one, first from the list and then its files.
-    fn remove(&self, id: &str) -> Result<(), SnapshotError>;
+    /// Removes one, first from the list and then the files that its manifest names. Other files stay.
+    fn remove(&self, manifest: &Manifest) -> Result<(), SnapshotError>;
 
     /// [`SnapshotError::Exists`] when something whole has this id.
     fn absent(&self, id: &str) -> Result<(), SnapshotError>;
@@ -42,16 +44,23 @@ pub(crate) trait Shelf: fmt::Debug + Send + Sync {
     ) -> Result<Snapshot, SnapshotError>;
 }
 
-/// The right to write to a folder, and the place where a snapshot is made. Removes what is left there when dropped.
+/// The directory in which a snapshot is built. Unless it was published, it is removed on drop.
 pub(crate) struct Draft {
-    pub(crate) path: PathBuf,
-    pub(crate) _lock: File,
+    scratch: Scratch,
+    _upload_lock: Option<File>,
 }
 
 impl Draft {
+    /// Creates one inside `folder`, which is created if needed. `upload_lock` is held as long as the draft.
+    pub(crate) fn new(folder: &Path, upload_lock: Option<File>) -> Result<Self, SnapshotError> {
+        fs::create_dir_all(folder).map_err(failed("creating", folder))?;
+        let scratch = Scratch::make(folder).map_err(failed("writing to", folder))?;
+        Ok(Self { scratch, _upload_lock: upload_lock })
+    }
+
     /// Where to write.
     pub(crate) fn path(&self) -> &Path {
-        &self.path
+        self.scratch.path()
     }
 
     /// Hashes and syncs what was written, and completes the manifest. One that has an id keeps it.
@@ -60,20 +69,13 @@ impl Draft {
         mut manifest: Manifest,
         progress: Progress<'_>,
     ) -> Result<Manifest, SnapshotError> {
-        files::sync_all(&self.path)?;
+        files::sync_all(self.path())?;
         manifest.chunk_bytes = files::CHUNK;
-        manifest.files = files::hash(&self.path, progress)?;
+        manifest.files = files::hash(self.path(), progress)?;
         if manifest.id.is_empty() {
             manifest.id = id::new(manifest.created_ms, &manifest.content());
         }
         manifest.seal();
         Ok(manifest)
-    }
-}
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        // After success there is nothing under this name any more.
-        let _ = fs::remove_dir_all(&self.path);
     }
 }

@@ -23,81 +23,81 @@ pub(crate) struct CaArgs {
 
 #[derive(Debug, Subcommand)]
 enum CaCommand {
-    /// Makes an authority: once for a cluster
+    /// Create the certificate authority of a cluster
     #[command(after_help = "Example:\n  numax ca init ./ca --name production")]
     Init {
-        /// Folder that gets the authority; keep it safe, and off the nodes
+        /// Directory to create the authority in; back it up, and keep it off the nodes
         #[arg(value_name = "DIR", default_value = "ca")]
         dir: PathBuf,
-        /// What the authority is called
+        /// Name of the authority
         #[arg(long, value_name = "NAME", default_value = "numax")]
         name: String,
-        /// How long it is valid
+        /// How long the certificate is valid
         #[arg(long, value_name = "DURATION", default_value = "3650d")]
         valid_for: String,
-        /// Prints what was made as JSON
+        /// Print the result as JSON
         #[arg(long)]
         json: bool,
     },
-    /// Issues the certificate of a node, for the key of its datastore: once a node
+    /// Issue a node's certificate for the key in its datastore
     #[command(after_help = "Examples:\n  \
         numax ca issue --ca ./ca --datastore ./data\n  \
         numax ca issue --ca ./ca --datastore ./data --host node1.example.com --host 10.0.0.1\n  \
         numax ca issue --ca ./ca --request node1.csr --out ./node1")]
     Issue {
-        /// Folder of the authority
+        /// Directory of the authority
         #[arg(long, value_name = "DIR", default_value = "ca")]
         ca: PathBuf,
-        /// Folder of the node's datastore; its key never leaves it
+        /// Directory of the node's datastore; the private key stays there
         #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
         datastore: PathBuf,
         /// Signing request of a node on another machine, made there with `numax ca request`
         #[arg(long, value_name = "FILE", conflicts_with = "datastore", requires = "out")]
         request: Option<PathBuf>,
-        /// Name or address written into the certificate (repeat)
+        /// Host name or IP address to put in the certificate (repeatable)
         #[arg(long, value_name = "HOST")]
         host: Vec<String>,
-        /// How long it is valid
+        /// How long the certificate is valid
         #[arg(long, value_name = "DURATION", default_value = "397d")]
         valid_for: String,
-        /// Folder for the certificates, instead of the datastore
+        /// Write cert.pem and ca.pem to this directory instead of the datastore
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
-        /// Also if the datastore belongs to another cluster
+        /// Replace certificates of another authority; the datastore's data then joins this cluster
         #[arg(long)]
         other_cluster: bool,
-        /// Prints what was issued as JSON
+        /// Print the result as JSON
         #[arg(long)]
         json: bool,
     },
-    /// Prints a signing request for the key of a datastore, which is made if it has none
+    /// Print a certificate signing request for a datastore, creating its key if needed
     ///
-    /// It holds the public key only and may be sent anywhere. The answer of `numax ca issue --request`, cert.pem and
-    /// ca.pem, goes into the folder `identity` of the datastore.
+    /// The request holds only the public key. Sign it with `numax ca issue --request`, then copy cert.pem and
+    /// ca.pem into the datastore's `identity` directory.
     #[command(after_help = "Example:\n  numax ca request --datastore ./data > node1.csr")]
     Request {
-        /// Folder of the node's datastore; its key never leaves it
+        /// Directory of the node's datastore; the private key stays there
         #[arg(long, visible_aliases = ["datastore-path", "data"], value_name = "DIR", default_value = ".numax/data")]
         datastore: PathBuf,
     },
-    /// Prints a `numax join` line for each new machine, and waits for them for ten minutes
+    /// Print a `numax join` command for each new node, and wait up to ten minutes for them
     #[command(after_help = "Example:\n  numax ca invite --nodes 2 --peer 10.0.0.1:9000")]
     Invite(InviteArgs),
-    /// Replaces a node's certificate with a new one: same key, same node, no restart
+    /// Renew a node's certificate; the node keeps its key and needs no restart
     #[command(
         after_help = "Examples:\n  numax ca renew --data ./data\n  numax ca renew --cert node1/cert.pem"
     )]
     Renew(RenewArgs),
-    /// Shuts a node out for good: its links end, and no certificate brings it back
+    /// Revoke a node permanently; its peers close their connections to it
     #[command(after_help = "Example:\n  numax ca revoke NODE --data ./data")]
     Revoke(RevokeArgs),
-    /// Shows a certificate: an authority's folder, a datastore or a file
+    /// Show the certificate of an authority, a datastore or a PEM file
     #[command(after_help = "Example:\n  numax ca show ./data")]
     Show {
-        /// Folder of an authority, folder of a datastore, or a PEM file
+        /// Directory of an authority, directory of a datastore, or a PEM file
         #[arg(value_name = "PATH", default_value = ".numax/data")]
         path: PathBuf,
-        /// Prints it as JSON
+        /// Print the result as JSON
         #[arg(long)]
         json: bool,
     },
@@ -117,12 +117,14 @@ pub(crate) fn run(args: &CaArgs) -> Result<(), Failure> {
             if *other_cluster {
                 eprintln!("a node that runs goes on trusting the old authority until it is restarted");
             }
+            if let (Some(out), false) = (out, other_cluster) {
+                refuse_foreign_certificates(ca, out)?;
+            }
             if let (Some(request), Some(out)) = (request, out) {
                 return issue_for(ca, request, &options, out, *json);
             }
-            if !other_cluster {
-                let folder = out.clone().unwrap_or_else(|| datastore.join(FOLDER));
-                same_cluster(ca, datastore, &folder)?;
+            if !other_cluster && out.is_none() {
+                same_cluster(ca, datastore, &datastore.join(FOLDER))?;
             }
             issue(ca, datastore, &options, out.as_deref(), *json)
         }
@@ -145,6 +147,21 @@ fn host(text: &String) -> Result<&String, Failure> {
         true => Ok(text),
         false => Err(Failure::usage(format!("--host: {text:?} is no host name and no address"))),
     }
+}
+
+/// `cert.pem` and `ca.pem` are common names. `--out` replaces them only where this authority issued before.
+fn refuse_foreign_certificates(authority: &Path, out: &Path) -> Result<(), Failure> {
+    let files = [CERTIFICATE_FILE, AUTHORITY_FILE].map(|name| out.join(name));
+    let Some(existing) = files.iter().find(|file| file.exists()) else { return Ok(()) };
+    let own = ca::show(authority).map_err(failed)?.node;
+    if ca::inspect(&out.join(AUTHORITY_FILE)).is_ok_and(|found| found.node == own) {
+        return Ok(());
+    }
+    Err(Failure::failed(format!(
+        "{} exists, and that folder has no {AUTHORITY_FILE} of this authority; nothing was changed. Choose another \
+         folder, or replace the files with --other-cluster",
+        existing.display()
+    )))
 }
 
 /// A datastore that has joined a cluster stays there unless somebody says otherwise: its data would be given to the

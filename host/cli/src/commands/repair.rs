@@ -12,12 +12,12 @@ use crate::settings::DataArgs;
 
 #[derive(Debug, Args)]
 pub(crate) struct RepairArgs {
-    /// Goes on without what cannot be read, which no peer may have
+    /// Discard unreadable data, even though no peer may have a copy
     #[arg(long)]
     pub accept_loss: bool,
     #[command(flatten)]
     pub data: DataArgs,
-    /// Prints what was found and done as JSON
+    /// Print the result as JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -28,6 +28,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<(), Failure> {
     if !dir.join("meta.json").exists() && !dir.join("log").exists() {
         return Err(Failure::no_datastore(dir));
     }
+    numax_replica::check_dir(dir).map_err(|error| failed(&error))?;
     let node = NodeKey::load_or_create(dir).map_err(|error| failed(&error))?.id();
     let mut steps = Steps::new();
     let report =

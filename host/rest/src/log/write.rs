@@ -69,6 +69,7 @@ pub struct Exported {
 
 /// Where the segments of a datastore lie, or of a folder that holds nothing else.
 pub(crate) fn segments(dir: &Path) -> Result<(FsDisk, &'static str), RestError> {
+    numax_replica::check_dir(dir)?;
     let disk = FsDisk::open(dir)?;
     let place = if dir.join(LOG).is_dir() { LOG } else { "" };
     Ok((disk, place))

@@ -36,7 +36,7 @@ fn damaged_rows_are_made_anew_of_the_log_node_local_ones_too() {
         assert_eq!(report.left_out, 0, "{engine}: {report:?}");
         assert_eq!(node.write(0..0), hash, "{engine}");
         assert_eq!(node.local("k59").unwrap(), "59");
-        assert!(!node.path().join("repair.new").exists());
+        assert!(!format!("{:?}", files(node.path())).contains(".numax-tmp-"));
     }
 }
 

@@ -43,6 +43,15 @@ pub(crate) struct Object {
     pub modified: SystemTime,
 }
 
+/// How long a listing is retried.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Retry {
+    /// For seconds.
+    Query,
+    /// For minutes, like every other request of a transfer.
+    Transfer,
+}
+
 /// An upload in parts, open until it is completed or aborted.
 pub(crate) type UploadId = String;
 
@@ -89,11 +98,15 @@ impl Client {
     }
 
     /// All objects, or those of one id, by key.
-    pub(crate) fn list(&self, id: Option<&str>) -> Result<Vec<Object>, SnapshotError> {
+    pub(crate) fn list(&self, id: Option<&str>, retry: Retry) -> Result<Vec<Object>, SnapshotError> {
+        let store = match retry {
+            Retry::Query => &self.asks,
+            Retry::Transfer => &self.works,
+        };
         let below = id.map_or_else(|| self.prefix.clone(), |id| self.key(id));
         let prefix = (!below.as_ref().is_empty()).then_some(&below);
         let metas: Vec<ObjectMeta> =
-            self.run("listing", id.unwrap_or_default(), self.asks.list(prefix).try_collect())?;
+            self.run("listing", id.unwrap_or_default(), store.list(prefix).try_collect())?;
         let mut objects: Vec<Object> = metas
             .into_iter()
             .filter_map(|meta| {
@@ -191,7 +204,7 @@ impl Client {
     /// Lengths of an id's objects, by their names below it.
     pub(crate) fn lengths(&self, id: &str) -> Result<BTreeMap<String, u64>, SnapshotError> {
         let below = format!("{id}/");
-        let found = self.list(Some(id))?.into_iter();
+        let found = self.list(Some(id), Retry::Transfer)?.into_iter();
         Ok(found
             .filter_map(|object| Some((object.name.strip_prefix(&below)?.to_string(), object.bytes)))
             .collect())

@@ -1,9 +1,11 @@
 //! Removes what interrupted uploads and removals left.
 //!
-//! Objects under an id without a manifest are no snapshot. They are somebody's upload that is under way, or a leftover.
-//! The uploader's mark tells them apart: what this scratch folder began is a leftover, because its lock is held by whoever
-//! asks; what others began is one when nothing of it changed for a day. Taking another's upload for a leftover would
-//! break it and no more: it asks whether all objects are there before it puts its manifest.
+//! A bucket may hold anybody's data, so neither a name nor an age justifies a removal. Before numax uploads or removes
+//! a snapshot, it writes a [`Mark`] that lists the objects. Only those objects are ever removed.
+//!
+//! A mark from this scratch folder is abandoned, because the caller holds the folder's lock. Another node's mark is
+//! abandoned when nothing beside it has changed for a day. If that upload is still alive, it fails cleanly: it checks
+//! all its objects before it writes the manifest.
 
 use std::{
     collections::BTreeMap,
@@ -17,10 +19,15 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Survey,
-    client::{Client, Object, UploadId},
+    client::{Client, Object, Retry, UploadId},
     is_whole,
 };
-use crate::{SnapshotError, error::failed, manifest};
+use crate::{
+    SnapshotError,
+    error::failed,
+    id,
+    manifest::{self, Manifest},
+};
 
 /// The mark's name below an id.
 pub(crate) const MARK: &str = "upload.json";
@@ -31,25 +38,62 @@ const OWNER: &str = ".owner";
 /// Bounds what is read of a mark.
 const MAX_MARK: u64 = 16 << 20;
 
-/// What an upload says of itself while it is under way.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The proof that numax wrote the objects of an incomplete snapshot.
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Mark {
+    /// The snapshot's id. A mark that was copied under another name is not valid there.
+    #[serde(rename = "numax_snapshot")]
+    id: String,
     /// The scratch folder that it comes from.
-    pub owner: String,
-    /// Uploads in parts that are open: key and id. Nothing else lists their parts, and they cost as much as objects do.
+    owner: String,
+    /// The names of the objects below the id.
+    files: Vec<String>,
+    /// Open multipart uploads: key and id. No listing shows their parts, but they are billed like objects.
     pub uploads: Vec<(String, UploadId)>,
 }
 
 impl Mark {
-    pub(crate) fn put(&self, client: &Client, id: &str) -> Result<(), SnapshotError> {
-        client.put(&format!("{id}/{MARK}"), serde_json::to_vec(self).unwrap_or_default())
+    pub(crate) fn new(owner: &str, manifest: &Manifest) -> Self {
+        let files = manifest.files.iter().map(|file| file.name.clone()).collect();
+        Self { id: manifest.id.clone(), owner: owner.to_owned(), files, uploads: Vec::new() }
     }
 
-    /// The mark of an id; one that cannot be read tells nothing.
-    fn get(client: &Client, id: &str) -> Result<Self, SnapshotError> {
-        let text = client.get(&format!("{id}/{MARK}"), MAX_MARK)?;
-        Ok(serde_json::from_slice(&text).unwrap_or_default())
+    pub(crate) fn put(&self, client: &Client) -> Result<(), SnapshotError> {
+        client.put(&self.key(MARK), serde_json::to_vec(self).unwrap_or_default())
     }
+
+    /// Reads the mark of an id. Returns none if the object is something else.
+    pub(crate) fn get(client: &Client, id: &str) -> Result<Option<Self>, SnapshotError> {
+        let text = client.get(&format!("{id}/{MARK}"), MAX_MARK)?;
+        Ok(serde_json::from_slice::<Self>(&text).ok().filter(|mark| mark.id == id))
+    }
+
+    /// Removes the manifest first, so that nobody sees half a snapshot. Then the listed objects go, and last the mark.
+    pub(crate) fn discard(&self, client: &Client) -> Result<(), SnapshotError> {
+        // A query first: after an outage has failed an upload, the cleanup must not wait for minutes again.
+        let manifest = self.key(manifest::FILE);
+        if client.list(Some(&self.id), Retry::Query)?.iter().any(|object| object.name == manifest) {
+            client.delete(&[manifest])?;
+        }
+        let keys: Vec<String> = self.files.iter().map(|name| self.key(name)).collect();
+        for (key, upload) in self.uploads.iter().filter(|(key, _)| keys.contains(key)) {
+            client.abort(key, upload)?;
+        }
+        client.delete(&keys)?;
+        client.delete(&[self.key(MARK)])
+    }
+
+    fn key(&self, name: &str) -> String {
+        format!("{}/{name}", self.id)
+    }
+}
+
+/// Waits until no other process uploads from a scratch folder, which is created if needed.
+pub(crate) fn lock(scratch: &Path) -> Result<fs::File, SnapshotError> {
+    fs::create_dir_all(scratch).map_err(failed("creating", scratch))?;
+    let path = scratch.join(".lock");
+    let file = fs::File::options().create(true).truncate(false).write(true).open(&path);
+    file.and_then(|file| file.lock().map(|()| file)).map_err(failed("locking", &path))
 }
 
 /// Who uploads from a scratch folder: a word that no other folder has.
@@ -71,51 +115,27 @@ pub(crate) fn owner(scratch: &Path) -> Result<String, SnapshotError> {
     Ok(text)
 }
 
-/// Removes all leftovers.
-pub(crate) fn sweep(client: &Client, owner: &str, survey: &Survey) -> Result<(), SnapshotError> {
-    let now = SystemTime::now();
-    for (id, objects) in survey.iter().filter(|(_, objects)| !is_whole(objects)) {
-        let mark = if objects.contains_key(MARK) { Mark::get(client, id)? } else { Mark::default() };
-        if mark.owner == owner || is_stale(objects, now) {
-            give_up(client, id, &mark)?;
-            tracing::info!(id, "what an interrupted upload had left was removed");
+/// Removes abandoned uploads. A failure is only logged, because it must not prevent a new snapshot.
+pub(crate) fn sweep(client: &Client, owner: &str, survey: &Survey) {
+    for (id, objects) in survey {
+        if !id::is_generated(id) || is_whole(objects) || !objects.contains_key(MARK) {
+            continue;
+        }
+        let removed = Mark::get(client, id).and_then(|mark| {
+            let abandoned = mark.filter(|mark| mark.owner == owner || is_stale(objects, SystemTime::now()));
+            abandoned.map(|mark| mark.discard(client)).transpose()
+        });
+        match removed {
+            Ok(Some(())) => tracing::info!(id, "an interrupted upload was removed"),
+            Ok(None) => {}
+            Err(error) => tracing::warn!(id, "an incomplete upload was left in place: {error}"),
         }
     }
-    Ok(())
 }
 
 fn is_stale(objects: &BTreeMap<String, Object>, now: SystemTime) -> bool {
     let newest = objects.values().map(|object| object.modified).max();
     newest.is_none_or(|newest| now.duration_since(newest).is_ok_and(|age| age >= STALE))
-}
-
-/// Removes an upload that is not complete.
-pub(crate) fn give_up(client: &Client, id: &str, mark: &Mark) -> Result<(), SnapshotError> {
-    let own = format!("{id}/");
-    // A mark may come from anybody who can write there.
-    for (key, upload) in mark.uploads.iter().filter(|(key, _)| key.starts_with(&own)) {
-        client.abort(key, upload)?;
-    }
-    discard(client, id)
-}
-
-/// Removes everything under an id: the manifest first, so that nobody sees half a snapshot, and the mark last, because it
-/// knows of uploads that no list shows.
-pub(crate) fn discard(client: &Client, id: &str) -> Result<(), SnapshotError> {
-    let (manifest, mark) = (format!("{id}/{}", manifest::FILE), format!("{id}/{MARK}"));
-    let mut names: Vec<String> = client.list(Some(id))?.into_iter().map(|object| object.name).collect();
-    for first in [&manifest, &mark] {
-        let there = names.iter().position(|name| name == first);
-        if let Some(at) = there {
-            let name = names.remove(at);
-            if *first == manifest {
-                client.delete(&[name])?;
-            } else {
-                names.push(name);
-            }
-        }
-    }
-    if names.is_empty() { Ok(()) } else { client.delete(&names) }
 }
 
 #[cfg(test)]

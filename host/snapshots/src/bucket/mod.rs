@@ -6,7 +6,7 @@
 //!
 //! A bucket knows no renaming, so what makes a snapshot one is its **manifest, which is put last**, after the server was
 //! asked whether it has every object at its full length. What has no manifest is never listed. While objects are on
-//! their way, `<id>/upload.json` says whose they are and which uploads in parts are open, so that the next upload removes
+//! their way, `<id>/upload.json` lists them, whose they are and which uploads in parts are open, so that the next upload removes
 //! what an interrupted one left ([`leftover`]).
 //!
 //! What is where: `client` has requests and the threads that carry them, `settings` how a server is reached, `refusal` what
@@ -25,13 +25,15 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use self::{client::Client, source::BucketSource};
+use self::{
+    client::{Client, Retry},
+    leftover::Mark,
+    source::BucketSource,
+};
 use crate::{
     AwsVariables, Progress, Snapshot, SnapshotError,
     error::damaged,
-    files,
-    folder::Folder,
-    id,
+    files, id,
     location::BucketUrl,
     manifest::{self, Manifest},
     shelf::{Draft, Shelf},
@@ -70,9 +72,9 @@ impl Bucket {
     }
 
     /// Everything that lies there under names of snapshots.
-    fn survey(&self) -> Result<Survey, SnapshotError> {
+    fn survey(&self, retry: Retry) -> Result<Survey, SnapshotError> {
         let mut survey = Survey::new();
-        for object in self.client.list(None)? {
+        for object in self.client.list(None, retry)? {
             if let Some((id, name)) = object.name.split_once('/')
                 && id::is_valid(id)
             {
@@ -80,6 +82,18 @@ impl Bucket {
             }
         }
         Ok(survey)
+    }
+
+    /// Checks that an upload would overwrite nothing but an interrupted upload of the same snapshot.
+    fn check_free(&self, id: &str, retry: Retry) -> Result<(), SnapshotError> {
+        let objects = self.client.list(Some(id), retry)?;
+        let has = |name: &str| objects.iter().any(|object| object.name == format!("{id}/{name}"));
+        if objects.is_empty()
+            || !has(manifest::FILE) && has(leftover::MARK) && Mark::get(&self.client, id)?.is_some()
+        {
+            return Ok(());
+        }
+        Err(SnapshotError::Exists { path: format!("{}/{id}", self.name()) })
     }
 }
 
@@ -94,7 +108,7 @@ impl Shelf for Bucket {
     }
 
     fn ids(&self) -> Result<Vec<String>, SnapshotError> {
-        let survey = self.survey()?;
+        let survey = self.survey(Retry::Query)?;
         Ok(survey.into_iter().filter(|(_, objects)| is_whole(objects)).map(|(id, _)| id).collect())
     }
 
@@ -122,20 +136,26 @@ impl Shelf for Bucket {
         taken.zip(ids).map(|(loaded, id)| loaded.unwrap_or_else(|| self.load(id))).collect()
     }
 
-    fn remove(&self, id: &str) -> Result<(), SnapshotError> {
-        leftover::discard(&self.client, id)
+    fn remove(&self, manifest: &Manifest) -> Result<(), SnapshotError> {
+        let _lock = leftover::lock(&self.scratch)?;
+        // The mark lets a later upload finish this removal if it is interrupted.
+        let mark = Mark::new(&leftover::owner(&self.scratch)?, manifest);
+        mark.put(&self.client)?;
+        mark.discard(&self.client)
     }
 
     fn absent(&self, id: &str) -> Result<(), SnapshotError> {
-        if self.survey()?.get(id).is_some_and(is_whole) {
-            return Err(SnapshotError::Exists { path: format!("{}/{id}", self.name()) });
-        }
-        Ok(())
+        self.check_free(id, Retry::Query)
     }
 
     fn begin(&self) -> Result<Draft, SnapshotError> {
-        let draft = Folder::new(&self.scratch).begin()?;
-        leftover::sweep(&self.client, &leftover::owner(&self.scratch)?, &self.survey()?)?;
+        let draft = Draft::new(&self.scratch, Some(leftover::lock(&self.scratch)?))?;
+        let survey = match self.survey(Retry::Query) {
+            // The server responds, so the endpoint is right, and an overload is worth waiting for.
+            Err(SnapshotError::Server { .. }) => self.survey(Retry::Transfer),
+            other => other,
+        }?;
+        leftover::sweep(&self.client, &leftover::owner(&self.scratch)?, &survey);
         Ok(draft)
     }
 
@@ -145,7 +165,7 @@ impl Shelf for Bucket {
         manifest: Manifest,
         progress: Progress<'_>,
     ) -> Result<Snapshot, SnapshotError> {
-        self.absent(&manifest.id)?;
+        self.check_free(&manifest.id, Retry::Transfer)?;
         let owner = leftover::owner(&self.scratch)?;
         upload::run(&self.client, &owner, draft.path(), &manifest, progress)?;
         Ok(self.snapshot(manifest))

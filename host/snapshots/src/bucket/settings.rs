@@ -17,6 +17,10 @@ use crate::{
 const CONNECT: Duration = Duration::from_secs(5);
 /// One request, from its beginning to the last byte of the answer: a part of 8 MiB at 70 kB a second.
 const REQUEST: Duration = Duration::from_secs(120);
+/// How long a query is retried. A mistyped endpoint should be reported while the user is still looking.
+const QUERY_RETRY: Duration = Duration::from_secs(3);
+/// How long each request of a transfer is retried. Retries reuse the signature, so this must stay below five minutes.
+const TRANSFER_RETRY: Duration = Duration::from_secs(180);
 /// Amazon's own; servers elsewhere take it, too.
 const REGION: &str = "us-east-1";
 
@@ -99,19 +103,17 @@ pub(super) fn open(url: &BucketUrl, variables: &AwsVariables) -> Result<Opened, 
         secrets,
     };
     let builder = builder.with_bucket_name(&url.bucket).with_client_options(client);
-    let build = |retries, patience| {
-        let retry = RetryConfig {
-            backoff: BackoffConfig::default(),
-            max_retries: retries,
-            retry_timeout: Duration::from_secs(patience),
-        };
+    let build = |retry_timeout: Duration| {
+        // The pauses are random and can all be short, so only the time may end the retries, not their number.
+        let backoff = BackoffConfig { max_backoff: retry_timeout / 12, ..BackoffConfig::default() };
+        let retry = RetryConfig { backoff, max_retries: 10_000, retry_timeout };
         builder
             .clone()
             .with_retry(retry)
             .build()
             .map_err(|error| refusals.explain("reaching", &url.to_string(), &error))
     };
-    Ok(Opened { asks: build(3, 15)?, works: build(9, 170)?, refusals })
+    Ok(Opened { asks: build(QUERY_RETRY)?, works: build(TRANSFER_RETRY)?, refusals })
 }
 
 /// Where the keys come from, in the order in which the client looks.

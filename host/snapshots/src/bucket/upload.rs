@@ -45,8 +45,8 @@ pub(crate) fn run(
     progress: Progress<'_>,
 ) -> Result<(), SnapshotError> {
     let id = &manifest.id;
-    let mut open = Vec::new();
-    let done = send(client, owner, dir, manifest, &mut open, progress);
+    let mut mark = Mark::new(owner, manifest);
+    let done = send(client, dir, manifest, &mut mark, progress);
     match &done {
         Ok(()) => {
             // The manifest is there: the mark says nothing any more, and goes with the snapshot at the latest.
@@ -55,8 +55,7 @@ pub(crate) fn run(
             }
         }
         Err(_) => {
-            let mark = Mark { owner: owner.to_string(), uploads: open };
-            if let Err(error) = leftover::give_up(client, id, &mark) {
+            if let Err(error) = mark.discard(client) {
                 tracing::warn!(id, "what was sent of a snapshot cannot be removed now: {error}");
             }
         }
@@ -66,10 +65,9 @@ pub(crate) fn run(
 
 fn send(
     client: &Arc<Client>,
-    owner: &str,
     dir: &Path,
     manifest: &Manifest,
-    open: &mut Vec<(String, UploadId)>,
+    mark: &mut Mark,
     progress: Progress<'_>,
 ) -> Result<(), SnapshotError> {
     let id = &manifest.id;
@@ -77,10 +75,10 @@ fn send(
     for entry in &manifest.files {
         let key = format!("{id}/{}", entry.name);
         let upload = if entry.bytes > PART { Some(client.begin(&key)?) } else { None };
-        open.extend(upload.iter().map(|upload| (key.clone(), upload.clone())));
+        mark.uploads.extend(upload.iter().map(|upload| (key.clone(), upload.clone())));
         files.push(Sent { entry, key, upload, parts: Mutex::new(Vec::new()) });
     }
-    Mark { owner: owner.to_string(), uploads: open.clone() }.put(client, id)?;
+    mark.put(client)?;
 
     let pieces: Vec<(&Sent<'_>, u64, u64)> = files.iter().flat_map(pieces).collect();
     let from = FolderSource(dir.to_path_buf());

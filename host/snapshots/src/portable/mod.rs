@@ -23,6 +23,7 @@ use std::{
 
 use bytes::Bytes;
 use numax_crdt::codec::{Reader, put_bytes};
+use numax_rest::scratch::Scratch;
 use numax_store::{Engine, Filler, MAX_ROW, Table};
 
 use crate::{
@@ -260,39 +261,34 @@ impl Snapshot {
     /// [`SnapshotError::Exists`] when there is such a file; when the snapshot is damaged or the file cannot be written.
     /// Nothing is left of it then.
     pub fn export(&self, file: &Path, scratch: &Path, progress: Progress<'_>) -> Result<u64, SnapshotError> {
-        if file.exists() {
-            return Err(SnapshotError::Exists { path: file.display().to_string() });
-        }
+        let check_absent = || match file.symlink_metadata() {
+            Ok(_) => Err(SnapshotError::Exists { path: file.display().to_string() }),
+            Err(_) => Ok(()),
+        };
+        check_absent()?;
         let mut manifest = Manifest { chunk_bytes: 0, files: Vec::new(), ..self.manifest.clone() };
         manifest.seal();
-        let mut temporary = file.as_os_str().to_owned();
-        temporary.push(".part");
-        let temporary = Path::new(&temporary);
+        let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let staging = Scratch::make(dir).map_err(failed("creating", file))?;
+        let temporary = staging.path().join("export");
         let total = manifest.row_bytes;
-        let write = || {
-            let wrong = || failed("writing", temporary);
-            let out = File::create(temporary).map_err(failed("creating", temporary))?;
-            let mut packer =
-                Packer::new(BufWriter::with_capacity(1 << 20, out), &manifest).map_err(wrong())?;
-            self.each_row(scratch, &crate::quiet, |row| {
-                packer.put(&row).map_err(wrong())?;
-                progress(packer.counts.row_bytes, total);
-                Ok(())
-            })?;
-            let (out, _) = packer.finish().map_err(wrong())?;
-            let out = out.into_inner().map_err(|error| wrong()(error.into_error()))?;
-            out.sync_all().map_err(wrong())?;
-            let bytes = out.metadata().map_err(wrong())?.len();
-            fs::rename(temporary, file).map_err(failed("renaming", temporary))?;
-            let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-            files::sync_dir(dir)?;
-            Ok(bytes)
-        };
-        let result = write();
-        if result.is_err() {
-            let _ = fs::remove_file(temporary);
-        }
-        result
+        let wrong = || failed("writing", file);
+        let out = File::create(&temporary).map_err(wrong())?;
+        let mut packer = Packer::new(BufWriter::with_capacity(1 << 20, out), &manifest).map_err(wrong())?;
+        self.each_row(scratch, &crate::quiet, |row| {
+            packer.put(&row).map_err(wrong())?;
+            progress(packer.counts.row_bytes, total);
+            Ok(())
+        })?;
+        let (out, _) = packer.finish().map_err(wrong())?;
+        let out = out.into_inner().map_err(|error| wrong()(error.into_error()))?;
+        out.sync_all().map_err(wrong())?;
+        let bytes = out.metadata().map_err(wrong())?.len();
+        // An export can take minutes, in which the name may have been taken.
+        check_absent()?;
+        fs::rename(&temporary, file).map_err(wrong())?;
+        files::sync_dir(dir)?;
+        Ok(bytes)
     }
 }
 

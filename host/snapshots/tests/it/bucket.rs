@@ -220,12 +220,18 @@ fn refusals_say_what_to_do_and_keep_secrets() {
         let variables = variables.into_iter().collect();
         let repository = Repository::open(&url.parse().unwrap(), &variables, dir.path()).unwrap();
         let data = Open::new(&dir.path().join("data"), 1);
-        let errors = [
-            repository.list().unwrap_err(),
-            repository.find("latest").unwrap_err(),
-            repository.prune(1, None).unwrap_err(),
-            repository.create(&data.replica, &CreateOptions::default(), &quiet).unwrap_err(),
-        ];
+        // In parallel, because each retries an unreachable server for seconds.
+        let errors = thread::scope(|scope| {
+            [
+                scope.spawn(|| repository.list().unwrap_err()),
+                scope.spawn(|| repository.find("latest").unwrap_err()),
+                scope.spawn(|| repository.prune(1, None).unwrap_err()),
+                scope.spawn(|| {
+                    repository.create(&data.replica, &CreateOptions::default(), &quiet).unwrap_err()
+                }),
+            ]
+            .map(|thread| thread.join().unwrap())
+        });
         data.close();
         for error in errors {
             let text = format!("{error} {error:?} {repository:?}");

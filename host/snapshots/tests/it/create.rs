@@ -76,12 +76,13 @@ fn a_folder_lists_finds_and_prunes() {
     assert!(matches!(folder.find("20"), Err(SnapshotError::Ambiguous { .. })));
     assert!(matches!(folder.find(""), Err(SnapshotError::NotFound { .. })));
 
-    // What an interrupted one left is no snapshot, and goes with the next.
-    let left = dir.path().join("snapshots").join(".new-1");
-    fs::create_dir_all(left.join("rows")).unwrap();
-    assert_eq!(folder.list().unwrap().len(), 3);
     assert_eq!(folder.prune(2, None).unwrap(), ids[..1]);
-    assert_eq!(folder.list().unwrap().len(), 2);
+    assert_eq!(fs::read_dir(dir.path().join("snapshots")).unwrap().count(), 2);
+
+    // An interrupted removal is not listed, and the next snapshot finishes it.
+    let left = dir.path().join("snapshots").join(&ids[1]);
+    fs::rename(left.join("manifest.json"), left.join("manifest.removing.json")).unwrap();
+    assert_eq!(folder.list().unwrap().len(), 1);
     let open = Open::new(&dir.path().join("data"), 1);
     create(&folder, &open);
     assert!(!left.exists());
@@ -89,7 +90,7 @@ fn a_folder_lists_finds_and_prunes() {
 }
 
 #[test]
-fn one_snapshot_at_a_time_and_none_after_the_end() {
+fn two_nodes_write_to_one_folder_at_once_and_a_failure_leaves_nothing() {
     let dir = TempDir::new().unwrap();
     let open = Open::new(&dir.path().join("data"), 1);
     open.turn(0);
@@ -97,19 +98,18 @@ fn one_snapshot_at_a_time_and_none_after_the_end() {
     let tried = AtomicBool::new(false);
     let nested = |_: u64, _: u64| {
         if !tried.swap(true, Ordering::Relaxed) {
-            let second = folder.create(&open.replica, &CreateOptions::default(), &quiet);
-            assert!(matches!(second, Err(SnapshotError::Busy { .. })), "{second:?}");
+            let other = Open::new(&dir.path().join("other"), 2);
+            create(&folder, &other).verify(&quiet).unwrap();
+            other.close();
         }
     };
-    folder.create(&open.replica, &CreateOptions::default(), &nested).unwrap();
+    folder.create(&open.replica, &CreateOptions::default(), &nested).unwrap().verify(&quiet).unwrap();
     assert!(tried.load(Ordering::Relaxed));
     let replica = open.replica.clone();
     open.close();
     assert!(folder.create(&replica, &CreateOptions::default(), &quiet).is_err());
-    let hidden = fs::read_dir(dir.path().join("snapshots"))
-        .unwrap()
-        .filter(|entry| entry.as_ref().unwrap().file_name().to_string_lossy().starts_with(".new"));
-    assert_eq!(hidden.count(), 0, "nothing is left of a failed one");
+    assert_eq!(folder.list().unwrap().len(), 2);
+    assert_eq!(fs::read_dir(dir.path().join("snapshots")).unwrap().count(), 2);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! What the policy lacks, as denied calls have shown, and the key that adds it.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use numax_guest::{Project, grant, policy};
 use numax_runtime::Artifact;
@@ -44,7 +44,7 @@ impl Offer {
         }
         let (file, text) = read(project);
         let new = grant::add(&text, self.0.iter().map(String::as_str));
-        match new.and_then(|new| fs::write(&file, new).map_err(|error| error.to_string())) {
+        match new.and_then(|new| rewrite(&file, &new).map_err(|error| error.to_string())) {
             Ok(()) => self.0.clear(),
             Err(why) => screen.say(&format!("cannot add it to {}: {why}", file.display())),
         }
@@ -57,4 +57,27 @@ fn read(project: &Project) -> (PathBuf, String) {
     let own = policy::own(project, &module);
     let text = fs::read_to_string(own.clone().unwrap_or_else(|| policy::path_for(&module)));
     (own.unwrap_or_else(|| project.dir.join("policy.toml")), text.unwrap_or_default())
+}
+
+/// Writes the extended policy. An unreadable file is kept, because the new text lacks its content.
+fn rewrite(file: &Path, text: &str) -> io::Result<()> {
+    match fs::read_to_string(file) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => fs::write(file, text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_in_another_encoding_is_not_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("policy.toml");
+        rewrite(&file, "version = 1").unwrap();
+        fs::write(&file, b"# caf\xe9").unwrap();
+        assert!(rewrite(&file, "version = 1").is_err());
+        assert_eq!(fs::read(&file).unwrap(), b"# caf\xe9");
+    }
 }

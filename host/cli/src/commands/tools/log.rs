@@ -1,11 +1,12 @@
 //! `numax log export`.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, Read, Write};
 use std::ops::RangeInclusive;
+use std::path::Path;
 
 use numax_rest::RestError;
-use numax_rest::log::{Filter, export};
+use numax_rest::log::{Filter, Lines, export};
 use numax_rest::names::OriginPattern;
 use numax_rest::store::{key, kinds};
 
@@ -18,11 +19,7 @@ pub(crate) fn run(args: &LogArgs) -> Result<(), Failure> {
     let filter = filter(args)?;
     let mut out: Box<dyn Write> = match &args.out {
         None => Box::new(BufWriter::new(io::stdout().lock())),
-        Some(path) => {
-            let file = File::create(path)
-                .map_err(|error| Failure::failed(format!("creating {} failed: {error}", path.display())))?;
-            Box::new(BufWriter::new(file))
-        }
+        Some(path) => Box::new(BufWriter::new(Output::new(path)?)),
     };
     let done = export(&args.data.dir()?, &filter, &mut out);
     match done {
@@ -43,6 +40,41 @@ pub(crate) fn run(args: &LogArgs) -> Result<(), Failure> {
             }
             Ok(())
         }
+    }
+}
+
+/// The file of `--out`. It is created at the first write, so a mistyped datastore does not empty an earlier export.
+struct Output<'a> {
+    path: &'a Path,
+    file: Option<File>,
+}
+
+impl<'a> Output<'a> {
+    fn new(path: &'a Path) -> Result<Self, Failure> {
+        let has_content = path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0);
+        let is_export = |file: File| Lines::new(io::BufReader::new(file.take(4096))).is_ok();
+        if has_content && !File::open(path).is_ok_and(is_export) {
+            return Err(Failure::failed(format!(
+                "{} exists and is not a numax log export; remove it, or choose another file",
+                path.display()
+            )));
+        }
+        Ok(Self { path, file: None })
+    }
+}
+
+impl Write for Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let named =
+            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", self.path.display()));
+        match &mut self.file {
+            Some(file) => file.write(bytes),
+            None => self.file.insert(File::create(self.path).map_err(named)?).write(bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

@@ -31,15 +31,13 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<(), Failure> {
         let text = format!("{} is there already; name a folder that is not there or is empty", new.display());
         return Err(Failure::failed(text));
     }
+    let existed = new.exists();
     let mut steps = Steps::new();
     steps.begin("applying the log");
     let made = NodeKey::load_or_create(new)
         .map_err(Failure::failed)
         .and_then(|key| Ok((key.id(), replay(&args.log, new, key.id(), engine).map_err(failure)?)));
-    let (node, built) = made.inspect_err(|_| {
-        // It is ours, half made and of no use.
-        let _ = fs::remove_dir_all(new);
-    })?;
+    let (node, built) = made.inspect_err(|_| discard(new, existed))?;
     steps.done();
     let state = built.state_hash.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     if args.json {
@@ -55,6 +53,16 @@ pub(crate) fn run(args: &ReplayArgs) -> Result<(), Failure> {
     print(&format!("{} batches applied; state {state}", built.batches));
     eprintln!("next:  numax diff {} DATASTORE", new.display());
     Ok(())
+}
+
+/// Removes a half-built datastore from a folder that was empty. The folder stays if the user created it.
+fn discard(dir: &Path, keep_folder: bool) {
+    for name in ["identity", "log", "rows", "meta.json", "lock"] {
+        let _ = fs::remove_file(dir.join(name)).or_else(|_| fs::remove_dir_all(dir.join(name)));
+    }
+    if !keep_folder {
+        let _ = fs::remove_dir(dir);
+    }
 }
 
 fn is_free(dir: &Path) -> bool {
