@@ -17,7 +17,7 @@ use rustls::{
 use crate::{
     ca::{self, IssueOptions},
     files,
-    identity::{AUTHORITY_FILE, CERTIFICATE_FILE, FOLDER, IdentityError, NodeKey, provider},
+    identity::{AUTHORITY_FILE, CERTIFICATE_FILE, FOLDER, IdentityError, KEY_FILE, NodeKey, provider},
     tls::{Role, verify_chain},
 };
 
@@ -26,7 +26,7 @@ use crate::{
 pub struct TlsFiles {
     /// The node's certificate, followed by intermediates if any (PEM).
     pub certificate: Option<PathBuf>,
-    /// The node's key (PKCS#8 PEM, ECDSA P-256). A datastore that has no key yet adopts it.
+    /// The node's key (ECDSA P-256, PEM). See [`NodeKey::adopt`].
     pub key: Option<PathBuf>,
     /// The authority's certificate (PEM), exactly one.
     pub authority: Option<PathBuf>,
@@ -84,7 +84,7 @@ impl Credentials {
         Ok(it)
     }
 
-    /// Credentials from the operator's files.
+    /// Credentials from the operator's files. Writes nothing, so refused files can be corrected and tried again.
     ///
     /// # Errors
     /// A file is missing, corrupt or exposed; certificate and key do not belong together; the certificate is not valid
@@ -92,8 +92,8 @@ impl Credentials {
     /// serves its own clients until it is renewed.
     pub fn from_files(datastore: &Path, tls: &TlsFiles) -> Result<Self, IdentityError> {
         let key = match &tls.key {
-            Some(path) => NodeKey::adopt(datastore, path)?,
-            None => NodeKey::load_or_create(datastore)?,
+            Some(path) => Some(NodeKey::supplied_for(datastore, path)?),
+            None => NodeKey::load(datastore)?,
         };
         let certificate_path = tls.certificate_in(datastore);
         let authority_path =
@@ -103,6 +103,10 @@ impl Credentials {
             files::read(path)?.ok_or_else(|| IdentityError::Missing { path: path.to_owned(), hint })
         };
         let (certificate, authority) = (read(&certificate_path)?, read(&authority_path)?);
+        let key = key.ok_or_else(|| IdentityError::Missing {
+            path: datastore.join(FOLDER).join(KEY_FILE),
+            hint: "name the certificate's key with --tls-key",
+        })?;
         let it = Self::assemble(&key, (&certificate, &certificate_path), (&authority, &authority_path))?;
         Ok(Self { source: Some(Arc::new((datastore.to_owned(), tls.clone()))), ..it })
     }

@@ -53,25 +53,33 @@ pub(crate) fn write(path: &Path, bytes: &[u8], private: bool) -> Result<(), Iden
     let fail = |action, at: &Path, e| IdentityError::io(action, at, e);
     let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let temporary = temporary_name(path);
-    // A temporary file that a crash left behind may have any mode: begin with a new one.
-    match fs::remove_file(&temporary) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(fail("remove", &temporary, e)),
-        _ => {}
-    }
     let mut options = if private { private_file() } else { File::options() };
     let mut file =
         options.write(true).create_new(true).open(&temporary).map_err(|e| fail("create", &temporary, e))?;
-    file.write_all(bytes).map_err(|e| fail("write", &temporary, e))?;
-    file.sync_all().map_err(|e| fail("sync", &temporary, e))?;
+    let written = file.write_all(bytes).and_then(|()| file.sync_all());
     drop(file);
-    fs::rename(&temporary, path).map_err(|e| fail("rename to", path, e))?;
+    if let Err(error) = written.and_then(|()| fs::rename(&temporary, path)) {
+        let _ = fs::remove_file(&temporary);
+        return Err(fail("write", path, error));
+    }
     sync_dir(dir).map_err(|e| fail("sync the folder", dir, e))
 }
 
-/// Reads a secret; refuses a file that others than its owner could read or change.
+/// Reads a secret that numax wrote. Its group may have access, because Kubernetes' `fsGroup` adds mode 0660 at every
+/// mount. Other users may have none.
 pub(crate) fn read_private(path: &Path) -> Result<Option<String>, IdentityError> {
+    read_without(path, 0o007)
+}
+
+/// Reads a secret that the operator supplies. Other users may read it, because mounted secrets have mode 0644 or 0444
+/// by default. They must not be able to change it.
+pub(crate) fn read_supplied(path: &Path) -> Result<Option<String>, IdentityError> {
+    read_without(path, 0o002)
+}
+
+fn read_without(path: &Path, forbidden_mode: u32) -> Result<Option<String>, IdentityError> {
     let Some((text, mode)) = read_with_mode(path)? else { return Ok(None) };
-    match mode & 0o077 {
+    match mode & forbidden_mode {
         0 => Ok(Some(text)),
         _ => Err(IdentityError::Exposed { path: path.to_owned(), mode }),
     }
@@ -106,8 +114,9 @@ fn read_with_mode(path: &Path) -> Result<Option<(String, u32)>, IdentityError> {
     Ok(Some((String::from_utf8_lossy(&bytes).into_owned(), mode)))
 }
 
+/// A random name, because the operator may have a `cert.pem.new` of their own.
 fn temporary_name(path: &Path) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".new");
+    name.push(format!(".{:016x}.tmp", rand::random::<u64>()));
     path.with_file_name(name)
 }

@@ -19,8 +19,8 @@ use rustls::server::ParsedCertificate;
 use sha2::{Digest, Sha256};
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};
 
-use crate::files;
 pub use crate::identity_error::IdentityError;
+use crate::{files, key_format};
 
 /// The folder below a datastore that holds its key and certificates.
 pub const FOLDER: &str = "identity";
@@ -60,12 +60,18 @@ impl NodeKey {
         Ok(Self::new(pair, path))
     }
 
+    /// The key of a datastore, if it has one. Writes nothing.
+    pub(crate) fn load(datastore: &Path) -> Result<Option<Self>, IdentityError> {
+        let path = datastore.join(FOLDER).join(KEY_FILE);
+        files::read_private(&path)?.map(|text| Self::parse(&text, path)).transpose()
+    }
+
     /// The key in a file of the operator's.
     ///
     /// # Errors
-    /// The file is missing, readable by others, or no ECDSA P-256 key.
+    /// The file is missing, writable by all users, or no ECDSA P-256 key.
     pub fn from_file(path: &Path) -> Result<Self, IdentityError> {
-        let text = files::read_private(path)?.ok_or_else(|| IdentityError::Missing {
+        let text = files::read_supplied(path)?.ok_or_else(|| IdentityError::Missing {
             path: path.to_owned(),
             hint: "check the path of the key",
         })?;
@@ -77,25 +83,32 @@ impl NodeKey {
     /// # Errors
     /// As [`NodeKey::from_file`]; also [`IdentityError::KeyChange`] if the datastore has another key.
     pub fn adopt(datastore: &Path, path: &Path) -> Result<Self, IdentityError> {
-        let given = Self::from_file(path)?;
+        // A refused key leaves no folder behind.
+        Self::supplied_for(datastore, path)?;
         let dir = datastore.join(FOLDER);
         files::private_dir(datastore)?;
         files::private_dir(&dir)?;
         let _lock = files::lock(&dir)?;
+        // Again under the lock: another process may have given the datastore a key.
+        let key = Self::supplied_for(datastore, path)?;
         let own = dir.join(KEY_FILE);
-        match files::read_private(&own)? {
-            Some(text) => {
-                let held = Self::parse(&text, own)?;
-                if held.id != given.id {
-                    let (datastore, given) = (held.id, given.id);
-                    return Err(IdentityError::KeyChange { path: path.to_owned(), datastore, given });
-                }
-                Ok(held)
+        if !own.exists() {
+            files::write(&own, key.pair.serialize_pem().as_bytes(), true)?;
+        }
+        Ok(Self::new(key.pair, own))
+    }
+
+    /// The key in a file, if the datastore has the same one or none. Writes nothing.
+    pub(crate) fn supplied_for(datastore: &Path, path: &Path) -> Result<Self, IdentityError> {
+        let given = Self::from_file(path).map_err(|error| match error {
+            IdentityError::BadKey { path, detail } => IdentityError::UnsupportedKey { path, detail },
+            other => other,
+        })?;
+        match Self::load(datastore)? {
+            Some(held) if held.id != given.id => {
+                Err(IdentityError::KeyChange { path: path.to_owned(), datastore: held.id, given: given.id })
             }
-            None => {
-                files::write(&own, given.pair.serialize_pem().as_bytes(), true)?;
-                Ok(Self::new(given.pair, own))
-            }
+            held => Ok(held.unwrap_or(given)),
         }
     }
 
@@ -144,7 +157,7 @@ impl NodeKey {
     }
 
     fn parse(text: &str, path: PathBuf) -> Result<Self, IdentityError> {
-        match KeyPair::from_pkcs8_pem_and_sign_algo(text, &PKCS_ECDSA_P256_SHA256) {
+        match key_format::parse(text) {
             Ok(pair) => Ok(Self::new(pair, path)),
             Err(e) => Err(IdentityError::BadKey { path, detail: e.to_string() }),
         }

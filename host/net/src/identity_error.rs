@@ -34,8 +34,7 @@ pub enum IdentityError {
     },
     /// A key file that holds no usable key.
     #[error(
-        "{} holds no ECDSA P-256 key in PKCS#8 PEM ({detail}): restore the file from a backup; a key in another form is \
-         converted with `openssl pkcs8 -topk8 -nocrypt`. If the key is lost, the node needs a \
+        "{} holds no ECDSA P-256 key in PEM ({detail}): restore the file from a backup. If the key is lost, the node needs a \
          new datastore: restore a snapshot into it, or let its peers fill it",
         path.display()
     )]
@@ -43,6 +42,19 @@ pub enum IdentityError {
         /// The key's file.
         path: PathBuf,
         /// What the parser said.
+        detail: String,
+    },
+    /// The configured node key is not of the one supported kind.
+    #[error(
+        "{} holds no ECDSA P-256 key in PEM ({detail}). With cert-manager, set `privateKey.algorithm: ECDSA`, \
+         `privateKey.size: 256` and `privateKey.rotationPolicy: Never` in the Certificate, then delete its Secret. \
+         Otherwise create a key with `openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256`",
+        path.display()
+    )]
+    UnsupportedKey {
+        /// The key's file.
+        path: PathBuf,
+        /// What the file holds instead.
         detail: String,
     },
     /// A certificate file that holds no usable certificate.
@@ -83,8 +95,10 @@ pub enum IdentityError {
     },
     /// The datastore has a key already, and it is another one than the one given.
     #[error(
-        "the datastore belongs to node {datastore}, but {} is the key of node {given}: a datastore keeps its key for ever; \
-         leave the key option out and issue a certificate for the datastore's own key",
+        "the datastore belongs to node {datastore}, but {} is the key of node {given}: a datastore keeps its key for ever. \
+         With cert-manager, set `privateKey.rotationPolicy: Never` in the Certificate, put the datastore's identity/key.pem \
+         into the Secret as tls.key, and renew. Otherwise leave the key option out and issue a certificate for the \
+         datastore's own key",
         path.display()
     )]
     KeyChange {

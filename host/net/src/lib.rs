@@ -22,6 +22,7 @@ pub mod fuzz;
 pub mod identity;
 mod identity_error;
 pub mod join;
+mod key_format;
 mod net;
 mod peer_addr;
 mod tls;

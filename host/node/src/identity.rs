@@ -16,12 +16,28 @@ impl NodeConfig {
     pub fn node_key(&self) -> Result<NodeKey, NodeError> {
         node_key(&self.datastore.value, self.tls_key.value.as_deref())
     }
+
+    pub(crate) fn tls_files(&self) -> TlsFiles {
+        TlsFiles {
+            certificate: self.tls_cert.value.clone(),
+            key: self.tls_key.value.clone(),
+            authority: self.tls_ca.value.clone(),
+        }
+    }
 }
 
 /// See [`NodeConfig::node_key`].
 pub(crate) fn node_key(datastore: &Path, configured: Option<&Path>) -> Result<NodeKey, NodeError> {
     numax_replica::check_dir(datastore)
         .map_err(|source| NodeError::Datastore { path: datastore.to_owned(), source })?;
+    if let Some(key) = configured
+        && key.metadata().is_ok_and(|file| numax_os::owner::mode(&file) & 0o004 != 0)
+    {
+        tracing::warn!(
+            "the key {} is readable by all users; use `chmod 600`, or in Kubernetes `defaultMode: 0440` with `fsGroup`",
+            key.display()
+        );
+    }
     let is_new = !datastore.join(FOLDER).join(KEY_FILE).exists();
     match configured {
         Some(key) if is_new => Ok(NodeKey::adopt(datastore, key)?),
@@ -32,25 +48,22 @@ pub(crate) fn node_key(datastore: &Path, configured: Option<&Path>) -> Result<No
 /// Chooses the credentials: the operator's if there are any, those of the development authority
 /// if every address is loopback. Reads files, so it belongs on a thread that may block.
 pub(crate) fn credentials(config: &NodeConfig, datastore: &Path) -> Result<Credentials, NodeError> {
-    let files = TlsFiles {
-        certificate: config.tls_cert.value.clone(),
-        key: config.tls_key.value.clone(),
-        authority: config.tls_ca.value.clone(),
-    };
     match is_certified(config, datastore)? {
-        true => Ok(Credentials::from_files(datastore, &files)?),
+        true => Ok(Credentials::from_files(datastore, &config.tls_files())?),
         false => Ok(Credentials::for_loopback(datastore)?),
     }
 }
 
-/// Whether the operator has given the node a certificate. An error if it needs one and has none.
+/// Whether the operator has given the node a certificate. An error if it needs one and has none, or if its files
+/// are refused. Writes nothing, so it is called before the datastore adopts a key.
 pub(crate) fn is_certified(config: &NodeConfig, datastore: &Path) -> Result<bool, NodeError> {
     let given = [&config.tls_cert, &config.tls_key, &config.tls_ca].iter().any(|file| file.value.is_some());
     match (given || Credentials::present(datastore), outside(config)) {
         (false, Some(reason)) => {
             Err(NodeError::NeedsCertificate { reason, datastore: datastore.to_path_buf() })
         }
-        (certified, _) => Ok(certified),
+        (false, None) => Ok(false),
+        (true, _) => Ok(Credentials::from_files(datastore, &config.tls_files()).map(|_| true)?),
     }
 }
 

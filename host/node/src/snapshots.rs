@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use numax_crdt::NodeId;
-use numax_net::{ClusterName, Credentials, TlsFiles};
+use numax_net::{ClusterName, Credentials};
 use numax_replica::at_rest::now_ms;
 use numax_snapshots::{CreateOptions, Found, Location, Manifest, Repository, Snapshot, SnapshotError, quiet};
 use numax_store::Engine;
@@ -78,11 +78,7 @@ impl NodeConfig {
 /// The cluster that a node's certificate belongs to, if it has one by an authority of its own. Reads files.
 #[must_use]
 pub fn cluster_of(config: &NodeConfig) -> Option<String> {
-    let files = TlsFiles {
-        certificate: config.tls_cert.value.clone(),
-        key: config.tls_key.value.clone(),
-        authority: config.tls_ca.value.clone(),
-    };
+    let files = config.tls_files();
     let datastore = &config.datastore.value;
     if files.certificate.is_none() && !Credentials::present(datastore) {
         return None;

@@ -50,9 +50,9 @@ fn an_exposed_or_corrupt_key_is_refused_and_left_alone() {
     let path = NodeKey::load_or_create(dir.path()).unwrap().path().to_owned();
     let whole = fs::read(&path).unwrap();
 
-    set_mode(&path, 0o640);
+    set_mode(&path, 0o644);
     let error = NodeKey::load_or_create(dir.path()).unwrap_err();
-    assert!(matches!(error, IdentityError::Exposed { mode: 0o640, .. }));
+    assert!(matches!(error, IdentityError::Exposed { mode: 0o644, .. }));
     assert!(error.to_string().contains("chmod 600"), "{error}");
 
     set_mode(&path, 0o600);
@@ -73,7 +73,7 @@ fn what_a_crash_left_behind_does_not_become_a_key() {
     set_mode(&leftover, 0o666);
     let key = NodeKey::load_or_create(dir.path()).unwrap();
     assert_eq!(mode(key.path()), 0o600);
-    assert!(!leftover.exists());
+    assert_eq!(fs::read(leftover).unwrap(), b"half a k");
 }
 
 #[test]
