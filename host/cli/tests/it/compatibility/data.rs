@@ -1,0 +1,62 @@
+//! Stored data of earlier releases, read by a component of the same release.
+
+use std::fs;
+use std::path::Path;
+
+use super::{RELEASES, fixture, unpack};
+use crate::files::{command, ok};
+
+fn content(at: &Path, datastore: &str) -> String {
+    ok(at, &format!("run guest.wasm --data {datastore}"))
+}
+
+fn expected(release: &str) -> String {
+    fs::read_to_string(fixture(release, "content.txt")).unwrap()
+}
+
+/// Another node gets everything but the `local` values.
+fn replicated(release: &str) -> String {
+    format!("{}local None\n", expected(release).rsplit_once("local ").unwrap().0)
+}
+
+#[test]
+fn datastores_open_whole_after_an_unclean_stop_and_take_writes() {
+    for release in RELEASES {
+        let folder = unpack(release, &["components", "redb", "fjall", "sled"]);
+        let at = folder.path();
+        for engine in ["redb", "fjall", "sled"] {
+            assert!(!at.join(engine).join("log/0000000000000000.seg").exists(), "the log is not trimmed");
+            let opened =
+                command(at, &format!("run guest.wasm --data {engine} --storage {engine}")).expect(0, &[]);
+            assert_eq!(opened.out, expected(release), "{release} {engine}");
+            assert!(!opened.err.contains("rebuilt"), "the engine's files were not readable: {}", opened.err);
+            assert!(ok(at, &format!("repair --data {engine}")).contains("nothing had to be repaired"));
+            ok(at, &format!("run guest.wasm --data {engine} --env MODE=write"));
+            assert!(content(at, engine).starts_with("counter 3\npn-counter -9\n"));
+        }
+    }
+}
+
+#[test]
+fn snapshots_exports_and_log_exports_restore_whole() {
+    for release in RELEASES {
+        let folder = unpack(release, &["components", "backups", "redb"]);
+        let at = folder.path();
+        for engine in ["redb", "fjall", "sled"] {
+            assert!(
+                ok(at, &format!("snapshot list --verify --snapshots snapshots/{engine}")).contains(engine)
+            );
+            ok(at, &format!("snapshot restore snapshots/{engine}/latest --data new-{engine}"));
+            assert_eq!(content(at, &format!("new-{engine}")), replicated(release), "{release} {engine}");
+        }
+
+        // The export goes back into the node that made it, after a later write.
+        ok(at, "run guest.wasm --data redb --env MODE=write");
+        ok(at, "snapshot import export.numaxpak --data redb");
+        ok(at, "snapshot restore latest --data redb");
+        assert_eq!(content(at, "redb"), expected(release));
+
+        ok(at, "replay log.jsonl replayed");
+        assert_eq!(content(at, "replayed"), replicated(release));
+    }
+}

@@ -1,0 +1,29 @@
+//! What earlier releases wrote and offered still works. See `tests/fixtures/README.md`.
+
+mod data;
+mod interface;
+mod prerelease;
+mod wit;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+
+/// The folders of `tests/fixtures`, oldest first.
+const RELEASES: [&str; 1] = ["0.2.0"];
+
+fn fixture(release: &str, name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(release).join(name)
+}
+
+/// Unpacks archives of a release into a new folder.
+fn unpack(release: &str, archives: &[&str]) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for name in archives {
+        let archive = fixture(release, &format!("{name}.tar.gz"));
+        let status = Command::new("tar").arg("-xzf").arg(&archive).current_dir(folder.path()).status();
+        assert!(status.unwrap().success(), "{}", archive.display());
+    }
+    folder
+}
