@@ -57,6 +57,8 @@ pub(crate) fn filter(level: LogLevel) -> Targets {
         .with_target("wasmtime_wasi", Level::ERROR)
         .with_target("numax", ours)
         .with_target("guest", ours)
+        // `http.access_log` alone decides whether these events exist.
+        .with_target("access", Level::INFO)
 }
 
 /// Logs at the level that is in force on a node, for as long as that lives.

@@ -255,6 +255,9 @@ fn settings(config: &NodeConfig) -> HttpConfig {
         max_head: config.http_max_head.value.0,
         max_headers: config.http_max_headers.value.0,
         slow_timeout: config.http_slow_timeout.value.0,
+        keep_alive_timeout: config.http_keep_alive_timeout.value.0,
+        trusted_proxies: config.http_trusted_proxies.value.clone(),
+        access_log: config.http_access_log.value,
         timeout: config.http_timeout.value.0,
         // Cut off early enough for all else to end in order.
         drain: config.shutdown_timeout.value / 2,

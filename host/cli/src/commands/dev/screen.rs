@@ -141,6 +141,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {
         let (Line { message, beside }, screen) = (line, &self.screen);
         let text = match (event.metadata().target(), *event.metadata().level()) {
             ("numax::guest", _) => format!("{} {message}", screen.paint(2, "│")),
+            ("access", _) => format!("{message}{beside}"),
             ("numax::denied", _) => {
                 // The line stands behind what introduces it. Nobody may wait for it: then numax ends.
                 let _ = self.denied.send(message.split_once(": ").map_or("", |(_, line)| line).to_owned());
