@@ -13,16 +13,16 @@ use crate::exit::Failure;
 
 #[derive(Debug, Args)]
 pub(crate) struct NewArgs {
-    /// Folder of the project, and the module's name; what is in it stays as it is
+    /// Project directory, also used as the module name; existing files are kept
     #[arg(value_name = "NAME")]
     dir: PathBuf,
-    /// Language; a folder with a project has one already
+    /// Programming language; detected if the directory already contains a project
     #[arg(long, value_parser = LANGS)]
     lang: Option<String>,
-    /// What the module does: answer requests, react to time and changes, or run to its end
+    /// Kind of module: one that serves HTTP, handles timers and changes, or runs once
     #[arg(long, value_parser = KINDS, default_value = KINDS[0])]
     template: String,
-    /// Begins the first build, which fetches tools and takes longest, in the background [default: on a terminal]
+    /// Start the first build, which downloads tools, in the background [default: true on a terminal]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     prepare: Option<bool>,
 }
