@@ -23,7 +23,7 @@ pub enum ClientError {
     #[error("cannot connect to the node: {0}")]
     Connect(String),
     /// The connection ended before the response was complete.
-    #[error("the connection to the node was lost: {0}")]
+    #[error("the connection to the node was lost: {}{}", .0, if .0.is_parse() { "; if the API uses TLS, write https://" } else { "" })]
     Disconnected(#[from] hyper::Error),
     /// The connection ended while a command was running.
     #[error("the node stopped or disconnected before the command ended; uncommitted writes were rolled back")]

@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use numax_crdt::limits::{MAX_FIELD, MAX_TEXT, MAX_VALUE, RESERVED_PREFIX};
+use numax_crdt::limits::{MAX_FIELD, MAX_VALUE, RESERVED_PREFIX};
 use numax_crdt::{Key, Kind};
 use numax_introspect::KeyWrite;
 use numax_rest::look::{KEYVALUE_PREFIX, LOCAL};
 use serde_json::Value;
+
+/// A text is replaced in one update, so that a failure keeps the old text. An update holds 1 MiB, including its overhead.
+const MAX_TEXT: usize = 1_000_000;
 
 /// A key and the value that it should have.
 pub(super) struct Target {
@@ -98,7 +101,10 @@ fn target(name: &str, value: NewValue) -> Result<Target, String> {
 
 fn bytes(text: &str, limit: usize) -> Result<Bytes, String> {
     let bytes = numax_rest::escape::unescape(text).map_err(|error| {
-        format!("{:?} has an invalid escape; write a backslash as \\\\ and a byte as \\xNN", error.text)
+        format!(
+            "`{}` has an invalid escape; write a backslash as \\\\ and a byte as \\xNN",
+            error.text.replace(char::is_control, " ")
+        )
     })?;
     within(bytes.len(), limit).map(|()| bytes.into())
 }

@@ -17,9 +17,6 @@ const OPERATOR: WriterId = WriterId::MAX;
 /// Entries that are read at once.
 const PAGE: usize = 1000;
 
-/// Bytes of text in one commit: half of what an update may hold.
-const TEXT_CHUNK: usize = numax_crdt::limits::MAX_TEXT_UPDATE / 2;
-
 pub(super) struct Writer<'a> {
     replica: &'a Replica,
     draft: Draft,
@@ -103,18 +100,15 @@ impl<'a> Writer<'a> {
         })
     }
 
-    /// Commits after each chunk. That also releases the text, so the writer never holds one text while it waits for another.
-    fn write_text(&mut self, key: &Key, mut rest: &str) -> Result<(), Problem> {
-        if self.step(|draft| draft.text_read(key))? == rest {
-            return Ok(());
-        }
-        self.step(|draft| draft.text_clear(key))?;
-        while !rest.is_empty() {
-            let chunk;
-            (chunk, rest) = rest.split_at(rest.floor_char_boundary(TEXT_CHUNK));
-            self.step(|draft| draft.text_size(key).and_then(|end| draft.text_insert(key, end, chunk)))?;
-            self.commit()?;
-        }
+    /// The commit releases the text, so the writer never holds one text while it waits for another.
+    fn write_text(&mut self, key: &Key, text: &str) -> Result<(), Problem> {
+        self.step(|draft| {
+            if draft.text_read(key)? == text {
+                return Ok(());
+            }
+            draft.text_clear(key)?;
+            if text.is_empty() { Ok(()) } else { draft.text_insert(key, 0, text) }
+        })?;
         self.commit()
     }
 

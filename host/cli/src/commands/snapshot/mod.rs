@@ -4,8 +4,9 @@ mod args;
 
 use std::path::Path;
 
+use numax_admin::ClientError;
 use numax_introspect::{ListedSnapshot, SnapshotFacts};
-use numax_node::config::{NodeConfig, Source, load};
+use numax_node::config::{NodeConfig, load};
 use numax_node::{cluster_of, snapshot_facts};
 use numax_replica::{CoreConfig, Durability, Meta, Replica, ReplicaConfig, engine_of};
 use numax_snapshots::{CreateOptions, Found, Location, RestoreOptions, Snapshot, SnapshotError};
@@ -84,12 +85,11 @@ fn named_node(place: &Place, remote: &RemoteArgs) -> Result<Option<Running>, Fai
     Ok(node)
 }
 
-/// The location that a flag or a variable asks for. A running node has read the file itself, and may override it.
+/// The location that this command's own settings name, if any. It applies whether or not the node is running.
 fn requested_location(config: &NodeConfig) -> Option<String> {
     // Here a path is absolute, and a URL still has its parameters.
     let setting = config.facts(false).into_iter().find(|setting| setting.name == "snapshot_dir")?;
-    let is_requested = matches!(config.snapshot_dir.source, Source::Flag(_) | Source::Variable(_));
-    setting.value.as_str().filter(|_| is_requested).map(str::to_owned)
+    setting.value.as_str().map(str::to_owned)
 }
 
 fn create(place: &Place, remote: &RemoteArgs) -> Result<(), Failure> {
@@ -143,9 +143,9 @@ fn print_created(snapshot: &SnapshotFacts, as_json: bool) {
 }
 
 fn list(place: &Place, remote: &RemoteArgs, verify: bool) -> Result<(), Failure> {
-    let ask = |node: Running| node.call(async |node| node.snapshots(verify).await);
     if let Some(node) = named_node(place, remote)? {
-        return print_list(&ask(node)?, "on this node", place.json);
+        let listed = node.call(async |node| node.snapshots(verify).await)?;
+        return print_list(&listed, "on this node", place.json);
     }
     let config = settings(place)?;
     let datastore = &config.datastore.value;
@@ -153,7 +153,11 @@ fn list(place: &Place, remote: &RemoteArgs, verify: bool) -> Result<(), Failure>
     if requested_location(&config).is_none()
         && let Some(node) = Running::of(datastore)?
     {
-        return print_list(&ask(node)?, "on this node", place.json);
+        match node.block_on(async |node| node.snapshots(verify).await) {
+            // A node of an older release does not have this route.
+            Err(ClientError::Problem(problem)) if problem.status == 404 => {}
+            listed => return print_list(&listed.map_err(Failure::failed)?, "on this node", place.json),
+        }
     }
     let repository = config.snapshots().map_err(failed)?;
     // The folder of a datastore that is not there has a mistyped name; any other may be about to be made.

@@ -33,13 +33,15 @@ fn every_route_needs_a_token_and_every_change_the_admin_token() {
     let site = Site::new();
     site.write("secrets/read", READ_TOKEN);
     let mut node = site.serve("d", "--api-read-token-file secrets/read --api-hosts shop.test -vv");
-    let altered = |request: &str, old: &str, new: &str| send(&node.url, &head(request, 0).replace(old, new), &[]);
+    let altered =
+        |request: &str, old: &str, new: &str| send(&node.url, &head(request, 0).replace(old, new), &[]);
     let document = node.get("openapi.json");
     let paths = document["paths"].as_object().unwrap();
     assert!(paths.len() > 20);
     for (path, operations) in paths {
         for method in operations.as_object().unwrap().keys() {
-            let request = format!("{} {}", method.to_uppercase(), path["/api/v1/".len()..].replace(['{', '}'], ""));
+            let request =
+                format!("{} {}", method.to_uppercase(), path["/api/v1/".len()..].replace(['{', '}'], ""));
             altered(&request, "authorization", "other").problem(401, "missing");
             altered(&request, TOKEN, &TOKEN[1..]).problem(401, "not valid");
             altered(&request, "localhost", "other.test").problem(421, "hosts");
@@ -48,7 +50,9 @@ fn every_route_needs_a_token_and_every_change_the_admin_token() {
             }
         }
     }
-    assert!(!altered("GET config", TOKEN, READ_TOKEN).expect(200, "token_file").body.contains("token-for-tests"));
+    assert!(
+        !altered("GET config", TOKEN, READ_TOKEN).expect(200, "token_file").body.contains("token-for-tests")
+    );
     altered("GET node", "localhost", "SHOP.test:9102").expect(200, "ready");
     node.call("GET nothing", "").problem(404, "no route");
     node.call("DELETE node", "").problem(405, "DELETE");
@@ -57,11 +61,16 @@ fn every_route_needs_a_token_and_every_change_the_admin_token() {
     node.call("POST peers", r#"{"address":"no port"}"#).problem(422, "HOST:PORT");
 
     // A module cannot be granted the folder of a token.
-    let policy = format!("{GRANTS}fs = [{{ host = {:?}, guest = '/s' }}]\n[http]\nfiles = 'public'", site.path().join("secrets"));
-    node.upload("app", &[("component", EMPTY), ("policy", policy.as_bytes()), ("files:a", b"")]).problem(422, "API token");
+    let policy = format!(
+        "{GRANTS}fs = [{{ host = {:?}, guest = '/s' }}]\n[http]\nfiles = 'public'",
+        site.path().join("secrets")
+    );
+    node.upload("app", &[("component", EMPTY), ("policy", policy.as_bytes()), ("files:a", b"")])
+        .problem(422, "API token");
     // The refusal arrives although the client is still sending.
     site.write_app(&vec![0; 8 << 20], "1");
-    site.numax(&format!("deploy app.wasm --node {} --token-file secrets/read", node.url)).expect(3, &["read-only"]);
+    site.numax(&format!("deploy app.wasm --node {} --token-file secrets/read", node.url))
+        .expect(3, &["read-only"]);
 
     site.write("token", "rotated-token-for-tests\r\n");
     node.call("GET node", "").problem(401, "not valid");
@@ -70,7 +79,8 @@ fn every_route_needs_a_token_and_every_change_the_admin_token() {
     altered("GET node", TOKEN, "rotated-token-for-tests").problem(401, "not valid");
     altered("GET node", TOKEN, "").problem(401, "");
     node.process.signal("TERM");
-    let log = node.process.end().expect(0, &["API change: POST /api/v1/snapshot status=201 client=127.0.0.1"]).err;
+    let log =
+        node.process.end().expect(0, &["API change: POST /api/v1/snapshot status=201 client=127.0.0.1"]).err;
     assert!(!log.contains("token-for-tests"), "{log}");
 }
 
@@ -85,8 +95,11 @@ fn the_client_verifies_the_certificate_and_the_node_follows_a_renewal() {
     };
     issue("first.pem");
     let node = site.serve("d", "--api-tls-cert api.pem --api-tls-key api.key");
-    let status = |trust: &str| site.numax(&format!("status --node {} --token-file token --ca-file {trust}", node.url));
+    let status =
+        |trust: &str| site.numax(&format!("status --node {} --token-file token --ca-file {trust}", node.url));
     assert!(node.url.starts_with("https://") && status("first.pem").expect(0, &[]).out.contains("is ready"));
+    site.numax(&format!("status --node {}", node.url.replace("https", "http")))
+        .expect(1, &["write https://"]);
     issue("second.pem");
     status("first.pem").expect(1, &["certificate", "--ca-file"]);
     status("second.pem").expect(0, &[]);

@@ -15,18 +15,22 @@ fn curl_takes_an_empty_node_to_a_serving_peered_and_backed_up_one() {
     let site = Site::new();
     let curl = |url: String, flags: &str| {
         let mut curl = Command::new("curl");
-        curl.args(["-q", "-sSf", "--noproxy", "*", "--oauth2-bearer", TOKEN, &url]).args(flags.split_whitespace());
+        curl.args(["-q", "-sSf", "--noproxy", "*", "--oauth2-bearer", TOKEN, &url])
+            .args(flags.split_whitespace());
         Ended::from(curl.current_dir(site.path()).output().unwrap()).expect(0, &[]).out
     };
     let api = |node: &Node, path: &str, flags: &str| -> Value {
         serde_json::from_str(&curl(format!("{}/api/v1/{path}", node.url), flags)).unwrap_or_default()
     };
-    let listener = |node: &Node, name: &str| api(node, "node", "")["listeners"][name].as_str().unwrap().to_owned();
+    let listener =
+        |node: &Node, name: &str| api(node, "node", "")["listeners"][name].as_str().unwrap().to_owned();
     let [node, peer] = ["a", "b"].map(|data| site.serve(data, "--listen 127.0.0.1:0"));
     let visit = |node: &Node, total: u64| {
         curl(listener(node, "http") + "/visit", "");
         assert_eq!(curl(listener(node, "http") + "/docs/version", ""), "1");
-        until("the visit has replicated", || api(&peer, "keys?prefix=visits&values=true", "")["keys"][0]["value"] == total);
+        until("the visit has replicated", || {
+            api(&peer, "keys?prefix=visits&values=true", "")["keys"][0]["value"] == total
+        });
     };
     assert_eq!(api(&node, "modules", ""), json!([]));
 
@@ -44,7 +48,8 @@ fn curl_takes_an_empty_node_to_a_serving_peered_and_backed_up_one() {
     site.write("job.wasm", guest("command"));
     site.write("job.policy.toml", GRANTS);
     site.write("job.env", "ARGUMENTS=print 1");
-    let job = api(&node, "modules/job/run", "-F component=@job.wasm -F policy=@job.policy.toml -F env=<job.env");
+    let job =
+        api(&node, "modules/job/run", "-F component=@job.wasm -F policy=@job.policy.toml -F env=<job.env");
     assert_eq!((&job["exit_code"], &job["stderr"]), (&json!(1), &json!("an error\n")));
 
     // After a crash the node has a new port, so only the stored address can bring the two together.

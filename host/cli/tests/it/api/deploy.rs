@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use super::support::{EMPTY, GRANTS, Node, Site, fetch, guest, until};
 
 fn deploy(nodes: &[Node]) -> String {
-    nodes.iter().fold("deploy app.wasm --token-file token".to_owned(), |line, node| line + " --node " + &node.url)
+    nodes
+        .iter()
+        .fold("deploy app.wasm --token-file token".to_owned(), |line, node| line + " --node " + &node.url)
 }
 
 fn field(nodes: &[Node], name: &str) -> Vec<Value> {
@@ -20,7 +22,8 @@ fn three_nodes_are_updated_under_load_without_a_failed_request() {
     let (site, web) = (Site::new(), guest("examples/web"));
     let nodes = ["a", "b", "c"].map(|data| site.serve(data, "--listen 127.0.0.1:0"));
     for node in &nodes[1..] {
-        node.call("POST peers", json!({ "address": nodes[0].listener("cluster") }).to_string()).expect(202, "");
+        node.call("POST peers", json!({ "address": nodes[0].listener("cluster") }).to_string())
+            .expect(202, "");
     }
     // A custom section gives the second version another hash. The dry runs compile each version once for all nodes.
     let second = [&web[..], b"\0\x03\x02v2"].concat();
@@ -70,10 +73,16 @@ fn a_failed_switch_rolls_back_every_node_even_with_signatures() {
     let site = Site::new();
     let signer = site.serve("signer", "").get("node")["id"].clone();
     site.write("numax.toml", format!("[policy]\nrequire_signature = true\ntrusted_keys = [{signer}]"));
-    let sign = |serial: u32| site.numax(&format!("policy sign app.wasm --data signer --serial {serial}")).expect(0, &[]);
+    let sign = |serial: u32| {
+        site.numax(&format!("policy sign app.wasm --data signer --serial {serial}")).expect(0, &[])
+    };
     // The last node compiles an HTTP module like the others, but cannot open its port.
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let nodes = [site.serve("a", ""), site.serve("b", ""), site.serve("c", &format!("--http {}", taken.local_addr().unwrap()))];
+    let nodes = [
+        site.serve("a", ""),
+        site.serve("b", ""),
+        site.serve("c", &format!("--http {}", taken.local_addr().unwrap())),
+    ];
 
     site.write_app(EMPTY, "0");
     site.numax(&deploy(&nodes)).expect(1, &["numax policy sign", "no node was switched"]);
@@ -95,7 +104,9 @@ fn a_failed_switch_rolls_back_every_node_even_with_signatures() {
 
     // After a deployment has succeeded, the older signature is refused.
     site.numax(&deploy(&nodes[..2])).expect(0, &[]);
-    nodes[0].call("POST modules/app/activate", json!({ "version": old[0] }).to_string()).problem(422, "serial");
+    nodes[0]
+        .call("POST modules/app/activate", json!({ "version": old[0] }).to_string())
+        .problem(422, "serial");
 }
 
 #[test]
@@ -122,7 +133,10 @@ fn a_node_that_dies_or_an_interrupt_leaves_the_old_version_everywhere() {
     assert_eq!(nodes[0].page("/version").body, "2");
     nodes[1].process.signal("KILL");
     nodes[1].process.end();
-    deploying.end().expect(1, &[&format!("{}: rolled back", nodes[0].url), &format!("may be active on {};", nodes[1].url)]);
+    deploying.end().expect(
+        1,
+        &[&format!("{}: rolled back", nodes[0].url), &format!("may be active on {};", nodes[1].url)],
+    );
     nodes[1] = site.serve("b", "");
     assert_eq!(nodes.map(|node| node.page("/version").body), ["1"; 3]);
 }

@@ -20,7 +20,9 @@ fn without_ids(mut value: Value) -> Value {
 fn every_family_is_set_replaced_and_deleted() {
     let site = Site::new();
     let node = site.serve("d", "");
-    let set = |key: &str, family: &str, value: &Value| node.call(&format!("PUT keys/{key}"), json!({ "family": family, "value": value }).to_string());
+    let set = |key: &str, family: &str, value: &Value| {
+        node.call(&format!("PUT keys/{key}"), json!({ "family": family, "value": value }).to_string())
+    };
     for (family, values) in [
         ("counters", [json!(3), json!(u64::MAX)]),
         ("pn-counters", [json!(3), json!(-4)]),
@@ -29,7 +31,7 @@ fn every_family_is_set_replaced_and_deleted() {
         ("maps", [json!({ "a": "1", "b": "2" }), json!({ "b": "3" })]),
         ("sets", [json!(["a", "b"]), json!(["b", "c"])]),
         ("lists", [json!(["b", "a", "b"]), json!(["c"])]),
-        ("docs", [json!("one\ntwo"), json!("😀".repeat(300_000))]),
+        ("docs", [json!("one\ntwo"), json!("😀".repeat(250_000))]),
     ] {
         let path = format!("keys/{family}");
         for value in values {
@@ -38,8 +40,15 @@ fn every_family_is_set_replaced_and_deleted() {
             assert!(without_ids(node.get(&path)[0]["value"].take()) == value, "{family}");
         }
         let statuses = ["DELETE", "GET"].map(|method| node.call(&format!("{method} {path}"), "").status);
-        assert_eq!(statuses, if family.ends_with("counters") { [422, 200] } else { [204, 404] }, "{family}");
+        let expected = match family {
+            "counters" | "pn-counters" => [422, 200],
+            "docs" => [204, 200],
+            _ => [204, 404],
+        };
+        assert_eq!(statuses, expected, "{family}");
     }
+    set("docs", "docs", &json!("x".repeat(2 << 20))).problem(422, "limit");
+    assert_eq!(node.get("keys/docs")[0]["value"], "");
     set("counters", "counters", &json!(1)).problem(409, "cannot decrease");
     set("k", "register", &json!("v")).problem(422, "registers");
     set("k", "registers", &json!("v".repeat(2 << 20))).problem(422, "limit");
@@ -65,7 +74,8 @@ fn keys_with_reserved_characters_are_listed_in_pages() {
         while let Some(after) = cursor {
             let page = node.get(&format!("keys?prefix=a&family={family}&limit=2&cursor={after}"));
             listed.push(Vec::from_iter(page["keys"].as_array().unwrap().iter().map(|it| it["key"].clone())));
-            cursor = page["next"].as_str().map(|next| next.bytes().map(|byte| format!("%{byte:02x}")).collect());
+            cursor =
+                page["next"].as_str().map(|next| next.bytes().map(|byte| format!("%{byte:02x}")).collect());
         }
         assert_eq!(listed, Vec::from_iter(keys.chunks(2)));
     }

@@ -2,11 +2,14 @@
 
 use serde_json::json;
 
-use super::support::{EMPTY, EMPTY_SHA256, GRANTS, Node, Part, Reply, Site, fetch, form, guest, head, policy, send, until};
+use super::support::{
+    EMPTY, EMPTY_SHA256, GRANTS, Node, Part, Reply, Site, fetch, form, guest, head, policy, send, until,
+};
 
 fn upload(node: &Node, target: &str, component: &[u8], version: &str, more: &[Part]) -> Reply {
     let policy = policy("/*");
-    let parts = [("component", component), ("policy", policy.as_bytes()), ("files:version", version.as_bytes())];
+    let parts =
+        [("component", component), ("policy", policy.as_bytes()), ("files:version", version.as_bytes())];
     node.upload(target, &[&parts, more].concat())
 }
 
@@ -48,14 +51,17 @@ fn a_bad_upload_changes_nothing() {
         node.upload("app", &[("component", EMPTY), ("policy", policy.as_bytes())]).problem(422, words);
     }
     node.upload("app", &[("component", EMPTY)]).problem(400, "no `policy` part");
-    let whole = form(&[("component", EMPTY), ("policy", policy("/*").as_bytes()), ("files:version", b"22222222")]);
+    let whole =
+        form(&[("component", EMPTY), ("policy", policy("/*").as_bytes()), ("files:version", b"22222222")]);
     node.call("PUT modules/app", &whole[..whole.len() - 25]).problem(400, "incomplete");
     send(&node.url, &head("PUT modules/app", 1 << 30), &[]).problem(413, "128 MiB");
-    send(&node.url, &head("PUT modules/app", 2).replace("multipart/form-data", "application/json"), b"{}").problem(415, "multipart");
+    send(&node.url, &head("PUT modules/app", 2).replace("multipart/form-data", "application/json"), b"{}")
+        .problem(415, "multipart");
     node.call("POST modules/app/activate", r#"{"version":"../other"}"#).problem(404, "no version");
     node.call("DELETE modules/app?dry_run=true", "").problem(400, "dry_run");
 
-    let plan = upload(&node, "app?dry_run=true", EMPTY, "2", &[("env", b"KEY=secret")]).expect(200, "").json();
+    let plan =
+        upload(&node, "app?dry_run=true", EMPTY, "2", &[("env", b"KEY=secret")]).expect(200, "").json();
     assert_eq!((&plan["changed"], &plan["previous"]), (&json!(["env KEY: added"]), &version));
     assert_eq!((node.page("/version").body.as_str(), &node.get("modules/app")["version"]), ("1", &version));
     assert_eq!([count(&site, "d/uploaded-modules"), count(&site, "d/uploaded-modules/app")], [1, 2]);
@@ -78,7 +84,10 @@ fn the_old_version_serves_while_an_init_fails_or_hangs() {
         let waiting: Part = ("env", b"WAIT_IN_INIT=yes");
         let (node, reactor) = (&node, &reactor);
         scope.spawn(move || upload(node, "app", reactor, "3", &[waiting]).expect(200, ""));
-        scope.spawn(move || node.upload("new", &[("component", reactor), ("policy", GRANTS.as_bytes()), waiting]).expect(201, ""));
+        scope.spawn(move || {
+            node.upload("new", &[("component", reactor), ("policy", GRANTS.as_bytes()), waiting])
+                .expect(201, "")
+        });
         until("both are in init", || node.call("GET keys/initing", "").json()[0]["value"] == 2);
         upload(node, "app", EMPTY, "4", &[]).problem(409, "in progress");
         for request in ["DELETE modules/app", "POST modules/app/stop", "POST modules/app/reload"] {
@@ -157,7 +166,10 @@ fn commands_and_logs_work_on_a_remote_node() {
         (func (export "run") (drop (call $inc (i32.const 0) (i32.const 1) (i64.const 1)))))"#;
     site.write("job.wasm", wat::parse_str(job).unwrap());
     site.write("job.policy.toml", GRANTS);
-    assert_eq!(site.numax(&format!("run job.wasm --print-gcounter a {remote}")).expect(0, &[]).out, "a = 1\n");
+    assert_eq!(
+        site.numax(&format!("run job.wasm --print-gcounter a {remote}")).expect(0, &[]).out,
+        "a = 1\n"
+    );
     site.numax(&format!("deploy job.wasm {remote}")).expect(1, &["is a command", "numax run"]);
     upload(&node, "app", EMPTY, "1", &[]).expect(201, "");
     assert!(follower.first_line().contains("switched version"));
@@ -177,14 +189,21 @@ fn uploads_and_peers_of_format_1_are_restored() {
     let peer = site.serve("peer", "--listen 127.0.0.1:0");
     drop(site.serve("d", ""));
     let write = |name: &str, content: &[u8]| site.write(&format!("d/uploaded-modules/{name}"), content);
-    write("app/module.json", br#"{"format":1,"active":"00000000000000a1","previous":null,"staged":null,"stopped":false}"#);
-    let manifest = json!({ "format": 1, "id": "00000000000000a1", "sha256": EMPTY_SHA256, "env": { "A": "b" } });
+    write(
+        "app/module.json",
+        br#"{"format":1,"active":"00000000000000a1","previous":null,"staged":null,"stopped":false}"#,
+    );
+    let manifest =
+        json!({ "format": 1, "id": "00000000000000a1", "sha256": EMPTY_SHA256, "env": { "A": "b" } });
     write("app/00000000000000a1/version.json", manifest.to_string().as_bytes());
     write("app/00000000000000a1/app.wasm", EMPTY);
     write("app/00000000000000a1/app.policy.toml", policy("/*").as_bytes());
     write("app/00000000000000a1/app.public/version", b"1");
     write("future/module.json", br#"{"format":999}"#);
-    site.write("d/added-peers.json", json!({ "format": 1, "addresses": [peer.listener("cluster")] }).to_string());
+    site.write(
+        "d/added-peers.json",
+        json!({ "format": 1, "addresses": [peer.listener("cluster")] }).to_string(),
+    );
     let node = site.serve("d", "--listen 127.0.0.1:0");
     assert_eq!(node.page("/version").body, "1");
     node.call("GET modules/future", "").expect(200, "needs a newer version");

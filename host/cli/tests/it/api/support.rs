@@ -46,13 +46,19 @@ impl Site {
     }
 
     pub fn spawn(&self, name: &str, line: &str) -> Running {
-        Running::with(self.path(), name, &Vec::from_iter(line.split_whitespace()), &[("NX_HTTP", "127.0.0.1:0")])
+        Running::with(
+            self.path(),
+            name,
+            &Vec::from_iter(line.split_whitespace()),
+            &[("NX_HTTP", "127.0.0.1:0")],
+        )
     }
 
     pub fn serve(&self, data: &str, flags: &str) -> Node {
         let line = format!("serve --data {data} --api-listen 127.0.0.1:0 --api-token-file token {flags}");
         let mut process = self.spawn(data, &line);
-        let url = process.line("API on ").trim_start_matches("API on ").trim_end_matches("/api/v1").to_owned();
+        let url =
+            process.line("API on ").trim_start_matches("API on ").trim_end_matches("/api/v1").to_owned();
         until("startup has ended", || {
             let status = self.numax(&format!("status --data {data}"));
             status.code == Some(0) && !status.out.contains("is starting")
@@ -134,14 +140,23 @@ pub struct Reply {
 impl Reply {
     #[track_caller]
     pub fn expect(self, status: u16, words: &str) -> Self {
-        assert!(self.status == status && self.body.contains(words), "expected {status} {words:?}, got {} {}", self.status, self.body);
+        assert!(
+            self.status == status && self.body.contains(words),
+            "expected {status} {words:?}, got {} {}",
+            self.status,
+            self.body
+        );
         self
     }
 
     #[track_caller]
     pub fn problem(self, status: u16, words: &str) {
         let reply = self.expect(status, words);
-        assert!(reply.head.contains("application/problem+json") && reply.json()["status"] == status, "{}", reply.head);
+        assert!(
+            reply.head.contains("application/problem+json") && reply.json()["status"] == status,
+            "{}",
+            reply.head
+        );
     }
 
     pub fn json(&self) -> Value {
