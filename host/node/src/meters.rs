@@ -1,7 +1,10 @@
 //! Collects the meters of a node's parts.
 
 use numax_crdt::Kind;
-use numax_introspect::meters::{FamilyMeters, Meters, ProcessMeters, SnapshotMeters, StoreMeters};
+use numax_introspect::meters::{
+    FamilyMeters, Meters, ModuleMeters, ProcessMeters, SnapshotMeters, StoreMeters,
+};
+use numax_runtime::Module;
 
 use crate::modules::Modules;
 use crate::node::Node;
@@ -10,12 +13,26 @@ use crate::snapshots::SnapshotStats;
 pub(crate) fn collect(modules: &Modules) -> Meters {
     let node = modules.node();
     let SnapshotStats { last_success_ms, last_failure_ms, failures } = node.snapshots().stats();
+    let loaded = modules.list().into_iter().filter_map(|(_, status)| status.module);
     Meters {
         store: store(node),
         cluster: node.cluster_meters(),
         snapshots: SnapshotMeters { last_success_ms, last_failure_ms, failures },
         process: process(),
-        ..Meters::default()
+        modules: loaded.map(|module| (module.name().to_owned(), of_module(&module))).collect(),
+    }
+}
+
+fn of_module(module: &Module) -> ModuleMeters {
+    let (grant, serves_http) = (module.grant(), module.kind().http);
+    let counters = grant.counters();
+    ModuleMeters {
+        latency: serves_http.then(|| grant.latency().clone()),
+        in_flight: serves_http.then_some(counters.requests),
+        calls: grant.calls().collect(),
+        traps: grant.traps().collect(),
+        handler_failures: counters.handler_failures,
+        messages_dropped: counters.messages_dropped,
     }
 }
 

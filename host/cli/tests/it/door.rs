@@ -233,6 +233,9 @@ fn health_and_metrics_are_for_everybody() {
         "numax_module_quota_guaranteed{module=\"web\",quota=\"instances\"} 166",
         "numax_http_requests_total{module=\"web\",class=\"4xx\"} 1",
         "numax_module_restarts_total{module=\"reactor\"} 0",
+        "numax_module_handler_failures_total{module=\"reactor\"} 0",
+        "numax_http_request_duration_seconds_count{module=\"web\"} 1",
+        "numax_members{state=\"dead\"} 0",
     ] {
         assert!(metrics.lines().any(|found| found == line), "{line:?} is not in:\n{metrics}");
     }

@@ -1,6 +1,6 @@
 //! Metrics with a `module` label.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::format::Page;
@@ -11,6 +11,11 @@ pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
     let each = |read: fn(&ModuleFacts) -> u64| {
         summed(modules.iter().map(move |module| (&module.name, read(module))))
     };
+    page.gauge("numax_module_info", "The SHA-256 of a module's component; always 1.");
+    let hashes = modules.iter().filter_map(|module| Some((&module.name, module.sha256.as_ref()?)));
+    for (module, sha256) in BTreeSet::from_iter(hashes) {
+        page.sample(&[("module", module), ("sha256", sha256)], 1);
+    }
     page.gauge("numax_module_instances", "Instances.").by("module", each(|module| module.instances));
     page.gauge("numax_module_memory_bytes", "Memory of all instances.")
         .by("module", each(|module| module.memory));

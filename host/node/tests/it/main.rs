@@ -11,6 +11,7 @@ mod events;
 mod families;
 #[path = "../../../runtime/tests/it/logs.rs"]
 mod logs;
+mod metrics;
 mod modules;
 mod snapshot;
 mod told;
