@@ -55,7 +55,8 @@ pub fn lifecycle() -> Result<()> {
     for file in ["main.tf", "dev.tfrc"] {
         fs::copy(shell::root().join(EXAMPLE).join(file), folder.join(file))?;
     }
-    fs::copy(tools().join(PROVIDER), folder.join(PROVIDER))?;
+    fs::create_dir(folder.join("bin"))?;
+    fs::copy(tools().join(PROVIDER), folder.join("bin").join(PROVIDER))?;
     fs::write(folder.join("terraform.tfvars"), "component = \"app.wasm\"\npeers = [\"10.0.0.2:9000\"]\n")?;
 
     apply(&lan, "2 added, 0 changed, 0 destroyed")?;
