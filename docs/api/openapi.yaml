@@ -796,6 +796,24 @@ paths:
           $ref: '#/components/responses/Problem'
         5XX:
           $ref: '#/components/responses/Problem'
+  /api/v1/telemetry:
+    get:
+      tags:
+      - node
+      summary: Get the telemetry report
+      description: The node sends this report only if telemetry is enabled.
+      operationId: get_telemetry
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/TelemetryReport'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
 components:
   schemas:
     Activation:
@@ -1407,6 +1425,34 @@ components:
           format: int64
           description: The number of rows.
           minimum: 0
+    TelemetryReport:
+      type: object
+      description: Everything that a node sends if telemetry is enabled.
+      required:
+      - version
+      - os
+      - arch
+      - mean_peers
+      - families
+      properties:
+        arch:
+          type: string
+          description: The CPU architecture, such as `x86_64`.
+        families:
+          type: array
+          items:
+            type: string
+          description: The families in which a value has changed since the node started.
+        mean_peers:
+          type: number
+          format: double
+          description: The mean number of connected peers since the node started.
+        os:
+          type: string
+          description: The operating system, such as `linux`.
+        version:
+          type: string
+          description: The numax version.
     Trouble:
       type: object
       description: A problem that needs an operator's attention.

@@ -17,6 +17,7 @@ use crate::commands::policy::PolicyArgs;
 use crate::commands::repair::RepairArgs;
 use crate::commands::run::{RunArgs, ServeArgs};
 use crate::commands::snapshot::SnapshotArgs;
+use crate::commands::telemetry::TelemetryArgs;
 use crate::commands::tools::args::{
     DiffArgs, ExportKeysArgs, GetArgs, ImportArgs, InspectArgs, KeysArgs, LogArgs, RemoveArgs, ReplayArgs,
     SetArgs,
@@ -186,6 +187,9 @@ pub(crate) enum Command {
     /// List the other members of a running node's cluster
     #[command(after_help = "Example:\n  numax peers --data ./data")]
     Peers(NodeArgs),
+    /// Show what a node reports if you enable telemetry
+    #[command(subcommand_required = true, arg_required_else_help = true)]
+    Telemetry(TelemetryArgs),
     /// Show the stored rows of a key, with their writers, times and sizes
     ///
     /// This works on a running node and on a stopped datastore.

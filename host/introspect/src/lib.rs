@@ -9,6 +9,7 @@ mod logs;
 pub mod meters;
 mod metrics;
 mod problem;
+mod telemetry;
 pub mod text;
 mod upload;
 mod values;
@@ -21,6 +22,7 @@ pub use facts::{
 pub use logs::{Level, LogRecord};
 pub use metrics::prometheus;
 pub use problem::Problem;
+pub use telemetry::TelemetryReport;
 pub use upload::{Activation, Upload, UploadMode, Uploaded};
 pub use values::{KeyFacts, KeyPage, KeyQuery, KeyWrite, ValueFacts, ValueQuery};
 
@@ -38,6 +40,9 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
 
     /// Counters and histograms.
     fn meters(&self) -> meters::Meters;
+
+    /// The report that the node sends if telemetry is enabled.
+    fn telemetry(&self) -> TelemetryReport;
 
     /// The settings in force. None of them is a secret.
     fn settings(&self) -> Vec<SettingFacts>;

@@ -5,7 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use numax_introspect::{
     KeyPage, KeyQuery, ListedSnapshot, LogRecord, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem,
-    QuotaFacts, RuntimeIntrospection, SettingFacts, SnapshotFacts, Trouble, ValueFacts, ValueQuery,
+    QuotaFacts, RuntimeIntrospection, SettingFacts, SnapshotFacts, TelemetryReport, Trouble, ValueFacts,
+    ValueQuery,
 };
 use numax_net::ca::days_left;
 use numax_net::{NetHandle, Troubles};
@@ -15,9 +16,11 @@ use numax_rest::store::Store;
 use numax_runtime::QuotaUse;
 use numax_runtime::{Backend, Module, PeerState};
 use numax_snapshots::{Found, Snapshot, quiet};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::modules::{Modules, State, Status};
 use crate::problems::{self, unavailable};
+use crate::telemetry::{self, Telemetry};
 
 fn of_datastore(trouble: numax_replica::Trouble) -> Trouble {
     use numax_replica::Trouble::{DiskFull, EngineFails, RowsDamaged};
@@ -59,6 +62,13 @@ fn is_awaited(status: &Status) -> bool {
     const INIT: Duration = Duration::from_secs(30);
     status.state == State::Loading
         || status.state == State::Starting && status.since.elapsed().unwrap_or_default() < INIT
+}
+
+impl Modules {
+    /// Sends telemetry reports until the returned handle is dropped.
+    pub fn start_telemetry(&self, telemetry: Telemetry) -> AbortOnDropHandle<()> {
+        AbortOnDropHandle::new(tokio::spawn(telemetry.run(self.clone(), self.node().mean_peers.clone())))
+    }
 }
 
 #[async_trait::async_trait]
@@ -192,6 +202,10 @@ impl RuntimeIntrospection for Modules {
 
     fn meters(&self) -> numax_introspect::meters::Meters {
         crate::meters::collect(self)
+    }
+
+    fn telemetry(&self) -> TelemetryReport {
+        telemetry::report(self, &self.node().mean_peers)
     }
 
     fn settings(&self) -> Vec<SettingFacts> {

@@ -24,6 +24,7 @@ pub mod signing;
 mod snapshots;
 mod state_file;
 mod store_sizes;
+mod telemetry;
 mod uploads;
 mod values;
 
@@ -33,4 +34,5 @@ pub use introspect::snapshot_facts;
 pub use modules::{ModuleError, Modules, State, Status, audit_log, guarded, load};
 pub use node::Node;
 pub use snapshots::{SnapshotStats, Snapshots, cluster_of};
+pub use telemetry::Telemetry;
 pub use uploads::has_uploads;

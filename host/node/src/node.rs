@@ -19,6 +19,7 @@ use crate::config::{NodeConfig, follow};
 use crate::datastore::Datastore;
 use crate::snapshots::Snapshots;
 use crate::store_sizes::StoreSizes;
+use crate::telemetry::Mean;
 
 /// A running node. Clones are the same node.
 #[derive(Clone)]
@@ -29,6 +30,8 @@ pub struct Node {
     pub(crate) added_peers: Option<Arc<AddedPeers>>,
     snapshots: Arc<Snapshots>,
     pub(crate) sizes: StoreSizes,
+    /// Connected peers, sampled only while telemetry is enabled.
+    pub(crate) mean_peers: Arc<Mean>,
     bus: Bus,
     settings: watch::Receiver<NodeConfig>,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
@@ -74,6 +77,7 @@ impl Node {
             sizes: StoreSizes::default(),
             bus,
             settings,
+            mean_peers: Arc::default(),
             _cluster_ports: bound.map(own),
         })
     }
@@ -96,6 +100,7 @@ impl Node {
             sizes: StoreSizes::default(),
             bus: Bus::default(),
             settings,
+            mean_peers: Arc::default(),
             _cluster_ports: None,
         })
     }

@@ -33,6 +33,7 @@ fn routes() -> OpenApiRouter<Arc<dyn RuntimeControl>> {
         .routes(routes!(status::get_node))
         .routes(routes!(status::get_config))
         .routes(routes!(status::get_metrics))
+        .routes(routes!(status::get_telemetry))
         .routes(routes!(status::get_health))
         .routes(routes!(status::get_ready))
         .routes(routes!(modules::list_modules))

@@ -9,12 +9,14 @@ use axum::routing::any;
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use numax_introspect::{NodeFacts, NodeState, RuntimeIntrospection, SettingFacts, prometheus, text};
+use numax_introspect::{
+    NodeFacts, NodeState, RuntimeIntrospection, SettingFacts, TelemetryReport, prometheus, text,
+};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::error::{ApiResult, not_found};
-use super::extract::{Format, Node};
+use super::extract::{Format, Node, json};
 use crate::recent::Recent;
 
 /// The result of a health check.
@@ -42,6 +44,15 @@ pub(super) async fn get_config(node: Node, format: Format) -> ApiResult {
     responses((status = 200, description = "The Prometheus text format", body = String)))]
 pub(super) async fn get_metrics(State(node): Node) -> Response {
     metrics(prometheus(&*node).into())
+}
+
+/// Get the telemetry report
+///
+/// The node sends this report only if telemetry is enabled.
+#[utoipa::path(get, path = "/api/v1/telemetry", tag = "node",
+    responses((status = 200, description = "The report", body = TelemetryReport)))]
+pub(super) async fn get_telemetry(node: Node) -> ApiResult {
+    json(&node.telemetry())
 }
 
 /// Check whether the node needs a restart

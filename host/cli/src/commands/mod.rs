@@ -17,6 +17,7 @@ pub(crate) mod policy;
 pub(crate) mod repair;
 pub(crate) mod run;
 pub(crate) mod snapshot;
+pub(crate) mod telemetry;
 pub(crate) mod tools;
 pub(crate) mod trust;
 

@@ -19,5 +19,6 @@ mod signing;
 mod snapshot;
 #[cfg(feature = "object-store")]
 mod snapshot_bucket;
+mod telemetry;
 mod tools;
 mod usage;

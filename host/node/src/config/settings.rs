@@ -324,4 +324,7 @@ settings! {
     telemetry_enabled: bool = "false", ["telemetry", "enabled", "NX_TELEMETRY_ENABLED", "--telemetry-enabled", "BOOL"];
     /// URL that receives the report; numax has no built-in endpoint
     telemetry_endpoint: Option<String>, ["telemetry", "endpoint", "NX_TELEMETRY_ENDPOINT", "--telemetry-endpoint", "URL"];
+    /// Time between reports; the first is sent after one interval
+    telemetry_interval: Duration = "24h",
+        ["telemetry", "interval", "NX_TELEMETRY_INTERVAL", "--telemetry-interval", "DURATION"];
 }

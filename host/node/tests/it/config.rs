@@ -83,6 +83,7 @@ tls_key = "api.key"
 behind_proxy = false
 hosts = ["a.example"]
 [telemetry]
+interval = "12h"
 enabled = false
 endpoint = "https://collector.example/"
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use numax_admin::{ApiConfig, ApiListener, Door, Observed};
 use numax_node::config::{LogFormat, ModuleConfig, NodeConfig, Transport};
-use numax_node::{ModuleError, Modules, Node, NodeError, State, Status, has_uploads};
+use numax_node::{ModuleError, Modules, Node, NodeError, State, Status, Telemetry, has_uploads};
 use numax_os::process::raise_open_files;
 use numax_os::signals::{Listener, Signal};
 use numax_rest::store::Store;
@@ -38,6 +38,7 @@ pub(super) enum Lifetime {
 /// Starts the node, runs the modules, ends the node, whatever happened between.
 pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArgs) -> Result<(), Failure> {
     let api = if plan.lifetime == Lifetime::Plain { None } else { super::api::settings(config)? };
+    let telemetry = Telemetry::from_config(config).map_err(Failure::usage)?;
     let signals = Signals::take(config.log_format.value)?;
     raise_open_files();
     let node = Node::start(config).await.map_err(|error| match error {
@@ -68,6 +69,7 @@ pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArg
     }
     let door = tokio::spawn(door(node.clone(), modules.clone()));
     let _observed = observed(config, &modules).await?;
+    let _telemetry = telemetry.map(|telemetry| modules.start_telemetry(telemetry));
     let values = Arc::new(wanted_values);
     let result = with_node(config, &node, &modules, plan, api, &values, &signals).await;
     // Its files go before another node can have the datastore.
