@@ -3,18 +3,25 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod api;
+mod build;
 mod ca;
 mod cluster;
+mod compatibility;
 mod config;
 mod datastore;
 mod dev;
 mod door;
+mod files;
+mod foreign_files;
 mod guests;
 mod legacy;
 mod new;
+mod node_keys;
 mod policy;
 mod program;
 mod run;
+#[cfg(feature = "object-store")]
+mod shared_bucket;
 mod signing;
 mod snapshot;
 #[cfg(feature = "object-store")]
