@@ -294,7 +294,11 @@ mod tests {
         let mut commands = 0;
         for document in guides.chain(others.map(|name| root.join(name))).chain(sdks) {
             let text = std::fs::read_to_string(&document).unwrap();
-            for line in text.lines().map(str::trim).filter(|line| line.starts_with("numax ")) {
+            // Every second part is a fenced block. Prose may begin with the program's name too.
+            let code = text.split("```").enumerate().flat_map(|(index, part)| {
+                part.lines().filter(move |line| index % 2 == 1 || line.starts_with("    "))
+            });
+            for line in code.map(str::trim).filter(|line| line.starts_with("numax ")) {
                 let end = ["  #", " # ", " && ", " > ", " \\", " ["]
                     .iter()
                     .filter_map(|sign| line.find(sign))
