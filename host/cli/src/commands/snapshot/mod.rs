@@ -186,7 +186,9 @@ fn print_list(listed: &[ListedSnapshot], whereabouts: &str, as_json: bool) -> Re
     let mut result = Ok(());
     for entry in listed {
         let line = match entry {
-            ListedSnapshot::Intact(SnapshotFacts { id, node, engine, rows, bytes, .. }) => {
+            ListedSnapshot::Intact(SnapshotFacts { id, path, node, engine, rows, bytes, .. }) => {
+                // `restore` finds a renamed snapshot by its directory's name, not by the id in its manifest.
+                let id = path.rsplit(['/', '\\']).next().unwrap_or(id);
                 format!(
                     "{id}  node {}  {engine}  {rows} rows  {}",
                     node.get(..8).unwrap_or(node),
