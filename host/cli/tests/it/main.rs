@@ -26,6 +26,7 @@ mod signing;
 mod snapshot;
 #[cfg(feature = "object-store")]
 mod snapshot_bucket;
+mod snapshot_metrics;
 mod telemetry;
 mod tools;
 mod usage;
