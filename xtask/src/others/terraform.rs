@@ -64,9 +64,9 @@ pub fn lifecycle() -> Result<()> {
     lan.visit(1)?;
     lan.agree(1..=2, 1)?;
 
+    repair_drift(&lan)?;
     change_the_policy(&lan)?;
     change_files(&lan)?;
-    repair_drift(&lan)?;
 
     tofu(&lan, "destroy -auto-approve", 0, "2 destroyed")?;
     for route in ["modules", "peer-addresses"] {
