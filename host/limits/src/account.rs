@@ -36,6 +36,8 @@ pub(crate) struct Shared {
     /// Guests that wait for memory, and the signal that wakes one of them.
     pub(crate) growing: AtomicU64,
     pub(crate) memory_freed: Notify,
+    /// The part of `growing` that serves requests.
+    pub(crate) growing_requests: AtomicU64,
     pub(crate) queue: Queue,
     pub(crate) lock_waiters: LockWaiters,
     exceeded: [AtomicU64; Quota::ALL.len()],

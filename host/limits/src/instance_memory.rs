@@ -35,11 +35,13 @@ struct Waiting {
     pools: Arc<Pools>,
     account: Arc<Account>,
     since: Instant,
+    is_request: bool,
 }
 
 impl Drop for Waiting {
     fn drop(&mut self) {
         self.account.shared.growing.fetch_sub(1, Relaxed);
+        self.account.shared.growing_requests.fetch_sub(self.is_request.into(), Relaxed);
         self.pools.wake_waiters(&self.account);
     }
 }
@@ -102,8 +104,10 @@ impl InstanceMemory {
             return false;
         }
         let waiting = wait.0.get_or_insert_with(|| {
+            let is_request = self.role == Role::Request;
             account.shared.growing.fetch_add(1, Relaxed);
-            Waiting { pools: pools.clone(), account: account.clone(), since: Instant::now() }
+            account.shared.growing_requests.fetch_add(is_request.into(), Relaxed);
+            Waiting { pools: pools.clone(), account: account.clone(), since: Instant::now(), is_request }
         });
         let waited = waiting.since.elapsed();
         if waited >= QUEUE_TIMEOUT {
@@ -130,7 +134,8 @@ impl InstanceMemory {
 
     /// Whether all of the module's requests wait for each other's memory. One fails at once then, instead of all at the timeout.
     fn is_deadlocked(&self) -> bool {
-        self.role == Role::Request && self.account.growing() >= self.account.request_instances().max(2)
+        self.role == Role::Request
+            && self.account.shared.growing_requests.load(Relaxed) >= self.account.request_instances().max(2)
     }
 }
 

@@ -191,3 +191,16 @@ async fn a_lock_holder_gets_the_memory_of_the_newest_lock_waiter() {
     assert!(tokio::join!(biased; wait_for_lock(newer), grow(holder, 500, true)).1);
     assert!(is_pending(older));
 }
+
+#[tokio::test]
+async fn a_waiting_handler_does_not_make_a_request_look_deadlocked() {
+    let (pools, account) = (pools(), module());
+    let [running, guest] = [300; 2].map(|bytes| start(&pools, &account, bytes).unwrap());
+    let handlers = Instance {
+        _permit: InstancePermit::for_handlers(&pools, &account).unwrap(),
+        memory: InstanceMemory::new(pools.clone(), account.clone(), Role::LongLived),
+    };
+    let grown =
+        tokio::join!(biased; grow(handlers, 200, false), grow(guest, 500, false), async { drop(running) });
+    assert_eq!(grown, (true, true, ()));
+}
