@@ -29,7 +29,12 @@ fn read_available() -> u64 {
 
 /// The files with the limits of these control groups of either version, and of those around them. In a container the outermost is its own.
 fn limit_files(groups: &str) -> Vec<PathBuf> {
-    let versions = [("0::/", "", "memory.max"), (":memory:/", "memory", "memory.limit_in_bytes")];
+    // Above `memory.high` the kernel throttles a process so hard that it is a limit in effect.
+    let versions = [
+        ("0::/", "", "memory.max"),
+        ("0::/", "", "memory.high"),
+        (":memory:/", "memory", "memory.limit_in_bytes"),
+    ];
     let files = versions.into_iter().flat_map(|(mark, folder, file)| {
         let group = groups.lines().find_map(|line| Some(line.split_once(mark)?.1)).unwrap_or_default();
         Path::new(group)
@@ -123,6 +128,8 @@ mod tests {
         let wanted = [
             "new/memory.max",
             "memory.max",
+            "new/memory.high",
+            "memory.high",
             "memory/old/memory.limit_in_bytes",
             "memory/memory.limit_in_bytes",
         ];
