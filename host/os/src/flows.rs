@@ -43,14 +43,3 @@ pub fn source_for(to: IpAddr) -> Option<IpAddr> {
     socket.connect((to, 9)).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }
-
-/// Whether an address begins like the one from which this machine would reach it, with 16 bits of IPv4 or 48 of IPv6. Then it may be on the
-/// same link, where each address takes an entry in the table of neighbours (ARP).
-#[must_use]
-pub fn is_near(address: IpAddr) -> bool {
-    match (source_for(address), address) {
-        (Some(IpAddr::V4(own)), IpAddr::V4(other)) => own.octets()[..2] == other.octets()[..2],
-        (Some(IpAddr::V6(own)), IpAddr::V6(other)) => own.octets()[..6] == other.octets()[..6],
-        _ => false,
-    }
-}

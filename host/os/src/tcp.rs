@@ -68,44 +68,10 @@ fn queued(_: &TcpStream) -> usize {
     0
 }
 
-/// For how long a connection has been established, if nothing was written to it yet: also before it was accepted. Only Linux tells.
-#[must_use]
-#[cfg(target_os = "linux")]
-#[expect(unsafe_code, reason = "no library has this call")]
-pub fn age(stream: &std::net::TcpStream) -> Duration {
-    // `tcp_info` up to `tcpi_last_data_sent`.
-    let (mut info, mut bytes) = ([0u32; 12], 48);
-    let socket = std::os::fd::AsRawFd::as_raw_fd(stream);
-    // SAFETY: the socket is open while it is borrowed, and the call writes no more than so many bytes, or nothing if it fails.
-    unsafe {
-        libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, info.as_mut_ptr().cast(), &raw mut bytes)
-    };
-    Duration::from_millis(info[11].into())
-}
-
-/// Zero: only Linux tells.
-#[must_use]
-#[cfg(not(target_os = "linux"))]
-pub fn age(_: &std::net::TcpStream) -> Duration {
-    Duration::ZERO
-}
-
 /// [`undelivered`] for the connection between two addresses, also once it is closed. None when the system has forgotten it, or does not tell.
 #[must_use]
 pub fn undelivered_between(local: SocketAddr, remote: SocketAddr) -> Option<usize> {
     send_queue(local, remote)?.try_into().ok()
-}
-
-/// How many ports the system has for connections to one server. None if it takes those of closed ones again, or does not tell.
-#[must_use]
-pub fn ports_for_one_server() -> Option<u64> {
-    let setting = |name| std::fs::read_to_string(format!("/proc/sys/net/ipv4/{name}")).unwrap_or_default();
-    let range = setting("ip_local_port_range");
-    let (first, last) = range.trim().split_once(char::is_whitespace)?;
-    last.parse::<u64>()
-        .ok()?
-        .checked_sub(first.parse().ok()?)
-        .filter(|_| setting("tcp_tw_reuse").trim() != "1")
 }
 
 /// By sock_diag(7).
@@ -164,17 +130,5 @@ mod tests {
     fn the_setting_that_is_advised_is_enough() {
         let advised = raised("5500\t7300\t11000\n", 100 << 20).unwrap();
         assert_eq!((advised.as_str(), raised(&advised, 100 << 20)), ("19200 25600 32000", None));
-    }
-
-    #[test]
-    fn a_connection_ages_before_it_is_accepted_whatever_its_client_sends() {
-        let (listener, began) =
-            (std::net::TcpListener::bind("127.0.0.1:0").unwrap(), std::time::Instant::now());
-        let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let ticks = Duration::from_millis(50);
-        std::thread::sleep(4 * ticks);
-        io::Write::write_all(&mut client, b"G").unwrap();
-        let age = age(&listener.accept().unwrap().0);
-        assert!(ticks < age && age < began.elapsed() + ticks, "{age:?}");
     }
 }
