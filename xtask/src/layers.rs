@@ -55,9 +55,15 @@ fn runtime_modules_import_only_lower_layers() {
     let src = shell::root().join("host/runtime/src");
     let mut files = files_in(&src);
     files.retain(|file| file.extension() == Some("rs".as_ref()) && *file != src.join("lib.rs"));
-    let check = |file: &PathBuf| violations(file.strip_prefix(&src).unwrap(), &fs::read_to_string(file).unwrap());
+    let check =
+        |file: &PathBuf| violations(file.strip_prefix(&src).unwrap(), &fs::read_to_string(file).unwrap());
     let found = Vec::from_iter(files.iter().flat_map(check));
-    assert!(found.is_empty(), "import only lower layers, as crate::MODULE; see LAYERS in {}:\n{}", file!(), found.join("\n"));
+    assert!(
+        found.is_empty(),
+        "import only lower layers, as crate::MODULE; see LAYERS in {}:\n{}",
+        file!(),
+        found.join("\n")
+    );
 }
 
 #[test]

@@ -12,6 +12,8 @@ mod foreground;
 mod fuzz;
 mod guests;
 mod lan;
+#[cfg(test)]
+mod layers;
 mod lint;
 mod others;
 mod product;

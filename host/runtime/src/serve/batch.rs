@@ -79,7 +79,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_does_not_wait_long_for_a_node_that_catches_up() {
-        struct CatchingUp(crate::Bus);
+        struct CatchingUp(crate::bus::Bus);
 
         #[async_trait::async_trait]
         impl Backend for CatchingUp {
@@ -91,13 +91,13 @@ mod tests {
                 std::future::pending().await
             }
 
-            fn bus(&self) -> &crate::Bus {
+            fn bus(&self) -> &crate::bus::Bus {
                 &self.0
             }
         }
 
         let (node, batch) = (
-            CatchingUp(crate::Bus::default()),
+            CatchingUp(crate::bus::Bus::default()),
             Dot { origin: Origin { node: NodeId([1; 32]), start: 1 }, seq: 1 },
         );
         assert_eq!(tokio::time::timeout(10 * PATIENCE, arrives(&node, batch)).await, Ok(false));
