@@ -30,6 +30,9 @@ pub struct Options {
     /// Only the cases whose name contains this.
     #[arg(default_value = "")]
     filter: String,
+    /// The program to test, instead of building it.
+    #[arg(long, value_name = "PATH")]
+    program: Option<PathBuf>,
 }
 
 /// What a case works with.
@@ -89,7 +92,10 @@ const CASES: &[Case] = &[
 /// Builds what the cases need and runs them.
 pub fn run(options: &Options) -> Result<()> {
     setup::toolchain()?;
-    let numax = shell::step("build numax", setup::numax)?;
+    let numax = match &options.program {
+        Some(program) => std::path::absolute(program)?,
+        None => shell::step("build numax", setup::numax)?,
+    };
     let mut guests = Vec::new();
     for language in Language::available() {
         let wasm =
