@@ -77,6 +77,11 @@ pub(crate) fn read_supplied(path: &Path) -> Result<Option<String>, IdentityError
     read_without(path, 0o002)
 }
 
+/// Reads a signing key or a CA's key. Only its owner may have access.
+pub(crate) fn read_owner_only(path: &Path) -> Result<Option<String>, IdentityError> {
+    read_without(path, 0o077)
+}
+
 fn read_without(path: &Path, forbidden_mode: u32) -> Result<Option<String>, IdentityError> {
     let Some((text, mode)) = read_with_mode(path)? else { return Ok(None) };
     match mode & forbidden_mode {

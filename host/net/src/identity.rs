@@ -71,7 +71,19 @@ impl NodeKey {
     /// # Errors
     /// The file is missing, writable by all users, or no ECDSA P-256 key.
     pub fn from_file(path: &Path) -> Result<Self, IdentityError> {
-        let text = files::read_supplied(path)?.ok_or_else(|| IdentityError::Missing {
+        Self::from_content(files::read_supplied(path)?, path)
+    }
+
+    /// A signing key in a file of the operator's.
+    ///
+    /// # Errors
+    /// The file is missing, accessible by anyone but its owner, or no ECDSA P-256 key.
+    pub fn from_owner_only_file(path: &Path) -> Result<Self, IdentityError> {
+        Self::from_content(files::read_owner_only(path)?, path)
+    }
+
+    fn from_content(text: Option<String>, path: &Path) -> Result<Self, IdentityError> {
+        let text = text.ok_or_else(|| IdentityError::Missing {
             path: path.to_owned(),
             hint: "check the path of the key",
         })?;

@@ -113,3 +113,19 @@ fn a_restore_into_an_empty_volume_adopts_the_configured_key() {
     ok(at, "snapshot restore backups/latest --data data");
     command(at, RUN).expect(0, &[&node]);
 }
+
+#[cfg(unix)]
+#[test]
+fn a_signing_key_must_be_private_to_its_owner() {
+    let (folder, _) = with_secret();
+    let at = folder.path();
+    fs::write(at.join("app.wasm"), b"\0asm\x0d\0\x01\0").unwrap();
+    fs::write(at.join("app.policy.toml"), "version = 1\n").unwrap();
+    let sign = |mode| {
+        set_mode(&at.join("secret/tls.key"), mode).unwrap();
+        command(at, "policy sign app.wasm --key secret/tls.key")
+    };
+    sign(0o644).expect(1, &["chmod 600"]);
+    sign(0o640).expect(1, &["chmod 600"]);
+    sign(0o600).expect(0, &[]);
+}

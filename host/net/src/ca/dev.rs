@@ -38,5 +38,6 @@ pub fn dev_authority(data: &Path) -> Result<Authority, IdentityError> {
         }
         return init_locked(&dir, &CaOptions { name: "numax development".into(), ..CaOptions::default() });
     }
-    Authority::open(&dir)
+    // A node reads this key, possibly from a volume whose modes `fsGroup` has changed.
+    Authority::open_with(&dir, files::read_private)
 }

@@ -106,11 +106,18 @@ impl Authority {
     /// # Errors
     /// A file is missing, corrupt, or the key is readable by others.
     pub fn open(dir: &Path) -> Result<Self, IdentityError> {
+        Self::open_with(dir, files::read_owner_only)
+    }
+
+    fn open_with(
+        dir: &Path,
+        read_key: fn(&Path) -> Result<Option<String>, IdentityError>,
+    ) -> Result<Self, IdentityError> {
         let hint = "name the folder of the cluster's authority with --ca, on the machine that has it; for a new cluster, `numax ca init` makes an authority";
         let missing = |path: &Path| IdentityError::Missing { path: path.to_owned(), hint };
         let (certificate_path, key_path) = (dir.join(CA_CERTIFICATE), dir.join(CA_KEY));
         let certificate = files::read(&certificate_path)?.ok_or_else(|| missing(&certificate_path))?;
-        let key = files::read_private(&key_path)?.ok_or_else(|| missing(&key_path))?;
+        let key = read_key(&key_path)?.ok_or_else(|| missing(&key_path))?;
         let pair = KeyPair::from_pkcs8_pem_and_sign_algo(&key, &PKCS_ECDSA_P256_SHA256)
             .map_err(|e| IdentityError::BadKey { path: key_path, detail: e.to_string() })?;
         let info = inspect_text(&certificate, &certificate_path)?;

@@ -195,7 +195,7 @@ fn an_authoritys_files_must_belong_together() {
     ca::init(&b, &CaOptions::default()).unwrap();
     fs::copy(b.join(ca::CA_CERTIFICATE), a.join(ca::CA_CERTIFICATE)).unwrap();
     assert!(matches!(Authority::open(&a), Err(IdentityError::BadCertificate { .. })));
-    set_mode(&b.join(ca::CA_KEY), 0o644);
+    set_mode(&b.join(ca::CA_KEY), 0o640);
     assert!(matches!(Authority::open(&b), Err(IdentityError::Exposed { .. })));
 }
 

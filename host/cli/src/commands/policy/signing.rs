@@ -100,6 +100,7 @@ impl SubjectArgs {
 pub(super) fn sign(args: &SignArgs) -> Result<(), Failure> {
     args.subject.read(|node, subject| {
         let key = match args.key.as_ref().or(node.tls_key.value.as_ref()) {
+            Some(file) if args.key.is_some() => NodeKey::from_owner_only_file(file),
             Some(file) => NodeKey::from_file(file),
             None => {
                 if !node.datastore.value.exists() {
