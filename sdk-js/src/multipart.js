@@ -30,7 +30,9 @@ function searcher(bytes) {
       if (end >= bytes.length) return -1;
       // Windows overlap, because the text can lie across their border.
       start = Math.max(from, end - text.length);
-      window = singleByte.decode(bytes.subarray(start, start + text.length + WINDOW));
+      const chunk = bytes.subarray(start, start + text.length + WINDOW);
+      // The decoder of some Node versions drops a leading 0xFF.
+      window = singleByte.decode(chunk).padStart(chunk.length, '\xff');
     }
   };
 }

@@ -47,3 +47,8 @@ test('a truncated or malformed body is an error', () => {
   assert.throws(() => parse(body.replace('one', 'one\r\n--xyzw')), /inside a part/);
   assert.throws(() => parse(body.replace('\r\n\r\n', '\r\n')), /no empty line/);
 });
+
+test('a search window may begin with 0xFF', () => {
+  const body = Buffer.from(`${part('name=f; filename=f', '\xff'.repeat(200_000))}--xyz--`, 'latin1');
+  assert.equal(parseMultipart(body, 'multipart/form-data; boundary=xyz').get('f').size, 200_000);
+});

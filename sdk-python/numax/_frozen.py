@@ -10,7 +10,7 @@ import random
 import sys
 from collections.abc import Callable, Iterator, MutableMapping
 from contextlib import ExitStack, contextmanager
-from types import FrameType
+from types import FrameType, MethodType
 from typing import Any, NamedTuple
 
 APP = "/app/"
@@ -110,6 +110,18 @@ def watch() -> Iterator[list[Read]]:
             _unseeded.pop(id(generator), None)
         real_setstate(generator, state)
 
+    def watched(draw: Callable[..., float]) -> Callable[..., float]:
+        def wrapper(generator: random.Random, *args: int) -> float:
+            if id(generator) in _unseeded:
+                recorder.record("random")
+            return draw(generator, *args)
+
+        return wrapper
+
+    # Every other method of a generator draws through one of these two.
+    draw_float, draw_bits = watched(random.Random.random), watched(random.Random.getrandbits)
+    shared: random.Random = vars(random)["_inst"]
+    _unseeded[id(shared)] = shared
     variables = _WatchedVariables(vars(os.environ)["_data"], recorder)
     replacements: list[tuple[object, str, object]] = [
         (os.environ, "_data", variables),
@@ -118,6 +130,11 @@ def watch() -> Iterator[list[Read]]:
         (random, "_urandom", urandom),
         (random.Random, "seed", seed),
         (random.Random, "setstate", setstate),
+        (random.Random, "random", draw_float),
+        (random.Random, "getrandbits", draw_bits),
+        (random, "seed", MethodType(seed, shared)),
+        (random, "random", MethodType(draw_float, shared)),
+        (random, "getrandbits", MethodType(draw_bits, shared)),
     ]
     with ExitStack() as undo:
         undo.callback(setattr, recorder, "active", False)

@@ -32,6 +32,12 @@ class Reads(unittest.TestCase):
         for app in ["os.urandom(8)", "secrets.token_hex()", "uuid.uuid4()", "random.SystemRandom().random()"]:
             self.assertEqual(top_level(app)[0], [Read("random", "", "app.py:1", "")], app)
 
+    def test_draws_from_unseeded_generators_are_recorded(self):
+        for app in ["random.Random().getrandbits(128)", "def f(): random.choices('ab')\nf()", "random.random()"]:
+            self.assertEqual(top_level(app)[0], [Read("random", "", "app.py:1", "")], app)
+        for app in ["random.Random()", "random.Random(7).random()", "random.seed(7); random.randint(1, 6)"]:
+            self.assertEqual(top_level(app)[0], [], app)
+
     def test_nothing_is_recorded_after_the_build(self):
         before = (os.urandom, random.Random.seed)
         reads, names = top_level("from os import environ, urandom\ndef handler(): environ.get('A'), urandom(1)")

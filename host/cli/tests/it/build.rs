@@ -60,11 +60,11 @@ fn javascript_uploads_arrive_intact() {
     write(project, "main.js", include_str!("../apps/uploads/main.js"));
     write(project, "policy.toml", POLICY);
     numax(project, "build").expect(0, &[]);
-    let (_node, address) = serve(project, &[]);
+    let (node, address) = serve(project, &[]);
 
     let every_byte: Vec<u8> = (0..=255).rev().collect();
     let small = form(&[b"abc", b"", &every_byte, b"\r\n--xy\r\n\r\n"]);
-    let large = form(&[&every_byte.repeat(12_000_000 / 256)]);
+    let large = form(&[&every_byte.repeat(12_000_000 / 256), &vec![0xff; 200_000]]);
     for (body, listed) in [&small, &large] {
         for path in ["/direct", "/response", "/encoded-response", "/encoded-request"] {
             let (status, got) = post(&address, path, body);
@@ -74,6 +74,12 @@ fn javascript_uploads_arrive_intact() {
     }
     let (status, error) = post(&address, "/direct", &small.0[..300]);
     assert!(status == 400 && error.ends_with(b"ends before its closing boundary"), "{status}");
+
+    // Only encoding a form needs the grant for random numbers.
+    drop(node);
+    write(project, "dist/app.policy.toml", POLICY.replace("random = true\n", ""));
+    let (_node, address) = serve(project, &[]);
+    assert_eq!(post(&address, "/direct", &small.0), (200, small.1));
 }
 
 #[test]
