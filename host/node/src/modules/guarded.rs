@@ -120,3 +120,10 @@ fn established(node: &NodeConfig, module: &ModuleConfig) -> Option<Arc<Paths>> {
     let folders = [READ, WRITE].into_iter().flat_map(|how| had(how).map(move |path| (path, how == WRITE)));
     Some(Arc::new(Paths::new(&module.name(), folders, had(LINK).collect())))
 }
+
+/// The folders in the policy of an uploaded module. That policy was checked at the upload and cannot change. Blocking.
+pub(super) fn granted_folders(module: &ModuleConfig) -> Option<Arc<Paths>> {
+    let policy = module.read_policy().ok()?;
+    let folders = policy.fs().iter().map(|folder| (folder.host.clone(), folder.write));
+    Some(Arc::new(Paths::new(&module.name(), folders, Vec::new())))
+}

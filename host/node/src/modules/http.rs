@@ -1,6 +1,6 @@
 //! The one listener of all modules that answer HTTP, there as soon as one of them does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use numax_policy::{Capability, KeyPattern, Policy};
 use numax_runtime::{HttpConfig, HttpServer, Module, Runtime, StartError, TlsFiles};
-use tokio::sync::{Mutex, RwLock, SetOnce};
+use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock, SetOnce};
 
 use super::ModuleError;
 use super::last::Last;
@@ -25,6 +25,8 @@ pub(super) struct Http {
     claims: Mutex<Vec<Weak<Module>>>,
     /// The routes of modules that do not run yet, by name.
     awaited: Mutex<BTreeMap<String, Awaited>>,
+    /// Stopped modules. Their routes stay in `awaited` until they are released.
+    reserved: Mutex<BTreeSet<String>>,
     /// Shared by those who are about to name theirs; nothing answers before they have.
     announcing: Arc<RwLock<()>>,
     /// Held while routes are read. Else each module starts a thread, the loads go round all of them, and each leaves pages of its heap.
@@ -102,7 +104,32 @@ impl Http {
 
     /// An announced module answers by itself now, or never will.
     pub(super) async fn arrived(&self, name: &str) {
-        self.change_awaited(|all| all.remove(name)).await;
+        let reserved = self.reserved.lock().await;
+        if !reserved.contains(name) {
+            self.change_awaited(|all| all.remove(name)).await;
+        }
+    }
+
+    /// Keeps the routes of a stopped module, so that no other module receives its requests.
+    pub(super) async fn reserve(self: &Arc<Self>, module: &ModuleConfig) {
+        self.reserved.lock().await.insert(module.name());
+        let is_announced = self.awaited.lock().await.contains_key(&module.name());
+        if !is_announced {
+            self.announce(module, None).await;
+        }
+    }
+
+    /// No module begins to serve while the guard is held.
+    pub(super) fn defer_serving(&self) -> Option<OwnedRwLockReadGuard<()>> {
+        self.announcing.clone().try_read_owned().ok()
+    }
+
+    /// Ends a reservation, if the module has one.
+    pub(super) async fn release(&self, name: &str) {
+        let was_reserved = self.reserved.lock().await.remove(name);
+        if was_reserved {
+            self.arrived(name).await;
+        }
     }
 
     async fn change_awaited<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Awaited>) -> T) {

@@ -1,5 +1,6 @@
 //! From a module's files to a loaded module.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -11,7 +12,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
-use super::guarded::{establish, guarded};
+use super::guarded::{establish, granted_folders, guarded};
 use crate::config::{LogFormat, ModuleConfig, NodeConfig};
 use crate::signing::{Subject, Verifier};
 use crate::{Node, NodeError};
@@ -40,6 +41,8 @@ pub(super) struct Loader {
     loading: Mutex<()>,
     /// The SHA-256 of each loaded version, which its grant identifies.
     hashes: std::sync::Mutex<Vec<(Weak<ModuleGrant>, String)>>,
+    /// Stopped uploaded modules, whose folders stay protected.
+    stopped: std::sync::Mutex<BTreeMap<String, ModuleConfig>>,
 }
 
 impl Loader {
@@ -51,7 +54,17 @@ impl Loader {
             runtime: OnceCell::new(),
             loading: Mutex::default(),
             hashes: std::sync::Mutex::default(),
+            stopped: std::sync::Mutex::default(),
         }
+    }
+
+    /// Ignores configured modules, because [`establish`] has recorded their folders.
+    pub(super) fn set_stopped(&self, name: &str, config: Option<ModuleConfig>) {
+        let mut stopped = self.stopped.lock().unwrap_or_else(PoisonError::into_inner);
+        match config.filter(|config| config.version.is_some()) {
+            Some(config) => stopped.insert(name.to_owned(), config),
+            None => stopped.remove(name),
+        };
     }
 
     /// A version of a module that the node keeps, with the guarantee of its name.
@@ -73,9 +86,10 @@ impl Loader {
         let turn = self.loading.lock().await;
         let engine = self.runtime().await?.engine();
         let node = self.current_config();
+        let stopped = self.stopped.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         let queued = options.queued.clone();
         let mut loading = std::pin::pin!(async {
-            let (module, hash) = load_and_hash(engine, &node, config, options).await?;
+            let (module, hash) = load_and_hash(engine, &node, config, options, stopped).await?;
             let mut hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
             hashes.retain(|(grant, _)| grant.strong_count() > 0);
             hashes.push((Arc::downgrade(module.grant()), hash));
@@ -184,7 +198,7 @@ pub async fn load(
     config: &ModuleConfig,
     options: ModuleOptions,
 ) -> Result<Module, ModuleError> {
-    Ok(load_and_hash(engine, node, config, options).await?.0)
+    Ok(load_and_hash(engine, node, config, options, Vec::new()).await?.0)
 }
 
 async fn load_and_hash(
@@ -192,6 +206,7 @@ async fn load_and_hash(
     node: &NodeConfig,
     config: &ModuleConfig,
     options: ModuleOptions,
+    stopped: Vec<ModuleConfig>,
 ) -> Result<(Module, String), ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
     let structured_log = node.log_format.value == LogFormat::Json;
@@ -211,7 +226,10 @@ async fn load_and_hash(
                 "{name}: guarantee_percent = {guarantee} keeps room that nobody can use, since its policy has share_percent = {share}"
             );
         }
-        let guarded = guarded(&node, &config, &policy);
+        let mut guarded = guarded(&node, &config, &policy);
+        guarded
+            .established
+            .extend(stopped.iter().filter(|other| other.name() != name).filter_map(granted_folders));
         let options =
             ModuleOptions { name: name.clone(), env: config.env.clone(), structured_log, guarded, ..options };
         let verified = verifier.verify(Subject {

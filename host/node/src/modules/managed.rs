@@ -1,9 +1,11 @@
 //! What the API needs on top of running modules: stopped modules, one change at a time, and checks without a start.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::{MutexGuard, PoisonError};
 
 use numax_runtime::Module;
+use tokio::sync::OwnedRwLockReadGuard;
 
 use super::{ModuleError, Modules, Status};
 use crate::config::ModuleConfig;
@@ -13,6 +15,8 @@ pub(super) struct Managed {
     stopped: BTreeMap<String, Status>,
     /// The modules with a change in progress.
     changing: BTreeSet<String>,
+    /// Keeps configured modules from serving until the routes of stopped modules are reserved.
+    startup: Option<OwnedRwLockReadGuard<()>>,
 }
 
 /// Blocks other changes to a module until it is dropped.
@@ -35,10 +39,12 @@ impl Modules {
     /// Reports the node as starting, and holds back changes to modules, until [`Modules::start_uploaded`] has run.
     pub fn begin_startup(&self) {
         self.0.in_startup.send_replace(true);
+        self.managed().startup = self.0.http.defer_serving();
     }
 
     pub(crate) fn end_startup(&self) {
         self.0.in_startup.send_replace(false);
+        self.managed().startup = None;
     }
 
     pub(crate) fn is_in_startup(&self) -> bool {
@@ -70,12 +76,20 @@ impl Modules {
         all
     }
 
-    /// Sets or clears the entry that is listed for a module while it does not run.
-    pub(crate) fn set_stopped(&self, name: &str, status: Option<Status>) {
-        match status {
-            Some(status) => self.managed().stopped.insert(name.to_owned(), status),
-            None => self.managed().stopped.remove(name),
-        };
+    /// Sets or clears the entry of a stopped module. While it is set, the module keeps its routes and folders.
+    pub(crate) async fn set_stopped(&self, name: &str, status: Option<Status>) {
+        let config = status.as_ref().and_then(|status| status.config.clone());
+        self.0.loader.set_stopped(name, config.clone());
+        if let Some(status) = status {
+            // A damaged upload has no configuration, but its last routes are stored under its name.
+            let by_name =
+                || ModuleConfig { name: Some(name.to_owned()), ..ModuleConfig::file(PathBuf::new()) };
+            self.0.http.reserve(&config.unwrap_or_else(by_name)).await;
+            self.managed().stopped.insert(name.to_owned(), status);
+        } else {
+            self.0.http.release(name).await;
+            self.managed().stopped.remove(name);
+        }
     }
 
     /// Loads a module and checks that its routes are free, without starting it.

@@ -118,7 +118,9 @@ impl Change {
         }
         self.save_stopped(true).await?;
         let sha256 = self.modules.sha256(&status);
-        self.modules.set_stopped(self.name(), status.config.map(|config| Status::stopped(config, sha256)));
+        self.modules
+            .set_stopped(self.name(), status.config.map(|config| Status::stopped(config, sha256)))
+            .await;
         self.modules.stop(self.name()).await.map_err(problems::of_module)
     }
 
@@ -134,7 +136,7 @@ impl Change {
             self.halt().await;
             return Err(problem);
         }
-        self.modules.set_stopped(self.name(), None);
+        self.modules.set_stopped(self.name(), None).await;
         Ok(())
     }
 
@@ -145,7 +147,7 @@ impl Change {
         }
         self.save(Record::default()).await?;
         self.halt().await;
-        self.modules.set_stopped(self.name(), None);
+        self.modules.set_stopped(self.name(), None).await;
         self.prune().await
     }
 
@@ -174,7 +176,7 @@ impl Change {
         if record.stopped {
             self.save(record).await?;
             let status = Status::stopped(version.config.clone(), Some(version.sha256.clone()));
-            self.modules.set_stopped(self.name(), Some(status));
+            self.modules.set_stopped(self.name(), Some(status)).await;
             return Ok(());
         }
         let old = self.modules.status(self.name()).and_then(|status| status.config);
@@ -190,7 +192,7 @@ impl Change {
             }
             return Err(problem);
         }
-        self.modules.set_stopped(self.name(), None);
+        self.modules.set_stopped(self.name(), None).await;
         tracing::info!(
             module = self.name(),
             version = version.id,

@@ -13,7 +13,13 @@ impl Modules {
     /// A module that fails is logged and retried, and does not affect the others.
     pub async fn start_uploaded(&self) {
         match self.stored().await {
-            Ok(stored) => stored.into_iter().for_each(|(name, active)| self.restore(name, active)),
+            Ok(mut stored) => {
+                // Stopped modules come first, so that their routes are reserved before the others serve.
+                stored.sort_by_key(|(_, active)| matches!(active, Ok(Active { stopped: false, .. })));
+                for (name, active) in stored {
+                    self.restore(name, active).await;
+                }
+            }
             Err(error) => tracing::error!("uploaded modules cannot be started: {error}"),
         }
         self.end_startup();
@@ -32,7 +38,7 @@ impl Modules {
             .await
     }
 
-    fn restore(&self, module: String, active: io::Result<Active>) {
+    async fn restore(&self, module: String, active: io::Result<Active>) {
         match active {
             _ if self.status(&module).is_some() => {
                 tracing::warn!(
@@ -41,7 +47,7 @@ impl Modules {
                 );
             }
             Ok(Active { version, stopped: true }) => {
-                self.set_stopped(&module, Some(Status::stopped(version.config, Some(version.sha256))));
+                self.set_stopped(&module, Some(Status::stopped(version.config, Some(version.sha256)))).await;
             }
             Ok(Active { version, stopped: false }) => {
                 let started = self.start(version.config);
@@ -54,7 +60,7 @@ impl Modules {
             Err(error) => {
                 tracing::error!(module, "the uploaded module cannot be started: {error}");
                 let trouble = Some(error.to_string());
-                self.set_stopped(&module, Some(Status { trouble, ..Status::new(State::Stopped) }));
+                self.set_stopped(&module, Some(Status { trouble, ..Status::new(State::Stopped) })).await;
             }
         }
     }

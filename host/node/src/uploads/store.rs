@@ -139,6 +139,8 @@ impl ModuleStore {
         state_file::write(&folder.join(MANIFEST), &manifest)?;
         let version = self.version(id)?;
         let (component, policy) = (&version.config.path, version.config.policy_path());
+        // A policy that serves static files needs the folder, even if it is empty.
+        create_private_dir(&component.with_extension("public"))?;
         let mut files = vec![(component.clone(), &upload.component), (policy.clone(), &upload.policy)];
         files
             .extend(upload.signature.iter().map(|bytes| (numax_policy::signature::path_for(&policy), bytes)));

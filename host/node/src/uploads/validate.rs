@@ -48,9 +48,8 @@ fn check(name: &str, upload: &Upload) -> Result<Policy, String> {
             folder.host
         ));
     }
-    match (policy.http().files.is_some(), upload.files.is_empty()) {
-        (true, true) => Err("the policy sets `files` under [http], but the upload has no static files; add them or remove that line".into()),
-        (false, false) => Err("the upload has static files, but the policy does not serve them; add `files = \"public\"` under [http]".into()),
-        _ => Ok(policy),
+    if policy.http().files.is_none() && !upload.files.is_empty() {
+        return Err("the upload has static files, but the policy does not serve them; add `files = \"public\"` under [http]".into());
     }
+    Ok(policy)
 }

@@ -100,11 +100,11 @@ fn target(name: &str, value: NewValue) -> Result<Target, String> {
 }
 
 fn bytes(text: &str, limit: usize) -> Result<Bytes, String> {
-    let bytes = numax_rest::escape::unescape(text).map_err(|error| {
-        format!(
-            "`{}` has an invalid escape; write a backslash as \\\\ and a byte as \\xNN",
-            error.text.replace(char::is_control, " ")
-        )
+    // `unescape` also accepts \n, \" and the like, which would silently change JSON text and Windows paths.
+    let is_strict = text.split(r"\\").all(|part| part.split('\\').skip(1).all(|rest| rest.starts_with('x')));
+    let bytes = numax_rest::escape::unescape(text).ok().filter(|_| is_strict).ok_or_else(|| {
+        let start = String::from_iter(text.chars().take(80)).replace(char::is_control, " ");
+        format!("`{start}` has an invalid escape; write a backslash as \\\\ and a byte as \\xNN")
     })?;
     within(bytes.len(), limit).map(|()| bytes.into())
 }

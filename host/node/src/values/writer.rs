@@ -1,4 +1,4 @@
-//! Turns a wanted value into the operations that lead to it. Writes go into one batch until that is full.
+//! Turns a wanted value into the operations that lead to it. Small values share a batch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,18 +17,25 @@ const OPERATOR: WriterId = WriterId::MAX;
 /// Entries that are read at once.
 const PAGE: usize = 1000;
 
+/// A batch with this many steps or bytes is committed before the next key. That leaves room for a whole collection,
+/// so readers do not see it between the removal of its old entries and the insertion of its new ones.
+const COMMIT_STEPS: usize = 1000;
+const COMMIT_BYTES: usize = 512 << 10;
+
 pub(super) struct Writer<'a> {
     replica: &'a Replica,
     draft: Draft,
     /// The log position of the last commit.
     position: u64,
+    /// Reads and writes since the last commit.
+    steps: usize,
 }
 
 impl<'a> Writer<'a> {
     pub(super) fn new(replica: &'a Replica) -> Self {
         let mut draft = Draft::new(replica.reader(), OPERATOR);
         draft.load_inline(true);
-        Self { replica, draft, position: 0 }
+        Self { replica, draft, position: 0, steps: 0 }
     }
 
     pub(super) fn counter(&mut self, key: &Key) -> Result<u64, Problem> {
@@ -36,6 +43,9 @@ impl<'a> Writer<'a> {
     }
 
     pub(super) fn write(&mut self, Target { key, value }: Target) -> Result<(), Problem> {
+        if self.steps >= COMMIT_STEPS || self.draft.bytes() >= COMMIT_BYTES {
+            self.commit()?;
+        }
         let key = &key;
         match value {
             NewValue::Counter(wanted) => {
@@ -130,6 +140,7 @@ impl<'a> Writer<'a> {
         if self.draft.is_nearly_full() {
             self.commit()?;
         }
+        self.steps += 1;
         loop {
             // The parser has decided which reserved keys are allowed.
             match self.draft.as_system(&operation) {
@@ -150,6 +161,7 @@ impl<'a> Writer<'a> {
                 },
             )?;
         self.position = self.position.max(ticket.position);
+        self.steps = 0;
         Ok(())
     }
 }

@@ -28,7 +28,21 @@ pub(crate) fn set(args: &SetArgs) -> Result<(), Failure> {
         })?,
         None => Value::from(value.as_str()),
     };
+    let value = if Kind::from_config_name(family) == Some(Kind::Doc) { value } else { escaped(value) };
     target.connect()?.call(async |node| node.set_key(key, family, value).await)
+}
+
+/// Escapes every string for the API, so that the node stores it as it was typed.
+fn escaped(value: Value) -> Value {
+    let escape = |text: String| text.replace('\\', r"\\");
+    match value {
+        Value::String(text) => escape(text).into(),
+        Value::Array(elements) => elements.into_iter().map(escaped).collect(),
+        Value::Object(fields) => {
+            fields.into_iter().map(|(name, value)| (escape(name), escaped(value))).collect()
+        }
+        other => other,
+    }
 }
 
 pub(crate) fn remove(args: &RemoveArgs) -> Result<(), Failure> {

@@ -118,3 +118,38 @@ fn an_import_is_checked_whole_and_equals_its_export() {
     assert!(export() == lines.concat());
     site.numax("set a b --data d").expect(1, &["no running node"]);
 }
+
+#[test]
+fn backslashes_in_values_are_kept_or_refused() {
+    let site = Site::new();
+    let node = site.serve("d", "");
+    for (family, typed, read) in [
+        ("registers", r#"{"a":"\"x\ny\""}"#, json!(r#"{"a":"\\"x\\ny\\""}"#)),
+        ("maps", r#"{"a\\b":"C:\\new"}"#, json!({ r"a\\b": r"C:\\new" })),
+        ("sets", r#"["\\x41"]"#, json!([r"\\x41"])),
+        ("docs", r"C:\new", json!(r"C:\new")),
+    ] {
+        site.numax(&format!("set {family} {typed} --family {family} --data d")).expect(0, &[]);
+        assert_eq!(node.get(&format!("keys/{family}"))[0]["value"], read);
+    }
+    for value in [r"C:\new", r#"\""#, r"\\\t"] {
+        let body = json!({ "family": "registers", "value": value });
+        node.call("PUT keys/k", body.to_string()).problem(422, "invalid escape");
+    }
+}
+
+#[test]
+fn a_large_import_commits_between_collections() {
+    let site = Site::new();
+    let node = site.serve("d", "");
+    let commits = || {
+        let metrics = node.call("GET metrics", "").expect(200, "").body;
+        let prefix = r#"numax_batches_total{source="local",result="applied"} "#;
+        metrics.lines().find_map(|line| line.strip_prefix(prefix)).unwrap().parse::<u64>().unwrap()
+    };
+    let before = commits();
+    // Two full batches would hold these, but would split the last set.
+    let lines = ["a", "b", "c"].map(|key| line("sets", key, (0..3500).map(|n| n.to_string()).collect()));
+    node.call("POST import", lines.concat()).expect(200, "");
+    assert_eq!(commits() - before, 3);
+}

@@ -46,7 +46,6 @@ fn a_bad_upload_changes_nothing() {
     for (policy, words) in [
         ("[capabilities]\nnetwork.srve = true", "app.policy.toml:2"),
         ("capabilities.fs = [{ host = 'data', guest = '/d' }]", "absolute path"),
-        (&policy("/*"), "no static files"),
     ] {
         node.upload("app", &[("component", EMPTY), ("policy", policy.as_bytes())]).problem(422, words);
     }
@@ -116,7 +115,7 @@ fn stopping_and_removing_survive_a_restart() {
     }
     assert_eq!(count(&site, "d/uploaded-modules/app"), 4, "the record, two versions and the foreign folder");
     site.numax(&format!("stop app --node {}", node.url)).expect(0, &[]);
-    assert_eq!(node.page("/version").status, 404);
+    assert_eq!(node.page("/version").status, 503);
 
     drop(node);
     let node = site.serve("d", "");
@@ -134,6 +133,48 @@ fn stopping_and_removing_survive_a_restart() {
     assert_eq!(site.serve("d", "").get("modules"), json!([]));
     assert_eq!(count(&site, "d/uploaded-modules/app"), 1);
     assert_eq!(count(&site, "d/uploaded-modules/app/0123456789abcdef"), 1);
+}
+
+#[test]
+fn a_stopped_module_keeps_its_routes_until_it_is_removed() {
+    let site = Site::new();
+    let node = site.serve("d", "");
+    // These uploads also show that the folder of static files may be empty.
+    let narrow = |node: &Node, name: &str| {
+        node.upload(name, &[("component", EMPTY), ("policy", policy("/version").as_bytes())])
+    };
+    upload(&node, "all", EMPTY, "from all", &[]).expect(201, "");
+    narrow(&node, "narrow").expect(201, "");
+    node.call("POST modules/narrow/stop", "").expect(200, "");
+    node.page("/version").expect(503, "");
+
+    drop(node);
+    let node = site.serve("d", "");
+    node.page("/version").expect(503, "");
+    narrow(&node, "third").problem(409, "/version");
+    node.call("POST modules/narrow/start", "").expect(200, "");
+    node.page("/version").expect(404, "");
+    node.call("POST modules/narrow/stop", "").expect(200, "");
+    site.numax("undeploy narrow --data d").expect(0, &[]);
+    node.page("/version").expect(200, "from all");
+}
+
+fn upload_with_folder(node: &Node, name: &str, folder: &std::path::Path, write: bool) -> Reply {
+    let grant = format!("fs = [{{ host = '{}', guest = '/f', write = {write} }}]\n[http]", folder.display());
+    let policy = policy(&format!("/{name}")).replace("[http]", &grant);
+    node.upload(name, &[("component", EMPTY), ("policy", policy.as_bytes())])
+}
+
+#[test]
+fn a_stopped_module_keeps_its_folders_until_it_is_removed() {
+    let site = Site::new();
+    site.write("f/sub/file", "");
+    let (node, folder) = (site.serve("d", ""), site.path().join("f"));
+    upload_with_folder(&node, "reader", &folder.join("sub"), false).expect(201, "");
+    node.call("POST modules/reader/stop", "").expect(200, "");
+    upload_with_folder(&node, "writer", &folder, true).problem(422, "who writes there reaches");
+    site.numax("undeploy reader --data d").expect(0, &[]);
+    upload_with_folder(&node, "writer", &folder, true).expect(201, "");
 }
 
 #[test]
