@@ -1,0 +1,79 @@
+// Binds CodeMirror to a Yjs document, and connects the document to the node with y-websocket.
+
+import { defaultKeymap } from '@codemirror/commands';
+import { Language, defineLanguageFacet, syntaxHighlighting } from '@codemirror/language';
+import { EditorView, keymap, placeholder } from '@codemirror/view';
+import { classHighlighter } from '@lezer/highlight';
+import { parser } from '@lezer/markdown';
+import { yCollab, yUndoManagerKeymap } from 'y-codemirror.next';
+import { WebsocketProvider } from 'y-websocket';
+import { Doc } from 'yjs';
+
+/** @param {string} selector */
+const $ = (selector) => /** @type {HTMLInputElement} */ (document.querySelector(selector));
+
+const room = (new URLSearchParams(location.search).get('doc') || 'notes').replace(/[^\w-]/g, '-').slice(0, 64);
+const doc = new Doc();
+const provider = new WebsocketProvider(`${location.origin.replace('http', 'ws')}/doc`, room, doc);
+const { awareness } = provider;
+
+const view = new EditorView({
+  parent: $('#editor'),
+  extensions: [
+    yCollab(doc.getText('text'), awareness), // numax stores the part named "text"
+    keymap.of([...yUndoManagerKeymap, ...defaultKeymap]),
+    new Language(defineLanguageFacet(), parser),
+    syntaxHighlighting(classHighlighter),
+    placeholder('Write some Markdown…'),
+    EditorView.lineWrapping,
+    EditorView.contentAttributes.of({ 'aria-label': 'Document' }),
+  ],
+});
+
+function announceName() {
+  const name = $('#name').value.trim() || 'Guest';
+  const hue = [...name].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 137) % 360, 0);
+  sessionStorage.setItem('name', name);
+  awareness.setLocalStateField('user', { name, color: `oklch(52% .16 ${hue})`, colorLight: `oklch(65% .16 ${hue} / .3)` });
+}
+
+function showPeople() {
+  const users = [...awareness.getStates().values()].flatMap((state) => state.user ?? []);
+  $('#people').replaceChildren(...users.map((user) => {
+    const item = document.createElement('li');
+    item.textContent = user.name;
+    item.style.backgroundColor = user.color;
+    return item;
+  }));
+}
+
+let node = 'Node';
+let hasOfflineEdits = false;
+
+function showStatus() {
+  $('#status').textContent = provider.synced ? `${node} · connected` : 'Offline';
+  $('#status').classList.toggle('good', provider.synced);
+  $('footer').textContent = provider.synced ? `Document: ${room}` : 'Keep this page open. It sends your edits when it reconnects.';
+}
+
+provider.on('sync', async () => {
+  if (provider.synced) {
+    hasOfflineEdits = false;
+    const status = await fetch('status').then((response) => response.json()).catch(() => null);
+    if (status) node = `Node ${status.node.slice(0, 6)}`;
+  }
+  showStatus();
+});
+provider.on('connection-close', (/** @type {CloseEvent | null} */ event) => {
+  if (!event || event.code < 4400) return;
+  $('#error').textContent = `The node closed the document: ${event.reason}. Copy your text, then reload the page.`;
+});
+doc.on('update', () => (hasOfflineEdits ||= !provider.synced));
+addEventListener('beforeunload', (event) => {
+  if (hasOfflineEdits) event.preventDefault();
+});
+awareness.on('change', showPeople);
+$('#name').value = sessionStorage.getItem('name') ?? `Guest ${doc.clientID % 100}`;
+$('#name').oninput = announceName;
+announceName();
+view.focus();
