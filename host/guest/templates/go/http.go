@@ -13,6 +13,7 @@ const items = numax.Set("my-app:items")
 
 func main() {
 	mux := http.NewServeMux()
+	mux.Handle("GET /feed", onhttp.Func(func(*http.Request) (any, error) { return nil, numax.Follow(items) }))
 	mux.Handle("GET /items", list(func(string) error { return nil }))
 	mux.Handle("PUT /items/{item}", list(items.Add))
 	mux.Handle("DELETE /items/{item}", list(items.Remove))

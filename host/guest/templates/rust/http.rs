@@ -8,6 +8,8 @@ numax::on!(http => handle);
 
 fn handle(request: Request) -> Result<Json<Vec<String>>> {
     match request.route()[..] {
+        // The node keeps this connection and streams each change.
+        ["GET", "feed"] => numax::follow(ITEMS)?,
         ["GET", "items"] => {}
         ["PUT", "items", item] => ITEMS.add(item)?,
         ["DELETE", "items", item] => ITEMS.remove(item)?,
