@@ -3,6 +3,7 @@
 //! What a machine cannot do is said and skipped. Each case of a network runs in a process with namespaces of its own, in which it may
 //! build a [`Lan`](crate::lan::hosts::Lan), and with which all that it started ends.
 
+mod browser;
 mod discovery;
 mod guests;
 mod guide;
@@ -56,6 +57,7 @@ fn prepare(name: &str) -> Prepared {
 type GuestCase = (&'static str, &'static [Tool], fn(&Path) -> Result<()>);
 
 const GUESTS: &[GuestCase] = &[
+    ("browser", browser::TOOLS, browser::example_apps),
     ("legacy_c", &[("clang", "clang"), ("wasm-ld", "lld")], guests::legacy_c),
     ("other_hosts", &[], guests::other_hosts),
     ("nginx", nginx::TOOLS, nginx::reverse_proxy),

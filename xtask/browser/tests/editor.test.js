@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cluster, copyExample, numax, withLogs } from './nodes.js';
+import { openPages, printLatency, status } from './pages.js';
+import { allAgree, allShow } from './wait.js';
+
+const text = (page) => page.evaluate(async () => {
+  const { EditorView } = await import('@codemirror/view');
+  return EditorView.findFromDOM(document.body).state.doc.toString();
+});
+const split = (content) => (content.match(/[^;]+/g) ?? []).sort();
+const words = async (page) => split(await text(page));
+const stored = async (data) => split((await numax('get', 'editor:notes', '--data', data)).replace('docs editor:notes = ', ''));
+const cursors = async (page) => (await page.locator('.cm-ySelectionInfo').allTextContents()).sort();
+
+test('three browsers share a document across a partition, a SIGKILL and reloads', withLogs(async (t) => {
+  const cluster = await new Cluster().start(copyExample('collaborative_editor'));
+  const pages = await openPages(t, cluster.urls);
+  const [a, b, c] = pages;
+  const expected = [];
+  const write = (page, word) => {
+    expected.push(word);
+    return page.keyboard.insertText(`${word};`);
+  };
+  await allShow(pages, status, /connected/);
+
+  const names = ['<b>A</b>', 'B', 'C'];
+  for (const [index, page] of pages.entries()) {
+    await page.fill('#name', names[index]);
+    await page.focus('.cm-content');
+    await write(page, `é🌍${index}`);
+    await allShow(pages, words, expected.sort());
+  }
+  for (const [index, page] of pages.entries()) await allShow([page], cursors, names.toSpliced(index, 1));
+
+  await a.keyboard.type('x;');
+  await allShow(pages, words, [...expected, 'x'].sort());
+  for (const key of ['Backspace', 'Backspace']) await a.keyboard.press(key);
+  await allShow(pages, words, expected);
+
+  await cluster.partitioned(async () => {
+    const before = [...expected];
+    for (const [index, page] of pages.entries()) await write(page, `apart${index}`);
+    for (const [index, data] of ['a', 'b', 'c'].entries()) await allShow([data], stored, [...before, `apart${index}`].sort());
+  });
+  await allShow(pages, words, expected.sort());
+
+  await write(c, 'in-flight');
+  await cluster.nodes[2].kill();
+  await allShow([c], status, 'Offline');
+  await write(c, 'offline');
+  await write(a, 'missed');
+  await cluster.nodes[2].start();
+  await allShow(pages, words, expected.sort());
+
+  const sockets = pages.map((page) => page.socketsOpened);
+  await cluster.reloading((round) => Promise.all(pages.map((page, index) => write(page, `reload${round}.${index}`))));
+  await allShow(pages, words, expected.sort());
+  assert.deepEqual(pages.map((page) => page.socketsOpened), sockets, 'a reload closed a connection');
+
+  await c.reload();
+  await allAgree(pages, text);
+  await allShow(['a', 'b', 'c'], stored, expected);
+
+  await printLatency('editor edit', { sender: a, event: 'beforeinput', receiver: b, edit: (word) => a.keyboard.insertText(word) });
+}));

@@ -1,0 +1,19 @@
+import { test } from 'node:test';
+import { dev, numax, withLogs } from './nodes.js';
+import { openPages } from './pages.js';
+import { allShow } from './wait.js';
+
+const items = (page) => page.locator('li span').allTextContents();
+
+test('the page of a new project follows changes on another node', withLogs(async (t) => {
+  await numax('new', 'shop', '--lang', 'js');
+  const { urls } = await dev('shop');
+  const pages = await openPages(t, urls.slice(0, 2));
+  for (const item of ['tea', '<b>milk</b>']) {
+    await pages[0].fill('input', item);
+    await pages[0].keyboard.press('Enter');
+  }
+  await allShow(pages, items, ['<b>milk</b>', 'tea']);
+  await pages[1].getByLabel('Remove tea').click();
+  await allShow(pages, items, ['<b>milk</b>']);
+}));
