@@ -186,8 +186,7 @@ func Publish(topic string, payload any) error {
 	return keep(payload, func(b []byte) error { return numax_runtime_messaging.Publish(topic, b) })
 }
 
-// Follow streams these values to who asked, when the answer is a success: all first, then what changes. Not in this version of
-// the host.
+// Follow streams these values to who asked, when the answer is a success: all first, then what changes.
 func Follow(values Named) error {
 	family, keys := values.Pattern()
 	return numax_runtime_live.Follow(family, keys, false)

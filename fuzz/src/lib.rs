@@ -1,8 +1,9 @@
-//! Fuzz targets: one for each decoder of bytes that come from other nodes. See the README beside this crate.
+//! Fuzz targets: one for each decoder of bytes that come from other nodes or from editors. See the README beside this crate.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a target fails by panicking")]
 
 mod data;
+mod editor;
 mod protocol;
 mod transport;
 
@@ -33,6 +34,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "batch", run: data::batch, seeds: data::batches },
     Target { name: "page", run: data::page, seeds: data::pages },
     Target { name: "text", run: data::text, seeds: data::text_seeds },
+    Target { name: "editor", run: editor::frame, seeds: editor::seeds },
 ];
 
 #[cfg(test)]

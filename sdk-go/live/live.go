@@ -1,5 +1,5 @@
 // Package live says what shall become of the connection of a GET request that is answered with success; numax.Follow is the usual
-// one. Not in this version of the host.
+// one.
 package live
 
 import (

@@ -292,9 +292,9 @@ export const turn: {
 /** The items, with a commit after every 1,000: for work that is more than one turn holds. */
 export function inTurns<T>(items: Iterable<T>): Generator<T, void, undefined>;
 
-/** Streams these values to who asked, when the answer is a success: all first, then what changes. Not in this version of the host. */
+/** Streams these values to who asked, when the answer is a success: all first, then what changes. */
 export function follow(values: Named, options?: { news?: boolean }): void;
-/** More of what can become of a connection. Not in this version of the host. */
+/** More of what can become of a connection. */
 export const live: {
   /** Makes the WebSocket an editor of this document. */
   edit(doc: Doc, options?: { write?: boolean; name?: string }): void;

@@ -49,13 +49,12 @@ def in_turns(items: Iterable[T]) -> Iterator[T]:
 
 
 def follow(values: Named, news: bool = False) -> None:
-    """Streams these values to who asked, when the answer is a success: all first, then what changes. Not in this version of the
-    host."""
+    """Streams these values to who asked, when the answer is a success: all first, then what changes."""
     call(_host.live.follow, values.family, values.pattern, bool(news))
 
 
 class live:  # noqa: N801
-    """More of what can become of a connection. Not in this version of the host."""
+    """More of what can become of a connection."""
 
     @staticmethod
     def edit(doc: Doc, write: bool = False, name: str = "") -> None:

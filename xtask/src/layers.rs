@@ -19,6 +19,7 @@ const LAYERS: &[&[&str]] = &[
     &["linker"],
     &["module"],
     &["runtime"],
+    &["live"],
     &["serve", "reactive"],
 ];
 

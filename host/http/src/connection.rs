@@ -1,5 +1,6 @@
 //! The state of one connection or HTTP/2 stream, shared between its task and the threads that may close it.
 
+use crate::takeover::Takeover;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -122,7 +123,7 @@ impl Connection {
         self.head_started.clear();
         self.exchanges.fetch_add(1, Relaxed);
         self.expect_flush();
-        Exchange { connection: self.clone(), is_last: AtomicBool::new(false) }
+        Exchange { connection: self.clone(), is_last: AtomicBool::new(false), takeover: Mutex::default() }
     }
 
     /// Notes that response bytes may wait in a buffer until the next flush.
@@ -218,6 +219,7 @@ impl Connection {
 pub struct Exchange {
     connection: Arc<Connection>,
     is_last: AtomicBool,
+    takeover: Mutex<Option<Takeover>>,
 }
 
 impl Exchange {
@@ -239,6 +241,16 @@ impl Exchange {
     /// Closes an HTTP/1 connection after this response.
     pub fn disable_keep_alive(&self) {
         self.is_last.store(true, Relaxed);
+    }
+
+    /// Hands an HTTP/1 connection to `takeover` after the response headers, and releases the request's permit.
+    /// The response body is not sent.
+    pub fn take_over(&self, takeover: Takeover) {
+        *self.takeover.lock().unwrap_or_else(PoisonError::into_inner) = Some(takeover);
+    }
+
+    pub(crate) fn takeover(&mut self) -> Option<Takeover> {
+        self.takeover.get_mut().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     pub(crate) fn is_last(&self) -> bool {

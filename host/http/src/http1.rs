@@ -5,6 +5,7 @@ use crate::config::Config;
 use crate::connection::{Connection, Exchange, now};
 use crate::handler::Handler;
 use crate::headers::content_length;
+use crate::held::encode_head;
 use crate::socket::Socket;
 use crate::worker::Worker;
 use bytes::Bytes;
@@ -19,8 +20,8 @@ use std::convert::Infallible;
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, copy, sink};
@@ -40,11 +41,13 @@ pub(crate) async fn serve<H: Handler>(
 ) -> hyper::Result<()> {
     let (config, connection) = (&worker.shared.config, socket.connection());
     let (had_body, served_in_this_poll) = (&AtomicBool::new(false), &AtomicBool::new(false));
+    let taken_over = &Mutex::new(None);
+    let taken_over = move || taken_over.lock().unwrap_or_else(PoisonError::into_inner);
     let service = service_fn(move |request: Request<Incoming>| {
         let (version, has_body) = (request.version(), !request.body().is_end_stream());
         socket.is_http_10.store(version == Version::HTTP_10, Relaxed);
         had_body.store(has_body, Relaxed);
-        let exchange = connection.begin_request();
+        let mut exchange = connection.begin_request();
         async move {
             // Other connections run between pipelined requests.
             while served_in_this_poll.swap(true, Relaxed) {
@@ -54,6 +57,10 @@ pub(crate) async fn serve<H: Handler>(
             let request = request
                 .map(|body| RequestBody::new(Upload { body, is_read: is_read.clone() }, config, connection));
             let mut response = worker.handle(request, peer, &exchange).await;
+            if let Some(takeover) = exchange.takeover() {
+                *taken_over() = Some((encode_head(&response.into_parts().0), takeover));
+                return std::future::pending().await;
+            }
             // If a body ends after its response, hyper takes the next request without a flush, and responses pile up in memory.
             if is_read.is_some_and(|is_read| !is_read.load(Relaxed)) || exchange.is_last() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -73,21 +80,28 @@ pub(crate) async fn serve<H: Handler>(
         .max_buf_size(config.max_head);
     connection.head_started.set(now());
     let result = {
-        let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
+        let mut serving = builder.serve_connection(TokioIo::new(stream), service);
         let mut timed_out = pin!(next_request_timeout(connection, config));
         let (mut stopped, mut is_stopping) = (pin!(socket.stop.cancelled()), false);
-        poll_fn(|cx| {
+        let result = poll_fn(|cx| {
             if !is_stopping && stopped.as_mut().poll(cx).is_ready() {
                 is_stopping = true;
-                serving.as_mut().graceful_shutdown();
+                Pin::new(&mut serving).graceful_shutdown();
             }
             served_in_this_poll.store(false, Relaxed);
-            match serving.as_mut().poll(cx) {
+            match Pin::new(&mut serving).poll(cx) {
+                Poll::Pending if taken_over().is_some() => Poll::Ready(None),
                 Poll::Pending => timed_out.as_mut().poll(cx).map(|()| None),
                 Poll::Ready(result) => Poll::Ready(Some(result)),
             }
         })
-        .await
+        .await;
+        let held = taken_over().take();
+        if let Some((head, takeover)) = held {
+            let stream = Box::new(serving.into_parts().io.into_inner());
+            worker.shared.held.serve(socket, stream, head, takeover).await;
+        }
+        result
     };
     let Some(result) = result else { return Ok(()) };
     let has_responded = result.as_ref().err().is_none_or(hyper::Error::is_parse);

@@ -3,6 +3,7 @@
 use crate::buffers::{Buffers, LEAST_BUFFER};
 use crate::config::Config;
 use crate::connections::Connections;
+use crate::held::HeldPool;
 use crate::tls::Certificate;
 use crate::worker::Shared;
 use numax_os::ports::{self, OwnPort};
@@ -68,10 +69,11 @@ impl Listener {
             None => None,
         };
         let (socket, address) = listen(address, receive_buffer).map_err(StartError::Listen)?;
+        let (connections, held) = (Connections::new(limit), HeldPool::new(files / 2, limit, memory));
         Ok(Listener {
             port: OwnPort::new(ports::Protocol::Tcp, address),
             socket,
-            shared: Shared { config, address, connections: Connections::new(limit), buffers, certificate },
+            shared: Shared { config, address, connections, held, buffers, certificate },
             is_limited_by_memory: limit >= affordable,
         })
     }
@@ -79,6 +81,11 @@ impl Listener {
     /// The connections that the server will accept.
     pub fn connections(&self) -> &Arc<Connections> {
         &self.shared.connections
+    }
+
+    /// How many connections the application may [take over](crate::Exchange::take_over) at once.
+    pub fn held_limit(&self) -> usize {
+        self.shared.held.limit
     }
 
     /// Whether [`Config::memory`] determines the connection limit.

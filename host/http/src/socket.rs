@@ -30,7 +30,7 @@ pub(crate) struct Socket {
     pub(crate) is_http_10: AtomicBool,
     pub(crate) is_http_2: AtomicBool,
     registration: Registration,
-    _slot: Slot,
+    slot: Mutex<Slot>,
 }
 
 impl Socket {
@@ -52,12 +52,17 @@ impl Socket {
             is_http_10,
             is_http_2,
             registration,
-            _slot: slot,
+            slot: slot.into(),
         })
     }
 
     fn stream(&self) -> MutexGuard<'_, TcpStream> {
         self.stream.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Releases the connection's slot, and holds another permit for its file descriptor.
+    pub(crate) fn replace_slot(&self, permit: Slot) {
+        *self.slot.lock().unwrap_or_else(PoisonError::into_inner) = permit;
     }
 
     pub(crate) fn connection(&self) -> &Arc<Connection> {

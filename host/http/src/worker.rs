@@ -6,6 +6,7 @@ use crate::config::Config;
 use crate::connection::Exchange;
 use crate::connections::Connections;
 use crate::handler::Handler;
+use crate::held::HeldPool;
 use crate::proxy::{self, Client};
 use crate::tls::Certificate;
 use http::header::HOST;
@@ -19,6 +20,7 @@ pub(crate) struct Shared {
     pub(crate) config: Config,
     pub(crate) address: SocketAddr,
     pub(crate) connections: Arc<Connections>,
+    pub(crate) held: HeldPool,
     pub(crate) buffers: Arc<Buffers>,
     pub(crate) certificate: Option<Arc<Certificate>>,
 }

@@ -27,6 +27,7 @@ pub(crate) struct Shared {
     pub(crate) memory: AtomicU64,
     pub(crate) open_files: AtomicU64,
     pub(crate) requests: AtomicU64,
+    pub(crate) live_connections: AtomicU64,
     /// The part of `instances` and `memory` that handlers and commands hold.
     pub(crate) long_lived_instances: AtomicU64,
     pub(crate) long_lived_memory: AtomicU64,

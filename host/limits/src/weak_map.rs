@@ -15,6 +15,17 @@ impl<K, V> Default for WeakMap<K, V> {
 }
 
 impl<K: Eq + Hash, V> WeakMap<K, V> {
+    /// Returns the value that other callers hold for `key`.
+    pub fn find(&self, key: &K) -> Option<Arc<V>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(key)?.upgrade()
+    }
+
+    /// Returns the values whose keys pass a filter.
+    pub fn select(&self, filter: impl Fn(&K) -> bool) -> Vec<Arc<V>> {
+        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known.iter().filter(|(key, _)| filter(key)).filter_map(|(_, value)| value.upgrade()).collect()
+    }
+
     /// Returns the value that other callers hold for `key`, or a new one.
     pub fn get(&self, key: K, new: impl FnOnce() -> V) -> Arc<V> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -20,6 +20,7 @@ pub mod import_table;
 mod instance;
 mod legacy;
 mod linker;
+mod live;
 mod module;
 mod outbound;
 mod reactive;

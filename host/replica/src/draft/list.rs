@@ -12,7 +12,9 @@ use numax_crdt::{
 };
 use numax_store::directed;
 
-use super::{Draft, DraftError, RowWrite, Takes, allowed, both, each, named, page::MAX_PAGE_BYTES, within};
+use super::{
+    Draft, DraftError, Page, RowWrite, Takes, allowed, both, each, named, page::MAX_PAGE_BYTES, within,
+};
 use crate::rows::overlay::bounds;
 
 const KIND: Kind = Kind::List;
@@ -162,6 +164,26 @@ impl Draft {
     /// See [`DraftError`].
     pub fn list_size(&mut self, key: &Key) -> Result<u64, DraftError> {
         self.row_count(KIND, key)
+    }
+
+    /// Element ids in byte order, which moves do not change. A page can be empty and still have a next one.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn list_ids(&mut self, key: &Key, range: &Range, limit: usize) -> Result<Page<Bytes>, DraftError> {
+        let mut page = self.row_entries(KIND, key, range, limit)?.map(|(name, _)| name);
+        // The other rows hold the positions of moved elements.
+        page.items.retain(|name| Position::parse(name.clone()).is_some());
+        Ok(page)
+    }
+
+    /// The position by which an element is sorted: its id, unless it was moved.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn list_position(&self, key: &Key, id: &Position) -> Result<Position, DraftError> {
+        allowed(key.as_bytes())?;
+        self.stands(key, id)
     }
 
     /// Where an element stands for the turn, or stood.

@@ -4,16 +4,21 @@ use super::Message;
 use super::topics::Topics;
 use numax_policy::TopicPattern;
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
 /// Bytes that may wait: some sixty of the largest messages, or 25,000 small ones.
 pub(crate) const INBOX_BYTES: usize = 4 << 20;
 
+/// The start of the host's own topics. Their first segment is empty, so guests can neither publish nor match them.
+pub(crate) const HOST_TOPICS: &str = ".";
+
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
     /// There may be a thousand, and all who publish compare theirs with them: none of those waits for another.
     topics: RwLock<Topics>,
+    accepts_host_topics: AtomicBool,
     inner: Mutex<Inner>,
     arrived: Notify,
 }
@@ -47,6 +52,12 @@ impl Inbox {
 
     fn wants(&self, message: &Message) -> bool {
         self.topics().matches(&message.topic)
+            || message.topic.starts_with(HOST_TOPICS) && self.accepts_host_topics.load(Relaxed)
+    }
+
+    /// Also accepts messages on [`HOST_TOPICS`].
+    pub(crate) fn accept_host_topics(&self) {
+        self.accepts_host_topics.store(true, Relaxed);
     }
 
     /// An instance is about to subscribe to some of these. An answer to what its `init` publishes may come before that has returned.

@@ -12,7 +12,7 @@ mod topics;
 pub(crate) use election::Candidacy;
 pub use flow::Flow;
 pub(crate) use flow::{CROWDED_BYTES_PER_SECOND, Pace};
-pub(crate) use inbox::{INBOX_BYTES, Inbox};
+pub(crate) use inbox::{HOST_TOPICS, INBOX_BYTES, Inbox};
 pub use peer::{PeerState, PeerView};
 pub(crate) use topics::MAX_TOPIC;
 

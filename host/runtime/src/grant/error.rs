@@ -15,16 +15,9 @@ pub enum SessionError {
     /// A quota is used up for now.
     #[error("quota: {0}")]
     Quota(String),
-    /// The node cannot do it at present, or in this version.
+    /// The node cannot do it at present.
     #[error("unavailable: {0}")]
     Unavailable(String),
-}
-
-impl SessionError {
-    /// The answer of what a later version will have.
-    pub(crate) fn not_in_this_version(what: &str) -> SessionError {
-        SessionError::Unavailable(format!("{what} is not in this version"))
-    }
 }
 
 /// Like [`DraftError`], with the misses taken care of.

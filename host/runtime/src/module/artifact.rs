@@ -238,6 +238,7 @@ impl Artifact {
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.options.name, &self.policy);
         let uses_spin_headers = super::spin::uses_headers(&self.component);
+        let may_use_live = memchr::memmem::find(&self.component, b"numax:runtime/live").is_some();
         let source = &mut Source::new(
             std::mem::take(&mut self.component),
             self.path.clone(),
@@ -274,6 +275,7 @@ impl Artifact {
             overhead: surface.overhead,
             cached,
             uses_spin_headers,
+            may_use_live,
             engine: engine.clone(),
             exports,
         };

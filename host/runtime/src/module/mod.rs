@@ -91,6 +91,7 @@ struct Inner {
     overhead: u64,
     cached: bool,
     uses_spin_headers: bool,
+    may_use_live: bool,
     code: blake3::Hash,
     engine: Engine,
     exports: Exports,
@@ -151,6 +152,11 @@ impl Module {
     /// Files that are served before it is asked.
     pub(crate) fn files(&self) -> Option<&Path> {
         self.inner.files.as_deref()
+    }
+
+    /// False if it cannot make `live` calls. Then the server need not keep a copy of each request.
+    pub(crate) fn may_use_live(&self) -> bool {
+        self.inner.may_use_live
     }
 
     /// Whether it reads the request headers that Spin adds.

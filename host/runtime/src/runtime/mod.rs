@@ -12,10 +12,10 @@ use crate::grant::ModuleGrant;
 use crate::instance::Data;
 use crate::module::{Engine, Module};
 use crate::outbound::{Tls, Uplink};
-use crate::session::NodeState;
+use crate::session::{NodeState, Session};
 use crate::wasi::{DiskReserve, Stdio};
 use bytes::Bytes;
-use numax_limits::{InstancePermit, Pools, Quota, Role, metered};
+use numax_limits::{CpuMeter, InstancePermit, Pools, Quota, Role, metered};
 use std::sync::Arc;
 use store::new_store;
 use tokio::sync::mpsc::Sender;
@@ -85,6 +85,16 @@ impl Runtime {
         let is_full = |result: &_| matches!(result, Err(RunError::Busy(_)));
         let admitted = numax_limits::admit(self.pools(), grant.account(), attempt, is_full).await;
         admitted.unwrap_or_else(|| Err(self.full(grant)))
+    }
+
+    /// A session without an instance, for work that the host does on a module's behalf. Poll it under its meter.
+    pub(crate) fn host_session(&self, grant: Arc<ModuleGrant>) -> (Session, Arc<CpuMeter>) {
+        let quota = Some(self.engine().config().call_cpu);
+        let cpu = Arc::new(CpuMeter::new(quota, grant.processors().clone(), self.engine().wasm().ticks()));
+        (
+            Session::new(grant, self.backend().clone(), self.inner.node.clone(), cpu.clone(), Role::Request),
+            cpu,
+        )
     }
 
     /// A store for an instance that serves requests, unless the module is full.

@@ -4,7 +4,7 @@ use crate::error::RunError;
 use crate::grant::{ModuleGrant, Quota};
 use crate::runtime::Runtime;
 use numax_http::{Activity, Connections, Exchange, STALL_TIME};
-use numax_limits::{EvictRequest, RequestPool};
+use numax_limits::{EvictRequest, RequestPermit, RequestPool};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -57,6 +57,11 @@ impl Admission {
         exchange.disable_keep_alive();
         grant.exceeded(Quota::Connections);
         Err(RunError::Busy(format!("{} connections", self.connections.limit())))
+    }
+
+    /// A permit for a request that arrives over a live connection.
+    pub(super) fn try_permit(&self, grant: &ModuleGrant) -> Option<RequestPermit> {
+        self.permits.try_acquire(grant.account())
     }
 
     /// Returns when a guest whose response has just ended is evicted. Otherwise clients that are gone could fill a module.

@@ -8,6 +8,7 @@ use super::config::HttpConfig;
 use super::failure::FailureLog;
 use super::instances::InstancePool;
 use super::invoke::Invoker;
+use super::live::{self, Candidate, Live};
 use super::reply::{EVENTS, for_event_source, forbidden, plain, refused};
 use super::router::climbs;
 use super::routes::Routes;
@@ -29,6 +30,8 @@ pub(super) struct ModuleHandler {
     pub(super) config: Arc<HttpConfig>,
     pub(super) admission: Arc<Admission>,
     pub(super) invoker: Invoker,
+    pub(super) live: Arc<Live>,
+    pub(super) live_worker: Arc<live::Worker>,
 }
 
 impl Handler for ModuleHandler {
@@ -108,7 +111,13 @@ impl ModuleHandler {
             None => false,
         };
         exchange.set_activity(Activity::Application);
+        let saved =
+            (pool.module.may_use_live() && head.method == Method::GET).then(|| Box::new(head.clone()));
         let mut response = self.invoker.invoke(pool, Request::from_parts(head, body), client.is_https).await;
+        if let Some(request) = saved {
+            let candidate = Candidate { request, client, exchange, pool, worker: &self.live_worker };
+            response = Box::pin(self.live.hold(candidate, response)).await;
+        }
         if is_batch_missing {
             batch::forget(response.headers_mut());
         }

@@ -178,13 +178,18 @@ impl Instance {
         // What the instance wrote after its previous response does not belong to this request.
         gate.take_written();
         errors.take_said();
+        let live = data.session.live.clone();
+        live.begin_request(request.method() == Method::GET);
         data.outputs.is_head = request.method() == Method::HEAD;
         let request =
             data.http().new_incoming_request(if is_https { Scheme::Https } else { Scheme::Http }, request)?;
         // A reused instance could keep every request, so the headers count as its memory.
         let request = crate::linker::headers::counted(data, request)?;
         // The callback runs inside `response-outparam.set`, after its commit.
-        let out = data.http().new_response_outparam_from_callback(move |response| {
+        let out = data.http().new_response_outparam_from_callback(move |mut response| {
+            if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
+                response.extensions_mut().insert(plan);
+            }
             let (tag, written) = (gate.tag(), gate.take_written());
             // This fails if the client has left. The guest notices that when it writes the body.
             let _ = head.send(Head { tag, written, gate, stderr: errors.take_said(), response });

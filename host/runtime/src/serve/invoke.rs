@@ -29,6 +29,7 @@ use wasmtime_wasi_http::WasiBody;
 type Call = Pin<Box<dyn Future<Output = Result<(), RunError>> + Send>>;
 
 /// Invokes guests on one worker thread.
+#[derive(Clone)]
 pub(super) struct Invoker {
     config: Arc<HttpConfig>,
     admission: Arc<Admission>,

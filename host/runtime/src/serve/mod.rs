@@ -14,6 +14,7 @@ mod heavy;
 mod instances;
 mod invoke;
 mod kept;
+mod live;
 mod reply;
 mod router;
 mod routes;

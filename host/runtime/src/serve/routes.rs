@@ -14,6 +14,7 @@ use numax_http::files::Readers;
 use numax_policy::{Capability, Diff, KeyPattern};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// Earlier versions of a module that requests may keep for long. One endless answer keeps all its code and folders, in no quota.
@@ -30,6 +31,7 @@ pub(super) struct Routes {
     runtime: Runtime,
     workers: usize,
     table: ArcSwap<Table>,
+    changed: watch::Sender<()>,
     /// Held while a table is made from the one before.
     /// It has the routes of modules that do not run yet.
     changing: Mutex<Vec<KeyPattern>>,
@@ -86,7 +88,13 @@ impl Served {
 impl Routes {
     /// No module yet; so many threads will ask.
     pub(super) fn new(runtime: Runtime, workers: usize) -> Routes {
-        Routes { runtime, workers, table: ArcSwap::default(), changing: Mutex::default() }
+        Routes {
+            runtime,
+            workers,
+            table: ArcSwap::default(),
+            changed: watch::Sender::default(),
+            changing: Mutex::default(),
+        }
     }
 
     /// Adds a module, or puts it in the place of the one with its name. Requests that the old one has go on; if it could
@@ -130,7 +138,13 @@ impl Routes {
         change(&mut served);
         let router = Router::new(served.iter().map(|served| &served.module), &awaited)?;
         self.table.store(Arc::new(Table { router, served }));
+        self.changed.send_replace(());
         Ok(())
+    }
+
+    /// Signals each time a module is added, replaced or removed.
+    pub(super) fn changes(&self) -> watch::Receiver<()> {
+        self.changed.subscribe()
     }
 
     /// Sets the routes of modules that do not run yet.

@@ -4,6 +4,7 @@ use super::admit::Admission;
 use super::config::HttpConfig;
 use super::handler::ModuleHandler;
 use super::invoke::Invoker;
+use super::live::{self, Live};
 use super::router::Router;
 use super::routes::Routes;
 use crate::error::StartError;
@@ -13,12 +14,15 @@ use numax_http::{Listener, Server};
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// A running HTTP server. Dropping it stops it without waiting for open requests.
 #[derive(Debug)]
 pub struct HttpServer {
     server: Server,
     routes: Arc<Routes>,
+    /// Dropping it closes all live connections.
+    live: DropGuard,
 }
 
 impl HttpServer {
@@ -66,15 +70,28 @@ impl HttpServer {
 
         let admission = Admission::new(runtime, listener.connections().clone());
         let (heavy, config) = (config.heavy_threads.then(Arc::default), Arc::new(config));
-        let handlers = (0..workers).map(|worker| ModuleHandler {
-            worker,
-            routes: routes.clone(),
-            config: config.clone(),
-            admission: admission.clone(),
-            invoker: Invoker::new(config.clone(), admission.clone(), heavy.clone()),
+        let stop = CancellationToken::new();
+        let live = Live::new(runtime, listener.held_limit(), stop.clone());
+        let handlers = (0..workers).map(|worker| {
+            let invoker = Invoker::new(config.clone(), admission.clone(), heavy.clone());
+            let live_worker = live::Worker {
+                index: worker,
+                routes: routes.clone(),
+                admission: admission.clone(),
+                invoker: invoker.clone(),
+            };
+            ModuleHandler {
+                worker,
+                routes: routes.clone(),
+                config: config.clone(),
+                admission: admission.clone(),
+                invoker,
+                live: live.clone(),
+                live_worker: Arc::new(live_worker),
+            }
         });
         let server = Server::start(listener, handlers.collect()).await.map_err(failed)?;
-        Ok(HttpServer { server, routes })
+        Ok(HttpServer { server, routes, live: stop.drop_guard() })
     }
 
     /// Adds a module, or replaces the one with the same name. Open requests of the old version continue.
@@ -110,8 +127,9 @@ impl HttpServer {
         self.server.local_addr()
     }
 
-    /// Stops accepting, and waits up to [`HttpConfig::drain`] for open requests.
+    /// Closes live connections, stops accepting, and waits up to [`HttpConfig::drain`] for open requests.
     pub async fn shutdown(self) {
+        drop(self.live);
         self.server.shutdown().await;
     }
 }

@@ -9,6 +9,7 @@ mod accounting;
 mod commit;
 pub(crate) mod cron;
 mod holding;
+pub(crate) mod live;
 mod memory;
 mod node_state;
 mod outbox;
@@ -19,6 +20,7 @@ pub(crate) use crate::grant::{Cost, ModuleGrant, Quota, SessionError, fits};
 pub(crate) use accounting::{CallMemory, no_memory};
 pub(crate) use memory::{DEFAULT_MEMORY, MemoryLimit};
 pub(crate) use node_state::NodeState;
+pub(crate) use outbox::topics;
 pub use registrations::{Registrations, Timer, Watch, When};
 
 use crate::backend::Backend;
@@ -79,6 +81,8 @@ pub struct Session {
     locks: BTreeMap<Exclusive, Option<OwnedSemaphorePermit>>,
     /// There while `lifecycle.init` runs.
     registrations: Option<Registrations>,
+    /// The `live` calls of the current request.
+    pub(crate) live: live::PlanSlot,
     /// A call has answered `unavailable`: what the guest does now is not its fault.
     was_unavailable: bool,
     lost: Option<Lost>,
@@ -122,6 +126,7 @@ impl Session {
             outbox: Vec::new(),
             locks: BTreeMap::new(),
             registrations: None,
+            live: live::PlanSlot::default(),
             was_unavailable: false,
             lost: None,
             charged: 0.into(),

@@ -13,7 +13,7 @@ const MAX_MESSAGES: usize = 1_000;
 const MAX_BYTES: usize = 1 << 20;
 
 /// Reads topics as a guest names them.
-pub(super) fn topics(text: &str) -> Result<TopicPattern, SessionError> {
+pub(crate) fn topics(text: &str) -> Result<TopicPattern, SessionError> {
     fits("topic", text.len(), MAX_TOPIC)?;
     TopicPattern::parse(text).map_err(|error| SessionError::Invalid(format!("the topic {text:?}: {error}")))
 }

@@ -163,6 +163,11 @@ impl Client {
         rest
     }
 
+    /// The stream, with the input that has not been read yet.
+    pub fn into_stream(self) -> BufReader<TcpStream> {
+        self.stream
+    }
+
     async fn line(&mut self) -> Result<String, Cut> {
         let mut line = String::new();
         match self.stream.read_line(&mut line).await {

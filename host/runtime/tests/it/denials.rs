@@ -266,7 +266,7 @@ async fn every_denial_names_its_line() {
 async fn with_its_grant_nothing_is_denied() {
     let node = Node::new();
     let server = calls(&node, "denials-granted", EVERYTHING).await;
-    let later = ["follow", "edit", "listen", "recheck"];
+    let live = ["follow", "edit", "listen", "recheck"];
     for (function, ..) in cases() {
         if function.starts_with("wasi:http") || function.starts_with("wasi:sockets") {
             continue;
@@ -275,9 +275,9 @@ async fn with_its_grant_nothing_is_denied() {
         let text = answer.text();
         assert_eq!(answer.status(), 200, "{function}");
         assert!(!text.starts_with("denied"), "{function}: {text}");
-        if later.iter().any(|name| function.ends_with(name)) {
+        if live.iter().any(|name| function.ends_with(name)) {
             assert!(
-                text.starts_with("unavailable") && text.contains("not in this version"),
+                text.starts_with("invalid") && text.contains("only in a GET request"),
                 "{function}: {text}"
             );
         }

@@ -337,7 +337,12 @@ async fn a_change_that_a_handler_refuses_comes_three_times_to_the_same_instance(
 #[tokio::test]
 async fn a_change_comes_more_often_if_the_node_has_failed_its_handler() {
     let mut node = Node::new();
-    let module = start(&node, reactor("handlers-excused", &[("WATCH", "w:*")])).await.unwrap();
+    let module = start_in(
+        Runtime::new(engine(), node.backend_without_id()),
+        reactor("handlers-excused", &[("WATCH", "w:*")]),
+    )
+    .await
+    .unwrap();
     touch(&node, "w:unavailable").await;
     assert_eq!(notes(&mut node, 2).await, ["1 init", "6 counters w:unavailable local"]);
     soon("the end", module.shutdown()).await;

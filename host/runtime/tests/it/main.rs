@@ -24,6 +24,7 @@ mod http;
 mod internet;
 mod legacy;
 mod limits;
+mod live;
 mod loading;
 mod logs;
 mod neighbours;

@@ -100,7 +100,7 @@ pub struct Node {
 }
 
 /// What the runtime sees of a node.
-struct TestBackend(Replica, Bus, Arc<AtomicU64>);
+struct TestBackend(Replica, Bus, Arc<AtomicU64>, Option<NodeId>);
 
 #[async_trait::async_trait]
 impl Backend for TestBackend {
@@ -109,7 +109,7 @@ impl Backend for TestBackend {
     }
 
     async fn node_id(&self) -> Result<NodeId, String> {
-        Ok(self.0.node())
+        self.3.ok_or_else(|| "the node's key cannot be read".to_owned())
     }
 
     fn disk(&self) -> Option<Space> {
@@ -194,7 +194,17 @@ impl Node {
     }
 
     pub fn backend(&self) -> Arc<dyn Backend> {
-        Arc::new(TestBackend(self.replica.clone(), self.bus.clone(), self.disk.clone()))
+        Arc::new(TestBackend(
+            self.replica.clone(),
+            self.bus.clone(),
+            self.disk.clone(),
+            Some(self.replica.node()),
+        ))
+    }
+
+    /// A backend on which `info.node` is unavailable.
+    pub fn backend_without_id(&self) -> Arc<dyn Backend> {
+        Arc::new(TestBackend(self.replica.clone(), self.bus.clone(), self.disk.clone(), None))
     }
 
     /// A draft of the test's own, to read and to write with.

@@ -15,6 +15,7 @@ use http_body::{Body, Frame};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, Limited, StreamBody};
 use hyper::body::Incoming;
+use hyper::upgrade::OnUpgrade;
 use hyper::{client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
 use numax_os::ports::{OwnPort, Protocol};
@@ -69,7 +70,11 @@ pub(super) async fn serve(listener: TcpListener, state: watch::Receiver<State>, 
             }
         });
         // A client that leaves is no trouble.
-        tokio::spawn(server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+        tokio::spawn(
+            server::conn::http1::Builder::new()
+                .serve_connection(TokioIo::new(stream), service)
+                .with_upgrades(),
+        );
     }
 }
 
@@ -156,7 +161,8 @@ fn news(mut state: watch::Receiver<State>) -> Answer {
 }
 
 /// Asks the node, as soon as it is there.
-async fn forward(request: Request<Incoming>, mut state: watch::Receiver<State>) -> Answer {
+async fn forward(mut request: Request<Incoming>, mut state: watch::Receiver<State>) -> Answer {
+    let client = hyper::upgrade::on(&mut request);
     let connect = async {
         loop {
             let node = state.wait_for(|state| state.node.is_some()).await.ok()?.node?;
@@ -168,12 +174,18 @@ async fn forward(request: Request<Incoming>, mut state: watch::Receiver<State>) 
     };
     let asked = async {
         let stream = timeout(START, connect).await.ok()??;
+        let _ = stream.set_nodelay(true);
         let (mut node, connection) = client::conn::http1::handshake(TokioIo::new(stream)).await.ok()?;
-        tokio::spawn(connection);
+        tokio::spawn(connection.with_upgrades());
         Some(node.send_request(request).await)
     };
     let (status, text) = match asked.await {
-        Some(Ok(answer)) => return answer.map(BodyExt::boxed_unsync),
+        Some(Ok(mut answer)) => {
+            if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+                tokio::spawn(tunnel(client, hyper::upgrade::on(&mut answer)));
+            }
+            return answer.map(BodyExt::boxed_unsync);
+        }
         // The error of the request's own body.
         Some(Err(error)) if error.is_user() => (StatusCode::BAD_REQUEST, "the request's body broke off\n"),
         _ => (StatusCode::BAD_GATEWAY, "the module does not answer; the terminal says why\n"),
@@ -181,6 +193,13 @@ async fn forward(request: Request<Incoming>, mut state: watch::Receiver<State>) 
     let mut answer = whole("text/plain", text);
     *answer.status_mut() = status;
     answer
+}
+
+/// Copies the bytes of a WebSocket in both directions until it ends.
+async fn tunnel(client: OnUpgrade, node: OnUpgrade) {
+    if let Ok((client, node)) = tokio::try_join!(client, node) {
+        let _ = tokio::io::copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(node)).await;
+    }
 }
 
 /// A body with something behind its end.

@@ -1,6 +1,6 @@
 // Makes the calls that it is told, in one turn: see the README beside this folder.
 
-import { fetch as send } from '@numax/sdk';
+import { doc, fetch as send, follow, live, maps, set } from '@numax/sdk';
 import { play } from '../../../../../sdk-js/test/calls.js';
 
 async function put(how, [url, body, milliseconds]) {
@@ -12,8 +12,22 @@ async function put(how, [url, body, milliseconds]) {
   }
 }
 
+function hold(path) {
+  if (set('banned').contains('ada')) return new Response('banned', { status: 403 });
+  live.recheck(set('banned'), 'ada');
+  if (path === '/live/doc') {
+    live.edit(doc('paper'), { write: true, name: 'Ada' });
+  } else {
+    follow(maps('live:'));
+    live.listen('chat.*', { send: true });
+  }
+  return new Response();
+}
+
 export default {
   async fetch(request) {
+    const path = new URL(request.url).pathname;
+    if (request.method === 'GET' && path.startsWith('/live/')) return hold(path);
     if (request.method !== 'POST') return new Response('javascript\n');
     const calls = await request.json();
     const how = { fetch: send, 'global-fetch': fetch }[calls[0]?.call];

@@ -104,7 +104,7 @@ fn change(change: &Change) -> Result {
         "w:fail" => Err(Error::Invalid("as asked".into()))?,
         "w:unavailable" if FAILURES.replace(FAILURES.get() + 1) < 4 => {
             // A call that the node cannot serve.
-            numax::bindings::imports::numax::runtime::live::follow("counters", "w:*", false)?;
+            numax::info::node()?;
         }
         "w:sockets" if FAILURES.replace(FAILURES.get() + 1) < 4 => {
             let open = || create_tcp_socket(IpAddressFamily::Ipv4).ok();

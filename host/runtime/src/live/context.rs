@@ -1,0 +1,56 @@
+//! Reads, writes and memory that the host uses on a module's behalf, under that module's policy and quotas.
+
+use crate::grant::ModuleGrant;
+use crate::runtime::Runtime;
+use crate::session::{Session, SessionError, no_memory};
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use numax_limits::{Reservation, metered};
+
+pub(super) struct Context {
+    pub(super) runtime: Runtime,
+    /// Of the module's latest version.
+    pub(super) grant: ArcSwap<ModuleGrant>,
+}
+
+impl Context {
+    /// Runs `work` with a new session. Its CPU time counts for the module.
+    pub(super) async fn run<F: Future>(&self, work: impl FnOnce(Session) -> F) -> F::Output {
+        let (session, meter) = self.runtime.host_session(self.grant.load_full());
+        metered(&meter, Box::pin(work(session))).await
+    }
+
+    /// The same for a result that goes to a client. It waits at the output gate.
+    pub(super) async fn read<T, F: Future<Output = Result<T, SessionError>>>(
+        &self,
+        work: impl FnOnce(Session) -> F,
+    ) -> Result<T, SessionError> {
+        let (session, meter) = self.runtime.host_session(self.grant.load_full());
+        let gate = session.gate().clone();
+        let result = metered(&meter, Box::pin(work(session))).await?;
+        let is_durable = gate.wait(gate.tag()).await;
+        is_durable.then_some(result).ok_or_else(|| SessionError::Unavailable("the log failed".to_owned()))
+    }
+
+    pub(super) fn reserve(&self, bytes: usize) -> Result<Reservation, SessionError> {
+        let mut memory = Reservation::new(self.runtime.pools().clone(), self.grant.load().account().clone());
+        memory.resize(bytes as u64).then_some(memory).ok_or_else(no_memory)
+    }
+
+    /// Counts a message as the module's memory until its last copy is dropped.
+    pub(super) fn counted(&self, message: impl Into<Bytes>) -> Result<Bytes, SessionError> {
+        let bytes = message.into();
+        Ok(Bytes::from_owner(Counted { _memory: self.reserve(bytes.len())?, bytes }))
+    }
+}
+
+struct Counted {
+    bytes: Bytes,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}

@@ -1,0 +1,206 @@
+//! One y-websocket connection to a document.
+
+use super::channel::{Next, Reader};
+use super::close::Close;
+use super::hub::Hub;
+use super::room::Room;
+use super::transport::Transport;
+use crate::session::live::Edit;
+use crate::session::{Session, SessionError};
+use bytes::Bytes;
+use numax_crdt::text::{EditError, State, UpdateError, read_state_vector};
+use numax_crdt::{Key, Kind};
+use numax_live::{Cursor, Frame};
+use numax_replica::{Draft, DraftError, WriterId};
+use std::sync::Arc;
+
+/// Bytes of memory up to which a document is edited on the connection's thread. A thread switch would cost more.
+const SMALL_DOCUMENT: u64 = 64 << 10;
+
+/// A Yjs update without edits.
+const EMPTY_UPDATE: &[u8] = &[0, 0];
+
+pub(crate) struct Editor {
+    pub(crate) access: Edit,
+    room: Arc<Room>,
+    updates: Reader,
+    cursors: Reader,
+    connection: u64,
+    /// The first Yjs client that the connection has announced. It can move no other cursor.
+    yjs_client: Option<u64>,
+    /// Of the client's latest edit, which need not be sent back.
+    writer: Option<WriterId>,
+    /// Whether the client owes the response to a sync request.
+    is_syncing: bool,
+}
+
+impl Editor {
+    /// Joins the document, asks for the client's edits, and sends the current cursors.
+    pub(crate) async fn join(hub: &Hub, access: Edit, client: &mut Transport) -> Result<Editor, Close> {
+        let room = hub.room(&access.key).await?;
+        let (updates, cursors, connection) = (room.updates.reader(), room.cursors.reader(), rand::random());
+        let mut editor = Editor {
+            access,
+            room,
+            updates,
+            cursors,
+            connection,
+            yjs_client: None,
+            writer: None,
+            is_syncing: false,
+        };
+        editor.request_sync(hub, client).await?;
+        editor.send_cursors(hub, client).await?;
+        Ok(editor)
+    }
+
+    /// Waits until there is something to send. Cancel-safe.
+    pub(crate) async fn ready(&mut self) {
+        tokio::select! {
+            () = self.updates.ready() => {}
+            () = self.cursors.ready() => {}
+        }
+    }
+
+    /// Sends the next update and the next cursor.
+    pub(crate) async fn send_next(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
+        match self.updates.take(self.writer) {
+            Some(Next::Event(update)) => client.send_binary(update).await?,
+            Some(Next::Missed) => Box::pin(self.send_diff(hub, None, Frame::Update, client)).await?,
+            None => {}
+        }
+        match self.cursors.take(Some(self.connection)) {
+            Some(Next::Event(cursor)) => client.send_binary(cursor).await,
+            Some(Next::Missed) => self.send_cursors(hub, client).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Handles a message of the client.
+    pub(crate) async fn receive(
+        &mut self,
+        hub: &Hub,
+        message: Bytes,
+        client: &mut Transport,
+    ) -> Result<(), Close> {
+        let invalid = |error| Close::new(Close::INVALID, format!("not a y-websocket message: {error}"));
+        match Frame::decode(message).map_err(invalid)? {
+            Frame::SyncRequest(vector) => {
+                self.send_diff(hub, Some(vector), Frame::SyncResponse, client).await?
+            }
+            Frame::SyncResponse(update) => {
+                self.is_syncing = false;
+                // A read-only client may have edits of others that have not reached this node yet.
+                if self.access.write {
+                    self.write(hub, update).await?;
+                }
+            }
+            Frame::Update(update) if !self.access.write => {
+                if self.read(hub, update.len(), move |draft, key| has_new_edits(draft, key, &update)).await? {
+                    return Err(Close::new(
+                        Close::FORBIDDEN,
+                        "this connection is read-only; the edit was not saved",
+                    ));
+                }
+            }
+            Frame::Update(update) => match self.write(hub, update).await {
+                // The sync response will contain this edit together with those that it builds on.
+                Err(SessionError::Invalid(reason)) if reason == EditError::Missing.to_string() => {
+                    self.request_sync(hub, client).await?;
+                }
+                result => result?,
+            },
+            Frame::Cursors(cursors) => self.set_cursor(cursors),
+            Frame::CursorQuery => self.send_cursors(hub, client).await?,
+        }
+        Ok(())
+    }
+
+    fn set_cursor(&mut self, cursors: Vec<Cursor>) {
+        self.yjs_client = self.yjs_client.or(cursors.first().map(|cursor| cursor.client));
+        let own = cursors.into_iter().find(|cursor| Some(cursor.client) == self.yjs_client);
+        if let Some(cursor) = own.and_then(|cursor| cursor.named(&self.access.name)) {
+            self.room.set_cursor(cursor, Some(self.connection));
+        }
+    }
+
+    async fn send_cursors(&self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
+        let message = Frame::Cursors(self.room.presence().all()).encode();
+        client.send_binary(hub.context.counted(message)?).await
+    }
+
+    async fn request_sync(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
+        if std::mem::replace(&mut self.is_syncing, true) {
+            return Ok(());
+        }
+        let message = Frame::SyncRequest(self.read(hub, 0, Draft::text_state_vector).await?).encode();
+        client.send_binary(hub.context.counted(message)?).await
+    }
+
+    async fn send_diff(
+        &self,
+        hub: &Hub,
+        vector: Option<Bytes>,
+        frame: fn(Bytes) -> Frame,
+        client: &mut Transport,
+    ) -> Result<(), Close> {
+        let input = vector.as_ref().map_or(0, Bytes::len);
+        let diff = self.read(hub, input, move |draft, key| draft.text_diff(key, vector.as_deref())).await?;
+        let message = hub.context.counted(frame(diff).encode())?;
+        client.send_binary(message).await
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        hub: &Hub,
+        input: usize,
+        step: impl FnMut(&mut Draft, &Key) -> Result<T, DraftError> + Send + 'static,
+    ) -> Result<T, SessionError> {
+        let key = self.access.key.clone();
+        hub.context.read(|mut session| async move { session.step_apart(key, input, step).await }).await
+    }
+
+    async fn write(&mut self, hub: &Hub, update: Bytes) -> Result<(), SessionError> {
+        if update != EMPTY_UPDATE {
+            self.writer = Some(hub.context.run(|session| commit(session, &self.access.key, update)).await?);
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Editor {
+    fn drop(&mut self) {
+        let removal =
+            self.yjs_client.and_then(|client| self.room.presence().removal(client, self.connection));
+        if let Some(removal) = removal {
+            self.room.set_cursor(removal, Some(self.connection));
+        }
+        self.room.wake.notify_one();
+    }
+}
+
+/// Commits an update as one turn of the module.
+async fn commit(mut session: Session, key: &Key, update: Bytes) -> Result<WriterId, SessionError> {
+    let bytes = update.len();
+    let key = session.writable(Kind::Doc, key.as_str().unwrap_or_default(), bytes)?;
+    let weight =
+        session.step(|draft| draft.text_hold(&key).and_then(|()| draft.text_weight(&key, bytes))).await?;
+    if weight <= SMALL_DOCUMENT {
+        session.step(|draft| draft.text_apply_update(&key, &update)).await?;
+    } else {
+        session.edit(key, bytes, move |draft, key| draft.text_apply_update(key, &update)).await?;
+    }
+    session.commit().await.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+    Ok(session.writer())
+}
+
+/// Whether an update would change the document. One that a client has loaded from its own storage does not.
+fn has_new_edits(draft: &mut Draft, key: &Key, update: &[u8]) -> Result<bool, DraftError> {
+    let invalid = |error: UpdateError| DraftError::Invalid(error.to_string());
+    let vector = draft.text_state_vector(key)?;
+    let deletions = State::read_update(&draft.text_diff(key, Some(&vector))?).map_err(invalid)?;
+    let mut merged =
+        State::read_update(update).map_err(invalid)?.since(&read_state_vector(&vector).map_err(invalid)?);
+    merged.merge(deletions.clone());
+    Ok(merged != deletions)
+}

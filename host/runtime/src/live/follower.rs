@@ -1,0 +1,119 @@
+//! One connection's progress through its feed and its topics.
+
+use super::channel::{Channel, Next, Reader};
+use super::close::Close;
+use super::feed::Feed;
+use super::hub::Hub;
+use super::rows::Scan;
+use super::transport::Transport;
+use crate::session::live::Plan;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+const BEGIN: &str = r#"{"begin":true}"#;
+const MISSED: &str = r#"{"missed":true}"#;
+
+pub(crate) struct Follower {
+    feed: Arc<Feed>,
+    changes: Reader,
+    _topics: Arc<Channel>,
+    messages: Reader,
+    phase: Phase,
+}
+
+/// What the client gets next.
+enum Phase {
+    Begin { has_missed: bool },
+    Rows(Box<Scan>),
+    Ready,
+    Changes,
+}
+
+impl Follower {
+    /// Resumes after the event `last_id` if the feed still has all later events.
+    pub(crate) async fn new(hub: &Arc<Hub>, plan: &Plan, last_id: Option<&str>) -> Result<Follower, Close> {
+        let (feed, topics) = (hub.feed(&plan.follow).await?, hub.topics(&plan.topics));
+        let mut changes = feed.events.reader();
+        let phase = match last_id.and_then(|id| feed.position(id)) {
+            Some(position) if changes.seek(position) => Phase::Ready,
+            _ => Phase::Begin { has_missed: last_id.is_some() },
+        };
+        Ok(Follower { feed, changes, messages: topics.reader(), _topics: topics, phase })
+    }
+
+    /// Waits until there is something to send. Cancel-safe.
+    pub(crate) async fn ready(&mut self) {
+        if matches!(self.phase, Phase::Changes) {
+            tokio::select! {
+                () = self.changes.ready() => {}
+                () = self.messages.ready() => {}
+            }
+        }
+    }
+
+    /// Sends the next event.
+    pub(crate) async fn send_next(
+        &mut self,
+        hub: &Hub,
+        plan: &Plan,
+        client: &mut Transport,
+    ) -> Result<(), Close> {
+        match &mut self.phase {
+            Phase::Begin { has_missed } => {
+                if *has_missed && plan.follow != plan.initial {
+                    client.send_event(MISSED.into(), None).await?;
+                }
+                if !plan.initial.is_empty() {
+                    // The empty id keeps a client from resuming with only some of the rows.
+                    client.send_event(BEGIN.into(), Some("")).await?;
+                }
+                self.phase = Phase::Rows(Box::new(Scan::new(&plan.initial)));
+            }
+            Phase::Rows(scan) => {
+                let rows = Box::pin(hub.context.read(|session| scan.page(session))).await?;
+                if rows.is_empty() {
+                    self.phase = Phase::Ready;
+                } else {
+                    let event = hub.context.counted(format!(r#"{{"rows":[{rows}]}}"#))?;
+                    drop(rows);
+                    client.send_event(event, None).await?;
+                }
+            }
+            Phase::Ready => {
+                // A client that resumes gets the events that it lacks first.
+                if !self.send_change(client).await? {
+                    let at = self.feed.event_id(self.changes.position);
+                    client.send_event(format!(r#"{{"ready":true,"at":"{at}"}}"#).into(), Some(&at)).await?;
+                    self.phase = Phase::Changes;
+                }
+            }
+            Phase::Changes => {
+                self.send_change(client).await?;
+                match self.messages.take(None) {
+                    Some(Next::Event(event)) => client.send_event(event, None).await?,
+                    Some(Next::Missed) => client.send_event(MISSED.into(), None).await?,
+                    None => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if the client is up to date.
+    async fn send_change(&mut self, client: &mut Transport) -> Result<bool, Close> {
+        match self.changes.take(None) {
+            Some(Next::Event(event)) => {
+                client.send_event(event, Some(&self.feed.event_id(self.changes.position))).await?
+            }
+            Some(Next::Missed) => self.phase = Phase::Begin { has_missed: true },
+            None => return Ok(false),
+        }
+        Ok(true)
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        self.feed.was_used.store(true, Relaxed);
+    }
+}

@@ -1,0 +1,180 @@
+//! The feeds, topics and documents that one module's connections have open.
+
+use super::changes::{Changes, Subscription};
+use super::channel::Channel;
+use super::context::Context;
+use super::feed::Feed;
+use super::room::{self, Room};
+use super::rows::text;
+use crate::bus::{HOST_TOPICS, Inbox};
+use crate::grant::ModuleGrant;
+use crate::runtime::Runtime;
+use crate::session::SessionError;
+use crate::session::live::{Plan, Selection};
+use bytes::Bytes;
+use numax_crdt::{Key, Kind, Position};
+use numax_limits::{Reservation, WeakMap};
+use numax_policy::TopicPattern;
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, OnceCell, Semaphore};
+use tokio_util::task::AbortOnDropHandle;
+
+/// Requests that the host repeats at once for a module, so that they do not crowd out its ordinary requests.
+const CONCURRENT_RECHECKS: usize = 8;
+
+/// Bytes that a feed takes for each of its patterns, beyond three copies of the text.
+const PATTERN_BYTES: usize = 2 << 10;
+
+pub(crate) struct Hub {
+    pub(super) context: Arc<Context>,
+    pub(crate) recheck_permits: Semaphore,
+    /// Change notices and feeds run on this one thread, so a feed never sees part of a batch's notice.
+    thread: Handle,
+    changes: Changes,
+    feeds: WeakMap<Selection, Feed>,
+    recipients: Arc<Recipients>,
+    inbox: Arc<Inbox>,
+    /// Started on first use, because a module that only listens needs no datastore.
+    change_task: OnceCell<AbortOnDropHandle<()>>,
+    _message_task: AbortOnDropHandle<()>,
+}
+
+/// Where messages of the bus go.
+#[derive(Default)]
+struct Recipients {
+    listeners: WeakMap<BTreeSet<TopicPattern>, Channel>,
+    /// By their topic.
+    rooms: WeakMap<String, Room>,
+}
+
+impl Hub {
+    pub(crate) fn new(runtime: &Runtime, grant: &Arc<ModuleGrant>) -> Hub {
+        let context = Arc::new(Context { runtime: runtime.clone(), grant: grant.clone().into() });
+        let (recipients, inbox) = (Arc::<Recipients>::default(), runtime.backend().bus().inbox());
+        let message_task = tokio::spawn(recipients.clone().deliver(inbox.clone(), context.clone()));
+        Hub {
+            context,
+            recheck_permits: Semaphore::new(CONCURRENT_RECHECKS),
+            thread: Handle::current(),
+            changes: Changes::default(),
+            feeds: WeakMap::default(),
+            recipients,
+            inbox,
+            change_task: OnceCell::new(),
+            _message_task: AbortOnDropHandle::new(message_task),
+        }
+    }
+
+    /// Applies the policy of the module's latest version from now on.
+    pub(crate) fn set_grant(&self, grant: &Arc<ModuleGrant>) {
+        self.context.grant.store(grant.clone());
+    }
+
+    /// Counts bytes as the module's memory.
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<Reservation, SessionError> {
+        self.context.reserve(bytes)
+    }
+
+    async fn start_changes(&self) -> Result<(), SessionError> {
+        let start = || async {
+            let replica =
+                self.context.runtime.backend().replica().await.map_err(SessionError::Unavailable)?;
+            Ok(AbortOnDropHandle::new(self.thread.spawn(self.changes.clone().run(replica.applied()))))
+        };
+        self.change_task.get_or_try_init(start).await.map(|_| ())
+    }
+
+    pub(super) async fn feed(self: &Arc<Self>, selection: &Selection) -> Result<Arc<Feed>, SessionError> {
+        if !selection.is_empty() {
+            self.start_changes().await?;
+        }
+        let memory =
+            self.reserve(selection.iter().map(|(_, keys)| PATTERN_BYTES + 3 * keys.start().len()).sum())?;
+        let mut is_new = false;
+        let feed = self.feeds.get(selection.clone(), || {
+            is_new = true;
+            Feed::new(&self.changes, selection)
+        });
+        if is_new {
+            let (hub, feed) = (self.clone(), feed.clone());
+            self.thread.spawn(async move {
+                feed.run(&hub.context).await;
+                drop(memory);
+            });
+        }
+        Ok(feed)
+    }
+
+    pub(super) fn topics(&self, topics: &BTreeSet<TopicPattern>) -> Arc<Channel> {
+        if !topics.is_empty() {
+            self.inbox.open(self.context.grant.load().policy().subscribe());
+        }
+        self.recipients.listeners.get(topics.clone(), Channel::default)
+    }
+
+    pub(super) async fn room(&self, key: &Key) -> Result<Arc<Room>, SessionError> {
+        self.start_changes().await?;
+        self.inbox.accept_host_topics();
+        let (topic, mut is_new) = (room::topic(key), false);
+        let room = self.recipients.rooms.get(topic.clone(), || {
+            is_new = true;
+            Room::new(self.context.clone(), &self.changes, key)
+        });
+        if is_new {
+            tokio::spawn(room.clone().run(topic));
+        }
+        Ok(room)
+    }
+
+    /// Signals `wake` whenever a value that the plan rechecks has changed.
+    pub(crate) async fn watch(
+        &self,
+        plan: &Plan,
+        wake: &Arc<Notify>,
+    ) -> Result<Vec<Subscription>, SessionError> {
+        let mut subscriptions = Vec::with_capacity(plan.recheck.len());
+        for (kind, key, entry) in &plan.recheck {
+            self.start_changes().await?;
+            let entry = entry.as_ref().and_then(|entry| match kind {
+                Kind::List => Some(entry.parse::<Position>().ok()?.bytes().clone()),
+                _ => Some(Bytes::from(entry.clone())),
+            });
+            let wake = wake.clone();
+            subscriptions.push(self.changes.subscribe(*kind, key.as_bytes(), false, move |notice| {
+                let changed = notice.map(|notice| &notice.change.entries).filter(|all| !all.is_empty());
+                if changed.zip(entry.as_ref()).is_none_or(|(changed, entry)| changed.contains(entry)) {
+                    wake.notify_one();
+                }
+            }));
+        }
+        Ok(subscriptions)
+    }
+}
+
+impl Recipients {
+    async fn deliver(self: Arc<Self>, inbox: Arc<Inbox>, context: Arc<Context>) {
+        loop {
+            let (message, dropped) = inbox.take().await;
+            if dropped > 0 {
+                self.listeners.select(|topics| !topics.is_empty()).iter().for_each(|it| it.push(None, None));
+            }
+            if message.topic.starts_with(HOST_TOPICS) {
+                self.rooms.find(&message.topic).inspect(|room| room.receive(message.payload));
+            } else {
+                let channels =
+                    self.listeners.select(|topics| topics.iter().any(|it| it.matches(&message.topic)));
+                if !channels.is_empty() {
+                    let (payload, node) = (text(&message.payload), message.node.to_string());
+                    let event = json!({ "topic": message.topic, "payload": payload, "node": node });
+                    let event = context.counted(event.to_string()).ok();
+                    channels.iter().for_each(|channel| channel.push(event.clone(), None));
+                }
+            }
+            // Connections take their turn, so that a burst does not overrun those that keep up.
+            tokio::task::yield_now().await;
+        }
+    }
+}

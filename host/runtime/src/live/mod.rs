@@ -1,0 +1,24 @@
+//! The data of live connections: feeds of rows, topics, and documents with their cursors.
+//!
+//! An event is serialized once, into a bounded `Channel`. Each connection has only a position in that channel, and reads
+//! the current state again if it falls behind. `serve::live` accepts the connections and asks the guest.
+
+mod changes;
+mod channel;
+mod close;
+mod context;
+mod editor;
+mod feed;
+mod follower;
+mod hub;
+mod room;
+mod rows;
+mod transport;
+
+pub(crate) use changes::Subscription;
+pub(crate) use close::Close;
+pub(crate) use editor::Editor;
+pub(crate) use follower::Follower;
+pub(crate) use hub::Hub;
+pub(crate) use rows::text;
+pub(crate) use transport::Transport;

@@ -1,0 +1,116 @@
+//! Sends events over a WebSocket or as server-sent events.
+
+use super::close::Close;
+use bytes::{Buf, Bytes};
+use numax_http::Io;
+use numax_http::websocket::WebSocket;
+use numax_live::Frame;
+use serde_json::json;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, timeout};
+
+/// How long a client has to take its close message.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Milliseconds until an `EventSource` reconnects. A random time keeps clients from returning all at once.
+const RETRY_MS: std::ops::Range<u32> = 250..3000;
+
+pub(crate) struct Transport {
+    protocol: Protocol,
+    pub(crate) last_sent: Instant,
+    /// Stays set if a send is cancelled.
+    is_within_event: bool,
+}
+
+enum Protocol {
+    WebSocket(Box<WebSocket>),
+    EventStream(Box<dyn Io>),
+}
+
+impl Transport {
+    pub(crate) fn websocket(socket: WebSocket) -> Transport {
+        Transport::new(Protocol::WebSocket(Box::new(socket)))
+    }
+
+    pub(crate) fn event_stream(stream: Box<dyn Io>) -> Transport {
+        Transport::new(Protocol::EventStream(stream))
+    }
+
+    fn new(protocol: Protocol) -> Transport {
+        Transport { protocol, last_sent: Instant::now(), is_within_event: false }
+    }
+
+    /// Waits for a message, or for the end of the connection. Cancel-safe.
+    pub(crate) async fn receive(&mut self) -> Result<Bytes, Close> {
+        match &mut self.protocol {
+            Protocol::WebSocket(socket) => Ok(socket.receive().await?),
+            Protocol::EventStream(stream) => {
+                stream.read_u8().await?;
+                Err(Close::new(Close::INVALID, "an event stream takes no input"))
+            }
+        }
+    }
+
+    /// Sends one line of JSON.
+    pub(crate) async fn send_event(&mut self, json: Bytes, id: Option<&str>) -> Result<(), Close> {
+        match (&self.protocol, id) {
+            (Protocol::EventStream(_), Some(id)) => self.send(&format!("id: {id}\ndata: "), json, true).await,
+            _ => self.send("data: ", json, true).await,
+        }
+    }
+
+    /// Sends the server-sent events in the body of the guest's response.
+    pub(crate) async fn send_body(&mut self, body: Bytes) -> Result<(), Close> {
+        self.send("", body, true).await
+    }
+
+    pub(super) async fn send_binary(&mut self, message: Bytes) -> Result<(), Close> {
+        self.send("", message, false).await
+    }
+
+    /// Only an event stream sends the `prefix`.
+    async fn send(&mut self, prefix: &str, message: Bytes, is_text: bool) -> Result<(), Close> {
+        self.last_sent = Instant::now();
+        match &mut self.protocol {
+            Protocol::WebSocket(socket) => socket.send(message, is_text).await?,
+            Protocol::EventStream(stream) => {
+                self.is_within_event = true;
+                stream.write_all_buf(&mut Buf::chain(prefix.as_bytes(), message).chain(&b"\n\n"[..])).await?;
+                stream.flush().await?;
+                self.is_within_event = false;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn keep_alive(&mut self, is_editor: bool) -> Result<(), Close> {
+        self.last_sent = Instant::now();
+        match &mut self.protocol {
+            // y-websocket reconnects after 30 s without a message, and browsers hide control frames from it.
+            _ if is_editor => self.send_binary(Frame::Cursors(Vec::new()).encode()).await,
+            Protocol::WebSocket(socket) => Ok(socket.keep_alive().await?),
+            Protocol::EventStream(_) => self.send(":", Bytes::new(), true).await,
+        }
+    }
+
+    /// Tells the client why the connection ends, if it still reads.
+    pub(crate) async fn close(self, Close { code, reason }: Close) {
+        tracing::debug!(code, reason, "a live connection ended");
+        if code == Close::GONE || self.is_within_event {
+            return;
+        }
+        let closing = async {
+            match self.protocol {
+                Protocol::WebSocket(mut socket) => socket.close(code, &reason).await,
+                Protocol::EventStream(mut stream) => {
+                    let (retry, event) =
+                        (rand::random_range(RETRY_MS), json!({ "closed": code, "reason": reason }));
+                    stream.write_all(format!("retry: {retry}\ndata: {event}\n\n").as_bytes()).await?;
+                    stream.shutdown().await
+                }
+            }
+        };
+        let _ = timeout(CLOSE_TIMEOUT, closing).await;
+    }
+}

@@ -1,0 +1,98 @@
+//! What a guest asks the host to do with the connection of its request.
+
+use super::SessionError;
+use numax_crdt::{Key, Kind};
+use numax_policy::{KeyPattern, Policy, TopicPattern};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Patterns and values that one connection may name.
+const MAX_NAMES: usize = 100;
+
+/// Values by family and key.
+pub(crate) type Selection = BTreeSet<(Kind, KeyPattern)>;
+
+/// The `live` calls of one request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Plan {
+    /// Values whose changes are sent. The policy lets the module read all of them.
+    pub(crate) follow: Selection,
+    /// The part of `follow` whose current rows are sent first.
+    pub(crate) initial: Selection,
+    pub(crate) topics: BTreeSet<TopicPattern>,
+    /// Whether the client's messages become POST requests.
+    pub(crate) send: bool,
+    pub(crate) edit: Option<Edit>,
+    pub(crate) recheck: BTreeSet<(Kind, Key, Option<String>)>,
+}
+
+/// The arguments of `live.edit`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Edit {
+    pub(crate) key: Key,
+    pub(crate) write: bool,
+    pub(crate) name: String,
+}
+
+impl Plan {
+    fn is_feed(&self) -> bool {
+        !self.follow.is_empty() || !self.topics.is_empty()
+    }
+
+    /// Whether both plans send the same data, so that an open connection can change from one to the other.
+    pub(crate) fn is_compatible(&self, other: &Plan) -> bool {
+        (&self.follow, &self.initial, &self.topics, self.send)
+            == (&other.follow, &other.initial, &other.topics, other.send)
+            && self.edit.as_ref().map(|edit| &edit.key) == other.edit.as_ref().map(|edit| &edit.key)
+    }
+
+    /// Whether a policy allows all the data that the plan sends.
+    pub(crate) fn is_allowed(&self, policy: &Policy) -> bool {
+        self.follow.iter().all(|(kind, keys)| policy.access(*kind).read.cover(keys))
+            && self
+                .topics
+                .iter()
+                .all(|topic| policy.subscribe().iter().any(|granted| granted.contains(topic)))
+            && self.edit.iter().all(|edit| policy.access(Kind::Doc).can_read(edit.key.as_bytes()))
+    }
+}
+
+/// Collects a plan from the start of a GET request until its response begins.
+#[derive(Clone, Default)]
+pub(crate) struct PlanSlot(Arc<Mutex<Option<Plan>>>);
+
+impl PlanSlot {
+    fn plan(&self) -> MutexGuard<'_, Option<Plan>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn begin_request(&self, is_get: bool) {
+        *self.plan() = is_get.then(Plan::default);
+    }
+
+    /// Returns the plan, if it has anything to send.
+    pub(crate) fn finish(&self) -> Option<Plan> {
+        self.plan().take().filter(|plan| plan.is_feed() || plan.edit.is_some())
+    }
+
+    /// Adds a call to the plan. A call that fails changes nothing.
+    pub(crate) fn add(&self, call: impl FnOnce(&mut Plan)) -> Result<(), SessionError> {
+        let invalid = |text: &str| Err(SessionError::Invalid(text.to_owned()));
+        let mut slot = self.plan();
+        let Some(plan) = slot.as_mut() else {
+            return invalid("live calls work only in a GET request, before its response begins");
+        };
+        let mut next = plan.clone();
+        call(&mut next);
+        if next.edit.is_some() && next.is_feed() || plan.edit.is_some() && !plan.is_compatible(&next) {
+            return invalid(
+                "an editor's connection carries one document and nothing else; open a second connection",
+            );
+        }
+        if next.follow.len() + next.topics.len() + next.recheck.len() > MAX_NAMES {
+            return invalid(&format!("a connection can name {MAX_NAMES} keys and topics; use a pattern"));
+        }
+        *plan = next;
+        Ok(())
+    }
+}

@@ -1,0 +1,6 @@
+//! Live connections: real sockets to a real guest.
+
+mod access;
+mod client;
+mod editors;
+mod feeds;
