@@ -3,6 +3,7 @@
 mod cluster;
 mod guest;
 mod http;
+mod live;
 mod load;
 mod management;
 mod mesh;
@@ -37,6 +38,9 @@ struct Cli {
     /// Seconds of load for each run of the HTTP group.
     #[arg(long, default_value_t = 2)]
     seconds: u64,
+    /// Idle connections of the live group. It edits one document for every 20 of them.
+    #[arg(long, default_value = "10000")]
+    connections: std::num::NonZeroUsize,
     /// Serve hello from bare hyper until killed: the other side of the HTTP group.
     #[arg(long, hide = true)]
     bare_server: bool,
@@ -47,6 +51,7 @@ enum Group {
     Cluster,
     Guest,
     Http,
+    Live,
     Management,
     Neighbours,
     Nodes,
@@ -67,6 +72,11 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Http) {
         figures.extend(http::run(&product, cli.rounds, cli.seconds).context("group http")?);
+    }
+    if wanted(Group::Live) {
+        figures.extend(
+            live::run(&product, cli.rounds, cli.seconds, cli.connections.get()).context("group live")?,
+        );
     }
     if wanted(Group::Management) {
         figures.extend(management::run(&product, cli.rounds, cli.seconds).context("group management")?);

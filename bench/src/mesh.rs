@@ -14,7 +14,12 @@ pub struct Mesh {
 impl Mesh {
     /// Starts nodes that know only the first.
     pub fn start(product: &Product, count: usize) -> Result<Self> {
-        let (wasm, home) = (product.guest("turns")?, tempfile::tempdir()?);
+        Self::with_guest(product, "turns", count)
+    }
+
+    /// The same with another guest.
+    pub fn with_guest(product: &Product, guest: &str, count: usize) -> Result<Self> {
+        let (wasm, home) = (product.guest(guest)?, tempfile::tempdir()?);
         let (first, mut nodes) = (free_address()?.to_string(), Vec::new());
         for number in 0..count {
             let (mut command, address) = (product.command(), free_address()?);

@@ -1,0 +1,166 @@
+//! Group `live`: held connections, beside the y-websocket server from npm, which stores nothing.
+
+mod clients;
+
+use crate::load::Client;
+use crate::mesh::Mesh;
+use crate::product::{Product, Server, free_address};
+use crate::report::{Figure, p99};
+use anyhow::{Context, Result, ensure};
+use clients::Clients;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+use tokio::time::{interval, sleep};
+
+/// Covers one round of keep-alives.
+const IDLE_TIME: Duration = Duration::from_secs(26);
+
+const KEYS_PER_SECOND: u32 = 5;
+
+/// Longer than the pause of a feed after an event.
+const PAUSE: Duration = Duration::from_millis(60);
+
+/// The costs of many connections to one document or feed.
+struct Crowd {
+    count: usize,
+    kib_each: f64,
+    /// Percent of a core, scaled to 10,000 connections.
+    idle_cpu: f64,
+    fan_out_ms: Vec<f64>,
+}
+
+pub fn run(product: &Product, rounds: usize, seconds: u64, connections: usize) -> Result<Vec<Figure>> {
+    numax_os::process::raise_open_files();
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let editors = crowd(&start(product, 1).await?.nodes[0], "/doc/all", connections, rounds).await?;
+        let (count, documents) = (editors.count, connections.div_ceil(20));
+        if count < connections {
+            eprintln!("the node holds {count} of {connections} connections; raise `ulimit -Hn` for all");
+        }
+        let feeds = crowd(&start(product, 1).await?.nodes[0], "/feed", count, rounds).await?;
+        let peer = crowd(&start_peer()?, "/doc/all", count, rounds).await?;
+        let edit = edit_cpu(&start(product, 1).await?.nodes[0], documents, rounds, seconds).await?;
+        let peer_edit = edit_cpu(&start_peer()?, documents, rounds, seconds).await?;
+        let [key, todo] = across_nodes(&start(product, 3).await?, 30 * rounds).await?;
+
+        let mut figures = Vec::new();
+        let mut add = |what: &str, unit, runs: &[f64], against, limit: &[f64]| {
+            figures.push(Figure::new("live", what, unit, runs, against, limit));
+        };
+        for (name, ours) in [("editors", editors), ("feeds", feeds)] {
+            let what = format!("{} idle {name}: memory each", ours.count);
+            add(&what, "KiB", &[ours.kib_each], "y-websocket; target 16 KiB", &[peer.kib_each]);
+            add("the same: CPU for 10,000", "% core", &[ours.idle_cpu], "its target", &[1.0]);
+            add(
+                "the same: one change to the last",
+                "ms",
+                &ours.fan_out_ms,
+                "y-websocket; target 0.7",
+                &peer.fan_out_ms,
+            );
+        }
+        add(
+            &format!("server CPU per edit, {documents} documents"),
+            "us",
+            &edit,
+            "y-websocket; target 1.0",
+            &peer_edit,
+        );
+        add("an edit to another node's client, p99", "ms", &[key], "its target", &[50.0]);
+        add("a todo to another node's client, p99", "ms", &[todo], "its target", &[500.0]);
+        Ok(figures)
+    })
+}
+
+/// Starts nodes, and waits until each serves the module.
+async fn start(product: &Product, count: usize) -> Result<Mesh> {
+    let (mesh, began) = (Mesh::with_guest(product, "live", count)?, Instant::now());
+    for node in &mesh.nodes {
+        while !Clients::new().listen(node.address, "/feed").await? {
+            ensure!(began.elapsed() < Duration::from_secs(120), "the module does not start");
+            sleep(PAUSE).await;
+        }
+    }
+    Ok(mesh)
+}
+
+fn start_peer() -> Result<Server> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../xtask/yjs");
+    let script = folder.join("node_modules/y-websocket/bin/server.cjs");
+    if !script.is_file() {
+        let status =
+            Command::new("npm").current_dir(&folder).args(["ci", "--no-audit", "--no-fund"]).status();
+        ensure!(status.context("this group needs node and npm")?.success(), "cannot install y-websocket");
+    }
+    let (mut node, address) = (Command::new("node"), free_address()?);
+    Product::serve(node.arg(script).env("HOST", "127.0.0.1").env("PORT", address.port().to_string()), address)
+}
+
+async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Result<Crowd> {
+    let (mut clients, mut count) = (Clients::new(), 0);
+    let mut typist = clients.typist(server.address, "/doc/all").await?;
+    let memory = server.anonymous_kib()?;
+    while count < wanted && clients.listen(server.address, path).await? {
+        count += 1;
+    }
+    let cpu = server.cpu_micros()?;
+    sleep(IDLE_TIME).await;
+    let idle_cpu =
+        100.0 * (server.cpu_micros()? - cpu) / IDLE_TIME.as_micros() as f64 * 10_000.0 / count as f64;
+    let (kib_each, mut fan_out_ms) = ((server.anonymous_kib()? - memory) / count as f64, Vec::new());
+    let mut http = Client::connect(server.address).await?;
+    for round in 0..3 * rounds {
+        let began = Instant::now();
+        match path {
+            "/feed" => drop(http.get(&format!("/{round}"), None).await?),
+            _ => typist.press_key().await?,
+        }
+        fan_out_ms.push(clients.wait(count, began).await?);
+        sleep(PAUSE).await;
+    }
+    Ok(Crowd { count, kib_each, idle_cpu, fan_out_ms })
+}
+
+/// Microseconds of server CPU for an edit. Each document has one typist and one listener.
+async fn edit_cpu(server: &Server, documents: usize, rounds: usize, seconds: u64) -> Result<Vec<f64>> {
+    let (mut clients, mut typists, mut runs) = (Clients::new(), Vec::new(), Vec::new());
+    for path in (0..documents).map(|number| format!("/doc/{number}")) {
+        ensure!(clients.listen(server.address, &path).await?, "the server is full; raise `ulimit -n`");
+        typists.push(clients.typist(server.address, &path).await?);
+    }
+    let rate = KEYS_PER_SECOND * documents as u32;
+    let edits = rate as usize * seconds as usize;
+    for _ in 0..rounds {
+        let (cpu, mut ticks) = (server.cpu_micros()?, interval(Duration::from_secs(1) / rate));
+        for edit in 0..edits {
+            ticks.tick().await;
+            typists[edit % documents].press_key().await?;
+        }
+        clients.wait(edits, Instant::now()).await?;
+        runs.push((server.cpu_micros()? - cpu) / edits as f64);
+    }
+    Ok(runs)
+}
+
+/// The p99 in milliseconds of a keystroke, and of a write that a feed reports.
+async fn across_nodes(mesh: &Mesh, samples: usize) -> Result<[f64; 2]> {
+    let (mut clients, here, there) = (Clients::new(), mesh.nodes[1].address, mesh.nodes[2].address);
+    ensure!(
+        clients.listen(there, "/doc/far").await? && clients.listen(there, "/feed").await?,
+        "the node is full"
+    );
+    let (mut typist, mut http) = (clients.typist(here, "/doc/far").await?, Client::connect(here).await?);
+    let (mut keys, mut todos) = (Vec::new(), Vec::new());
+    for sample in 0..=samples {
+        let began = Instant::now();
+        typist.press_key().await?;
+        keys.push(clients.wait(1, began).await?);
+        let began = Instant::now();
+        http.get(&format!("/{sample}"), None).await?;
+        todos.push(clients.wait(1, began).await?);
+        sleep(PAUSE).await;
+    }
+    // The first sample waits for the nodes to connect.
+    Ok([keys, todos].map(|mut all| p99(all.split_off(1))))
+}
