@@ -48,7 +48,7 @@ function showPeople() {
 }
 
 let node = 'Node';
-let hasOfflineEdits = false;
+let hasEdited = false;
 
 function showStatus() {
   $('#status').textContent = provider.synced ? `${node} · connected` : 'Offline';
@@ -58,7 +58,6 @@ function showStatus() {
 
 provider.on('sync', async () => {
   if (provider.synced) {
-    hasOfflineEdits = false;
     const status = await fetch('status').then((response) => response.json()).catch(() => null);
     if (status) node = `Node ${status.node.slice(0, 6)}`;
   }
@@ -66,11 +65,13 @@ provider.on('sync', async () => {
 });
 provider.on('connection-close', (/** @type {CloseEvent | null} */ event) => {
   if (!event || event.code < 4400) return;
+  provider.shouldConnect = false;
   $('#error').textContent = `The node closed the document: ${event.reason}. Copy your text, then reload the page.`;
 });
-doc.on('update', () => (hasOfflineEdits ||= !provider.synced));
+doc.on('update', (/** @type {Uint8Array} */ _update, /** @type {unknown} */ origin) => (hasEdited ||= origin !== provider));
+// y-websocket does not confirm edits, so any edit may be unsaved when the connection is down.
 addEventListener('beforeunload', (event) => {
-  if (hasOfflineEdits) event.preventDefault();
+  if (hasEdited && (!provider.synced || !navigator.onLine || provider.ws?.bufferedAmount)) event.preventDefault();
 });
 awareness.on('change', showPeople);
 $('#name').value = sessionStorage.getItem('name') ?? `Guest ${doc.clientID % 100}`;

@@ -11,6 +11,7 @@ const text = (page) => page.evaluate(async () => {
 const split = (content) => (content.match(/[^;]+/g) ?? []).sort();
 const words = async (page) => split(await text(page));
 const stored = async (data) => split((await numax('get', 'editor:notes', '--data', data)).replace('docs editor:notes = ', ''));
+const warnsOnClose = (page) => page.evaluate(() => !dispatchEvent(new Event('beforeunload', { cancelable: true })));
 const cursors = async (page) => (await page.locator('.cm-ySelectionInfo').allTextContents()).sort();
 
 test('three browsers share a document across a partition, a SIGKILL and reloads', withLogs(async (t) => {
@@ -48,6 +49,7 @@ test('three browsers share a document across a partition, a SIGKILL and reloads'
   await write(c, 'in-flight');
   await cluster.nodes[2].kill();
   await allShow([c], status, 'Offline');
+  assert.deepEqual(await Promise.all([a, c].map(warnsOnClose)), [false, true]);
   await write(c, 'offline');
   await write(a, 'missed');
   await cluster.nodes[2].start();

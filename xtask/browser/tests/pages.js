@@ -21,6 +21,7 @@ export async function openPages(t, urls) {
     page.socketsOpened = 0;
     page.on('websocket', () => page.socketsOpened++);
     page.on('pageerror', (error) => errors.push(error));
+    page.on('dialog', (dialog) => dialog.accept());
     await page.goto(url);
     return page;
   }));
