@@ -2,11 +2,15 @@
 
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// A channel keeps this many events and bytes, and always its latest event.
+/// A channel keeps this many events and bytes. A single larger event is kept too.
 const MAX_EVENTS: usize = 256;
 const MAX_BYTES: usize = 1 << 20;
+
+/// Older events are dropped by [`Channel::expire`].
+pub(super) const MAX_AGE: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 pub(super) struct Channel(watch::Sender<Ring>);
@@ -15,8 +19,8 @@ pub(super) struct Channel(watch::Sender<Ring>);
 struct Ring {
     /// The position after the latest event.
     end: u64,
-    /// Each with the writer or connection that caused it.
-    events: VecDeque<(Bytes, Option<u64>)>,
+    /// Each with the writer or connection that caused it, and its time.
+    events: VecDeque<(Bytes, Option<u64>, Instant)>,
     bytes: usize,
 }
 
@@ -43,11 +47,20 @@ impl Channel {
             };
             ring.bytes += event.len();
             while (ring.events.len() >= MAX_EVENTS || ring.bytes > MAX_BYTES)
-                && let Some((oldest, _)) = ring.events.pop_front()
+                && let Some((oldest, ..)) = ring.events.pop_front()
             {
                 ring.bytes -= oldest.len();
             }
-            ring.events.push_back((event, source));
+            ring.events.push_back((event, source, Instant::now()));
+        });
+    }
+
+    /// Frees old events, without waking the readers.
+    pub(super) fn expire(&self) {
+        self.0.send_if_modified(|ring| {
+            let old = ring.events.iter().take_while(|(.., time)| time.elapsed() > MAX_AGE).count();
+            ring.bytes -= ring.events.drain(..old).map(|(event, ..)| event.len()).sum::<usize>();
+            false
         });
     }
 
@@ -94,7 +107,7 @@ impl Reader {
         };
         let mut events = ring.events.iter().skip(skipped as usize).inspect(|_| self.position += 1);
         events
-            .find(|(_, source)| own.is_none() || *source != own)
-            .map(|(event, _)| Next::Event(event.clone()))
+            .find(|(_, source, _)| own.is_none() || *source != own)
+            .map(|(event, ..)| Next::Event(event.clone()))
     }
 }

@@ -13,15 +13,20 @@ use numax_crdt::{Key, Kind};
 use numax_live::{Cursor, Frame};
 use numax_replica::{Draft, DraftError, WriterId};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
 
 /// Bytes of memory up to which a document is edited on the connection's thread. A thread switch would cost more.
 const SMALL_DOCUMENT: u64 = 64 << 10;
+
+/// How long the remaining edits of a broken connection are read.
+const DRAIN_TIME: Duration = Duration::from_secs(2);
 
 /// A Yjs update without edits.
 const EMPTY_UPDATE: &[u8] = &[0, 0];
 
 pub(crate) struct Editor {
-    pub(crate) access: Edit,
+    access: Edit,
     room: Arc<Room>,
     updates: Reader,
     cursors: Reader,
@@ -62,8 +67,32 @@ impl Editor {
         }
     }
 
-    /// Sends the next update and the next cursor.
+    /// Applies a recheck. A client that may now write is asked for the edits that were refused.
+    pub(crate) async fn set_access(
+        &mut self,
+        hub: &Hub,
+        access: Edit,
+        client: &mut Transport,
+    ) -> Result<(), Close> {
+        let could_write = std::mem::replace(&mut self.access, access).write;
+        if self.access.write && !could_write { self.request_sync(hub, client).await } else { Ok(()) }
+    }
+
+    /// Sends the next update and the next cursor. If the client has left, saves the edits that it sent before.
     pub(crate) async fn send_next(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
+        let sent = self.send_events(hub, client).await;
+        if self.access.write && sent.as_ref().is_err_and(|close| close.code == Close::GONE) {
+            let drain = Box::pin(async {
+                while let Ok(message) = client.receive().await {
+                    let _ = self.receive(hub, message, client).await;
+                }
+            });
+            let _ = timeout(DRAIN_TIME, drain).await;
+        }
+        sent
+    }
+
+    async fn send_events(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
         match self.updates.take(self.writer) {
             Some(Next::Event(update)) => client.send_binary(update).await?,
             Some(Next::Missed) => Box::pin(self.send_diff(hub, None, Frame::Update, client)).await?,

@@ -108,6 +108,7 @@ impl Feed {
                 Box::pin(self.publish(context)).await;
                 sleep(MIN_INTERVAL).await;
             }
+            self.events.expire();
             if !self.was_used.swap(false, Relaxed) {
                 let Err(shared) = Arc::try_unwrap(self) else { return };
                 self = shared;
@@ -127,6 +128,11 @@ impl Feed {
             self.events.push(event.ok(), None);
         }
     }
+}
+
+/// An event without its `at`, for a client that cannot resume yet.
+pub(super) fn without_id(event: &[u8]) -> Vec<u8> {
+    [b"{", event.splitn(2, |byte| *byte == b',').last().unwrap_or_default()].concat()
 }
 
 async fn read(mut session: Session, changed: BTreeSet<RowId>) -> Result<String, SessionError> {

@@ -2,7 +2,7 @@
 
 use super::channel::{Channel, Next, Reader};
 use super::close::Close;
-use super::feed::Feed;
+use super::feed::{Feed, without_id};
 use super::hub::Hub;
 use super::rows::Scan;
 use super::transport::Transport;
@@ -70,6 +70,17 @@ impl Follower {
                 self.phase = Phase::Rows(Box::new(Scan::new(&plan.initial)));
             }
             Phase::Rows(scan) => {
+                // Changes go between the pages, so that a long scan does not fall behind the feed.
+                match self.changes.take(None) {
+                    Some(Next::Event(event)) => {
+                        return client.send_event(hub.context.counted(without_id(&event))?, None).await;
+                    }
+                    Some(Next::Missed) => {
+                        self.phase = Phase::Begin { has_missed: true };
+                        return Ok(());
+                    }
+                    None => {}
+                }
                 let rows = Box::pin(hub.context.read(|session| scan.page(session))).await?;
                 if rows.is_empty() {
                     self.phase = Phase::Ready;

@@ -1,7 +1,7 @@
 //! The feeds, topics and documents that one module's connections have open.
 
 use super::changes::{Changes, Subscription};
-use super::channel::Channel;
+use super::channel::{Channel, MAX_AGE};
 use super::context::Context;
 use super::feed::Feed;
 use super::room::{self, Room};
@@ -156,8 +156,15 @@ impl Hub {
 
 impl Recipients {
     async fn deliver(self: Arc<Self>, inbox: Arc<Inbox>, context: Arc<Context>) {
+        let mut expiry = tokio::time::interval(MAX_AGE);
         loop {
-            let (message, dropped) = inbox.take().await;
+            let (message, dropped) = tokio::select! {
+                next = inbox.take() => next,
+                _ = expiry.tick() => {
+                    self.listeners.select(|_| true).iter().for_each(|channel| channel.expire());
+                    continue;
+                }
+            };
             if dropped > 0 {
                 self.listeners.select(|topics| !topics.is_empty()).iter().for_each(|it| it.push(None, None));
             }

@@ -89,6 +89,8 @@ impl Room {
                 Err(shared) => shared,
             };
             self.publish_cursors(&topic).await;
+            self.updates.expire();
+            self.cursors.expire();
             self.presence().expire(Instant::now());
             sleep(MIN_INTERVAL).await;
         }

@@ -19,6 +19,9 @@ const KEEP_ALIVE: Duration = Duration::from_secs(25);
 const RECHECK_INTERVAL: Duration = Duration::from_secs(600);
 const RECHECK_RETRY: Duration = Duration::from_secs(5);
 
+/// Retries of a routine recheck. One that a change has caused gets none: the change may be why the guest fails.
+const MAX_RETRIES: u8 = 12;
+
 /// Rechecks after a reload are spread over this time for each connection: a minute for 20,000.
 const RELOAD_SPREAD: Duration = Duration::from_millis(3);
 
@@ -29,6 +32,7 @@ pub(super) struct Connection {
     /// The latest version of the module that the connection knows of.
     version: Weak<InstancePool>,
     recheck_at: Instant,
+    failed_rechecks: u8,
     recheck_now: Arc<Notify>,
     watched: Vec<Subscription>,
 }
@@ -41,7 +45,16 @@ enum Role {
 impl Connection {
     pub(super) fn new(guest: Guest, hub: Arc<Hub>, plan: Plan, version: &Arc<InstancePool>) -> Connection {
         let (version, recheck_at) = (Arc::downgrade(version), Instant::now() + RECHECK_INTERVAL);
-        Connection { guest, hub, plan, version, recheck_at, recheck_now: Arc::default(), watched: Vec::new() }
+        Connection {
+            guest,
+            hub,
+            plan,
+            version,
+            recheck_at,
+            failed_rechecks: 0,
+            recheck_now: Arc::default(),
+            watched: Vec::new(),
+        }
     }
 
     /// Serves the client until there is a reason to close.
@@ -58,11 +71,11 @@ impl Connection {
             tokio::select! {
                 // Revoked access takes effect before more data is sent.
                 biased;
-                () = self.recheck_now.notified() => Box::pin(self.recheck(&mut role)).await?,
+                () = self.recheck_now.notified() => Box::pin(self.recheck(&mut role, client, 0)).await?,
                 Ok(()) = reloads.changed() => self.notice_reload()?,
                 () = &mut timer => {
                     if self.recheck_at <= Instant::now() {
-                        self.recheck_now.notify_one();
+                        Box::pin(self.recheck(&mut role, client, MAX_RETRIES)).await?;
                     }
                     if client.last_sent.elapsed() >= KEEP_ALIVE {
                         Box::pin(client.keep_alive(self.plan.edit.is_some())).await?;
@@ -139,22 +152,27 @@ impl Connection {
         Ok(())
     }
 
-    async fn recheck(&mut self, role: &mut Role) -> Result<(), Close> {
+    async fn recheck(&mut self, role: &mut Role, client: &mut Transport, retries: u8) -> Result<(), Close> {
         let permit = self.hub.recheck_permits.acquire().await;
         let plan = self.guest.recheck().await?;
         drop(permit);
         self.recheck_at = Instant::now() + if plan.is_some() { RECHECK_INTERVAL } else { RECHECK_RETRY };
         let Some(plan) = plan else {
             let is_allowed = self.plan.is_allowed(self.guest.version()?.module.grant().policy());
+            self.failed_rechecks += 1;
+            if is_allowed && self.failed_rechecks > retries {
+                return Err(Close::new(Close::TRY_LATER, "the module failed to confirm access; try again"));
+            }
             return is_allowed
                 .then_some(())
                 .ok_or_else(|| Close::new(Close::FORBIDDEN, "the module's policy no longer allows this"));
         };
+        self.failed_rechecks = 0;
         if !plan.is_compatible(&self.plan) {
             return Err(Close::new(Close::RESTART, "the module now sends other data; reconnect"));
         }
         if let (Role::Editor(editor), Some(edit)) = (role, &plan.edit) {
-            editor.access = edit.clone();
+            editor.set_access(&self.hub, edit.clone(), client).await?;
         }
         if std::mem::replace(&mut self.plan, plan).recheck != self.plan.recheck {
             self.watch().await?;

@@ -14,11 +14,13 @@ async fn revoked_access_closes_connections_and_refuses_new_ones() {
     let node = Node::new();
     let server = start(&node).await;
     let mut feed = open(&server, "feed", "").await.ready().await;
+    let mut fragile = open(&server, "fragile", "").await.ready().await;
     let mut editor = open(&server, "doc", UPGRADE).await;
     editor.receive().await.unwrap();
     node.write(|draft| draft.set_add(&key("banned"), "ada".into()).unwrap()).await;
     set(&node, "a", "secret").await;
     assert_eq!(feed.receive().await.unwrap_err().0, 4403);
+    assert_eq!(fragile.receive().await.unwrap_err().0, 1013);
     assert_eq!(editor.closed().await.0, 4403);
     assert_eq!(ask(server.addr(), "GET", "/live/doc", UPGRADE).await.status(), 403);
 }

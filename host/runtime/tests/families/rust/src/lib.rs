@@ -11,6 +11,9 @@ numax::on!(http => handle);
 
 fn hold(path: &str) -> Result {
     live::recheck(Set("banned"), Some("ada"))?;
+    if path == "/live/fragile" && Set("banned").contains("ada")? {
+        return Ok((500, "no such user").into_response());
+    }
     match path {
         "/live/doc" | "/live/view" => live::edit(Doc("paper"), path == "/live/doc", "Ada")?,
         "/live/news" => live::news(Maps("live:"))?,
