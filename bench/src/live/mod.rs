@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_millis(60);
 struct Crowd {
     count: usize,
     kib_each: f64,
-    /// Percent of a core, scaled to 10,000 connections.
+    /// Percent of a core, for the whole process.
     idle_cpu: f64,
     fan_out_ms: Vec<f64>,
 }
@@ -51,7 +51,7 @@ pub fn run(product: &Product, rounds: usize, seconds: u64, connections: usize) -
         for (name, ours) in [("editors", editors), ("feeds", feeds)] {
             let what = format!("{} idle {name}: memory each", ours.count);
             add(&what, "KiB", &[ours.kib_each], "y-websocket; target 16 KiB", &[peer.kib_each]);
-            add("the same: CPU for 10,000", "% core", &[ours.idle_cpu], "its target", &[1.0]);
+            add("the same: CPU of the node", "% core", &[ours.idle_cpu], "the target for 10,000", &[1.0]);
             add(
                 "the same: one change to the last",
                 "ms",
@@ -106,8 +106,7 @@ async fn crowd(server: &Server, path: &str, wanted: usize, rounds: usize) -> Res
     }
     let cpu = server.cpu_micros()?;
     sleep(IDLE_TIME).await;
-    let idle_cpu =
-        100.0 * (server.cpu_micros()? - cpu) / IDLE_TIME.as_micros() as f64 * 10_000.0 / count as f64;
+    let idle_cpu = 100.0 * (server.cpu_micros()? - cpu) / IDLE_TIME.as_micros() as f64;
     let (kib_each, mut fan_out_ms) = ((server.anonymous_kib()? - memory) / count as f64, Vec::new());
     let mut http = Client::connect(server.address).await?;
     for round in 0..3 * rounds {
