@@ -192,7 +192,7 @@ fn an_instance_that_can_never_fit_names_the_setting() {
     .unwrap();
     fs::write(folder.path().join("other.policy.toml"), "version = 1\n").unwrap();
     run(folder.path(), &["run", "app.wasm", "other.wasm", "--max-memory", "190MiB"])
-        .expect(4, &["need 101 MiB", "--max-memory"]);
+        .expect(4, &["share_mib=99", "--max-memory"]);
 }
 
 #[test]
