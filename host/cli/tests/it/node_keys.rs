@@ -51,8 +51,8 @@ fn a_datastore_starts_after_fs_group_has_changed_its_modes() {
 fn a_mounted_secret_starts_a_node() {
     let (folder, node) = with_secret();
     let at = folder.path();
-    std::os::unix::fs::symlink("secret", at.join("..data")).unwrap();
-    std::os::unix::fs::symlink("..data/tls.key", at.join("tls.key")).unwrap();
+    numax_os::files::symlink("secret", at.join("..data")).unwrap();
+    numax_os::files::symlink("..data/tls.key", at.join("tls.key")).unwrap();
     for (mode, warns) in [(0o440, false), (0o644, true)] {
         set_mode(&at.join("tls.key"), mode).unwrap();
         let ended = run_with_key(at, "tls.key").expect(0, &[&node]);

@@ -111,8 +111,8 @@ fn an_import_is_checked_whole_and_equals_its_export() {
         import(format!("{}\n{broken}", lines.concat())).expect(1, &["line 7:", "nothing was imported"]);
     }
     assert_eq!(export(), "");
-    let windows = format!("\u{feff}{}", lines.join(" \n")).replace('\n', "\r\n");
-    assert_eq!(import(windows).expect(0, &[]).out, "imported 5 keys\n");
+    let with_crlf = format!("\u{feff}{}", lines.join(" \n")).replace('\n', "\r\n");
+    assert_eq!(import(with_crlf).expect(0, &[]).out, "imported 5 keys\n");
     import(export()).expect(0, &[]);
     drop(node);
     assert!(export() == lines.concat());
