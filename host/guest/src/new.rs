@@ -110,8 +110,8 @@ fn word(language: Language) -> &'static str {
 /// The templates of a project, and where they go.
 fn files(lang: &str, kind: &str) -> Vec<(String, String)> {
     let list: &[(&str, &str)] = match lang {
-        "rust" if kind == "command" => &[("KIND.rs", "src/main.rs"), ("Cargo.toml", "Cargo.toml")],
-        "rust" => &[("KIND.rs", "src/lib.rs"), ("Cargo.toml", "Cargo.toml")],
+        "rust" if kind == "command" => &[("KIND.rs", "src/main.rs"), ("Cargo.toml.in", "Cargo.toml")],
+        "rust" => &[("KIND.rs", "src/lib.rs"), ("Cargo.toml.in", "Cargo.toml")],
         "go" => &[("KIND.go", "main.go"), ("KIND_test.go", "main_test.go"), ("go.mod", "go.mod")],
         "ts" => &[
             ("KIND.ts", "main.ts"),
