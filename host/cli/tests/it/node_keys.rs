@@ -46,7 +46,6 @@ fn a_datastore_starts_after_fs_group_has_changed_its_modes() {
     ok(folder.path(), line);
 }
 
-#[cfg(unix)]
 #[test]
 fn a_mounted_secret_starts_a_node() {
     let (folder, node) = with_secret();
@@ -114,7 +113,6 @@ fn a_restore_into_an_empty_volume_adopts_the_configured_key() {
     command(at, RUN).expect(0, &[&node]);
 }
 
-#[cfg(unix)]
 #[test]
 fn a_signing_key_must_be_private_to_its_owner() {
     let (folder, _) = with_secret();
