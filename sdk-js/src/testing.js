@@ -8,6 +8,7 @@ import * as message from './on/message.js';
 import * as peer from './on/peer.js';
 import * as tick from './on/tick.js';
 import { env } from './others.js';
+import { asGuest } from './parity.js';
 
 // `import page from './index.html'` as in a build, for `node --import @numax/sdk/test --test`.
 const html = `import { readFile } from 'node:fs/promises';
@@ -92,7 +93,7 @@ class Node {
     memory.commit();
     let result;
     try {
-      result = await f();
+      result = await asGuest(f);
     } catch (e) {
       memory.rollback();
       throw e;
