@@ -320,6 +320,9 @@ settings! {
     /// Host names that the API accepts in the Host header, separated by commas
     api_hosts: Vec<String>, ["api", "hosts", "NX_API_HOSTS", "--api-hosts", "NAMES"];
 
+    /// Address of the web dashboard, usually 127.0.0.1:9101; it uses the API's tokens, TLS and hosts; off if unset
+    dashboard_listen: Option<Address>, ["dashboard", "listen", "NX_DASHBOARD_LISTEN", "--dashboard-listen", "ADDR"];
+
     /// Send the report that `numax telemetry show` prints to the endpoint: true, false
     telemetry_enabled: bool = "false", ["telemetry", "enabled", "NX_TELEMETRY_ENABLED", "--telemetry-enabled", "BOOL"];
     /// URL that receives the report; numax has no built-in endpoint

@@ -82,6 +82,8 @@ tls_cert = "api.pem"
 tls_key = "api.key"
 behind_proxy = false
 hosts = ["a.example"]
+[dashboard]
+listen = "127.0.0.1:9101"
 [telemetry]
 interval = "12h"
 enabled = false
