@@ -131,9 +131,14 @@ impl Node {
 
     /// Waits until it answers HTTP.
     pub fn ready(&mut self) -> Result<()> {
+        self.wait_for_status(|status| status == 200)
+    }
+
+    /// Waits until it responds to `GET /` with such a status.
+    pub fn wait_for_status(&mut self, is_wanted: fn(u16) -> bool) -> Result<()> {
         let start = Instant::now();
         loop {
-            if self.ask("GET", "/").is_ok_and(|answer| answer.status == 200) {
+            if self.ask("GET", "/").is_ok_and(|answer| is_wanted(answer.status)) {
                 return Ok(());
             }
             if let Some(status) = self.ended()? {

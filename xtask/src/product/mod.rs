@@ -3,6 +3,7 @@
 //! A case gets the program, the guests and a folder of its own, and says what is wrong by an error. It never looks
 //! inside: what it needs to know it learns as a user would, over HTTP, from exit codes and from logs.
 
+mod apps;
 mod convergence;
 mod duplicate;
 mod durability;
@@ -30,6 +31,9 @@ pub struct Options {
     /// Only the cases whose name contains this.
     #[arg(default_value = "")]
     filter: String,
+    /// Of the cases of an app (`apps/NAME`), only those whose request contains this.
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    only: String,
     /// The program to test, instead of building it.
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
@@ -97,23 +101,33 @@ pub fn run(options: &Options) -> Result<()> {
         Some(program) => std::path::absolute(program)?,
         None => shell::step("build numax", setup::numax)?,
     };
+    let cases: Vec<_> = CASES.iter().filter(|(name, _)| name.contains(&options.filter)).collect();
+    // Apps bring their own guests.
+    let languages = if cases.is_empty() { Vec::new() } else { Language::available() };
     let mut guests = Vec::new();
-    for language in Language::available() {
+    for language in languages {
         let wasm =
             shell::step(&format!("build the {} guest", language.name()), || setup::guest(&numax, language))?;
         guests.push((language, wasm));
     }
     let (mut passed, mut failed) = (0, Vec::new());
-    for (name, case) in CASES.iter().filter(|(name, _)| name.contains(&options.filter)) {
+    let mut run_case = |name: &str, case: &dyn Fn(&Bench) -> Result<()>| {
         let home = tempfile::Builder::new().prefix("numax-product-").tempdir()?;
         let bench = Bench { numax: numax.clone(), guests: guests.clone(), home: home.path().to_path_buf() };
         match shell::step(&format!("product: {name}"), || case(&bench)) {
             Ok(()) => passed += 1,
             Err(error) => {
-                failed.push(*name);
+                failed.push(name.to_owned());
                 eprintln!("   FAILED {error:#}");
             }
         }
+        anyhow::Ok(())
+    };
+    for (name, case) in cases {
+        run_case(name, case)?;
+    }
+    for (name, app) in apps::select(&options.filter)? {
+        run_case(&name, &|bench| apps::run(bench, &app, &options.only))?;
     }
     println!("product: {passed} passed, {} failed", failed.len());
     if !failed.is_empty() {
