@@ -1,11 +1,8 @@
 // `numax build` imports this before the module, whose top level runs while it is built. What cannot work then says so, with the
 // line that asked for it: without this a call would end the engine, and a random number would be the same in every instance.
 
-import { refuse } from './errors.js';
-import { installMultipartParser } from './multipart.js';
+import { describe, refuse } from './errors.js';
 import { endRegistration } from './values.js';
-
-installMultipartParser();
 
 const kept = [];
 
@@ -42,7 +39,7 @@ function nameSources({ files, rows }) {
   // The engine's console shows an error by its place in the bundle, and frameworks log so what they catch.
   for (const level of ['debug', 'log', 'info', 'warn', 'error']) {
     const print = console[level].bind(console);
-    console[level] = (...all) => print(...all.map((x) => (x instanceof Error ? `${x}\n${x.stack}`.trimEnd() : x)));
+    console[level] = (...all) => print(...all.map((x) => (x instanceof Error ? describe(x) : x)));
   }
 }
 

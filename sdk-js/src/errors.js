@@ -11,8 +11,14 @@ const shown = (e) => (e.code === 'denied' ? 'denied' : e.message);
 const plain = (status, text) =>
   new Response(`${text}\n`, { status, headers: { 'content-type': 'text/plain; charset=utf-8' } });
 
-/** The stack of some engines begins with the message, that of others lacks it. */
-export const report = (e) => console.error(e?.stack?.startsWith(String(e)) ? e.stack : `${e}\n${e?.stack ?? ''}`);
+/** An error with its stack and causes. The stack of some engines begins with the message, that of others lacks it. */
+export function describe(e, causes = 4) {
+  const stack = String(e?.stack ?? '');
+  const text = (stack.startsWith(String(e)) ? stack : `${String(e)}\n${stack}`).trimEnd();
+  return e?.cause instanceof Error && causes > 0 ? `${text}\ncaused by ${describe(e.cause, causes - 1)}` : text;
+}
+
+export const report = (e) => console.error(describe(e));
 
 export class HttpError extends Error {
   constructor(status, message = '') {
@@ -57,15 +63,18 @@ export function call(f, ...args) {
   }
 }
 
-/** What `fetch` answers. The host takes back what a turn wrote that answers 500 or more. */
-export async function answer(fetch) {
-  try {
-    const response = await fetch();
-    if (response instanceof Response) return response;
+/** What a module's `fetch` has returned, if it can be sent. */
+export function checkedResponse(response) {
+  if (!(response instanceof Response)) {
     throw new TypeError(`fetch must return a Response, not ${response === null ? 'null' : typeof response}`);
-  } catch (e) {
-    if (e instanceof HttpError) return e.getResponse();
-    report(e);
-    return plain(500, 'internal error');
   }
+  if (response.status === 0) throw new TypeError('fetch has returned Response.error()');
+  return response;
+}
+
+/** The response for what a module's `fetch` has thrown. The host rolls back a turn that responds with 500 or more. */
+export function errorResponse(e) {
+  if (e instanceof HttpError) return e.getResponse();
+  report(e);
+  return plain(500, 'internal error');
 }

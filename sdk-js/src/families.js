@@ -2,7 +2,7 @@
 
 import * as host from '#host';
 import { call } from './errors.js';
-import { array, bytes, safe, string, u32, u64, value } from './values.js';
+import { bytes, safe, string, u32, u64, value } from './values.js';
 
 const bound = (text) => (text === undefined ? undefined : string(text, 'a bound'));
 
@@ -216,10 +216,10 @@ class Doc extends Named {
     call(host.docs.clear, this.key);
   }
   stateVector() {
-    return array(call(host.docs.stateVector, this.key));
+    return call(host.docs.stateVector, this.key);
   }
   diff(since) {
-    return array(call(host.docs.diff, this.key, since === undefined ? undefined : bytes(since, 'a state vector')));
+    return call(host.docs.diff, this.key, since === undefined ? undefined : bytes(since, 'a state vector'));
   }
   applyUpdate(update) {
     call(host.docs.applyUpdate, this.key, bytes(update, 'an update'));

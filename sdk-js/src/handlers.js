@@ -1,12 +1,13 @@
 // The exports that the host calls for the functions that a module exports. `numax build` writes the entry that uses these.
 
 import { report } from './errors.js';
+import { runCall } from './loop.js';
 import { callable } from './values.js';
 
 /** An exception is the error of a result; the host takes back what the turn wrote. */
 const told = (f) => async (...args) => {
   try {
-    await f(...args);
+    await runCall(async () => f(...args));
   } catch (e) {
     report(e);
     throw String(e);
@@ -33,7 +34,7 @@ export function lifecycle({ init, shutdown }, registered) {
 export const run = (module) => ({
   async run() {
     try {
-      await callable(module.run, 'run')();
+      await runCall(async () => callable(module.run, 'run')());
     } catch (e) {
       report(e);
       throw undefined; // the error case of a result without a payload

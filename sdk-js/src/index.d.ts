@@ -323,8 +323,7 @@ export const passwords: {
 
 /**
  * Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer. Redirects are
- * not followed. It may take `timeout` milliseconds, by default 30,000. Errors are `denied`, `invalid` and
- * `unavailable`. Nothing else runs meanwhile: for streams, and requests side by side, there is the global `fetch`. Tests use that.
- * But the engine frees nothing of what the global one has used until its instance ends: do not call it in timers and handlers.
+ * followed only with the option `redirect: 'follow'`. Each hop may take `timeout` milliseconds, by default 30,000. Errors are `denied`,
+ * `invalid` and `unavailable`, or the reason of `signal`. To stream a body, use the global `fetch`.
  */
 export function fetch(url: string | URL | Request, init?: RequestInit & { timeout?: number }): Promise<Response>;

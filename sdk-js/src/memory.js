@@ -213,5 +213,5 @@ export const passwords = {
 
 export function send(request, timeout) {
   turn.commit();
-  return fetch(request, { redirect: 'manual', signal: AbortSignal.timeout(timeout) });
+  return fetch(request, { signal: AbortSignal.any([request.signal, AbortSignal.timeout(timeout)]) });
 }

@@ -1,6 +1,4 @@
-// Parses multipart/form-data bodies (RFC 7578).
-//
-// The engine's own `formData()` turns each byte of a file into its decimal digits, so `numax build` installs this parser.
+// Parses and encodes multipart/form-data bodies (RFC 7578).
 
 /** Bytes that are searched for delimiters at a time. Bounds the memory that the search needs. */
 const WINDOW = 1 << 16;
@@ -94,7 +92,7 @@ export function parseMultipart(bytes, contentType) {
   const boundary = parameters(contentType).get('boundary');
   if (!boundary) throw malformed('the Content-Type header has no boundary');
   const form = new FormData();
-  // The engine encodes an empty form as an empty body.
+  // Some clients encode an empty form as an empty body.
   if (bytes.length === 0) return form;
 
   const search = searcher(bytes);
@@ -118,14 +116,21 @@ export function parseMultipart(bytes, contentType) {
   return form;
 }
 
-/** Replaces `formData()` of Request and Response for multipart bodies. The engine still parses URL-encoded forms. */
-export function installMultipartParser() {
-  for (const { prototype } of [Request, Response]) {
-    const native = prototype.formData;
-    prototype.formData = async function formData() {
-      const type = this.headers.get('content-type') ?? '';
-      if (!/^multipart\/form-data\s*(;|$)/i.test(type)) return native.call(this);
-      return parseMultipart(new Uint8Array(await this.arrayBuffer()), type);
-    };
-  }
+/**
+ * Encodes a form.
+ * @param {FormData} form
+ * @returns {[Blob, string]} the body and its Content-Type
+ */
+export function encodeMultipart(form) {
+  const boundary = `----numax-${crypto.randomUUID()}`;
+  /** @param {string} text */
+  const withCrlf = (text) => text.replace(/\r\n?|\n/g, '\r\n');
+  /** @param {string} name */
+  const quoted = (name) => `"${name.replace(/[\r\n"]/g, (character) => encodeURIComponent(character))}"`;
+  const parts = [...form].flatMap(([name, value]) => {
+    const head = `--${boundary}\r\nContent-Disposition: form-data; name=${quoted(withCrlf(name))}`;
+    if (typeof value === 'string') return [`${head}\r\n\r\n${withCrlf(value)}\r\n`];
+    return [`${head}; filename=${quoted(value.name)}\r\nContent-Type: ${value.type || 'application/octet-stream'}\r\n\r\n`, value, '\r\n'];
+  });
+  return [new Blob([...parts, `--${boundary}--\r\n`]), `multipart/form-data; boundary=${boundary}`];
 }

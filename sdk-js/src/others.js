@@ -44,9 +44,13 @@ export const passwords = {
   verify: (password, hash) => call(host.passwords.verify, string(password, 'a password'), string(hash, 'a hash')),
 };
 
-export async function fetch(url, { timeout = 30_000, ...init } = {}) {
+export async function fetch(url, init) {
+  const timeout = init?.timeout ?? 30_000;
   if (!(timeout > 0 && timeout <= 2 ** 31)) throw new NumaxError('invalid', `a timeout of ${timeout} ms`);
-  return call(host.send, new Request(url, init), Math.ceil(timeout));
+  const request = new Request(url, init);
+  // Every Request says 'follow' by default, so only an option asks for that.
+  const asked = request.redirect !== 'follow' || (!(init instanceof Request) && init?.redirect === 'follow');
+  return call(host.send, asked ? request : new Request(request, { redirect: 'manual' }), Math.ceil(timeout));
 }
 
 const settings = () => Object.fromEntries(call(host.environment.getEnvironment));

@@ -1,60 +1,125 @@
-// Between the web's Request and Response and wasi:http/outgoing-handler. The engine's own fetch has no timeout, and does not say
-// why it failed.
+// What `fetch` adds to an exchange: default headers, redirects and decompression. The host checks each hop against the policy.
 
-import { handle } from 'wasi:http/outgoing-handler@0.2.12';
-import { Fields, OutgoingBody, OutgoingRequest, RequestOptions } from 'wasi:http/types@0.2.12';
 import { NumaxError } from './errors.js';
-import { chunksOf, headersOf, joined, latin1, write } from './wasi.js';
+import { Exchange } from './exchange.js';
+import { unfinished } from './loop.js';
+import { toPayload } from './wasi.js';
+import { STATE, fromState } from './web/body.js';
+import { Content, readAll } from './web/content.js';
+import { readDataUrl } from './web/data-url.js';
+import { Headers } from './web/headers.js';
+import { REDIRECTS, Response, allowsBody } from './web/response.js';
+import { STATUS_TEXT } from './web/status-text.js';
 
-function failed({ origin }, { tag }) {
-  if (tag === 'HTTP-request-denied') return new NumaxError('denied', `network.outbound = ["${origin}"]`);
-  if (tag === 'destination-IP-prohibited') return new NumaxError('denied', `the address of ${origin}; see the node's log`);
-  if (tag === 'HTTP-request-URI-invalid') return new NumaxError('invalid', `${origin} is no origin that can be called`);
-  return new NumaxError('unavailable', `${origin}: ${tag}`);
+/** @import { Hop, Options } from './exchange.js' */
+/** @import { Request } from './web/request.js' */
+
+/** The limit of the Fetch standard. */
+const MAX_REDIRECTS = 20;
+
+const BODY_HEADERS = ['content-encoding', 'content-language', 'content-length', 'content-location', 'content-type'];
+const CREDENTIALS = ['authorization', 'cookie', 'proxy-authorization'];
+
+/** @type {(headers: Headers, name: string) => string[]} */
+const listOf = (headers, name) => headers.get(name)?.split(',').map((item) => item.trim().toLowerCase()) ?? [];
+
+/** @param {Headers} given */
+function withDefaults(given) {
+  const headers = new Headers(given);
+  if (!headers.has('accept')) headers.set('accept', '*/*');
+  if (!headers.has('user-agent')) headers.set('user-agent', 'numax');
+  if (!headers.has('accept-encoding') && !headers.has('range')) headers.set('accept-encoding', 'gzip, deflate');
+  // A request that is forwarded from a browser also offers codings that the engine cannot decode.
+  const codings = listOf(headers, 'accept-encoding').filter((coding) => /^(gzip|deflate|identity)\b/.test(coding));
+  headers.set('accept-encoding', codings.join(', ') || 'identity');
+  return headers;
 }
 
-/** Sends the head; gives the body that is to be written, and the answer that is to come. */
-function begin(request, url, length, timeout) {
-  const head = [...request.headers].filter(([name]) => name !== 'content-length');
-  if (!['GET', 'HEAD'].includes(request.method)) head.push(['content-length', String(length)]);
-  try {
-    const outgoing = new OutgoingRequest(Fields.fromList(head.map(([name, value]) => [name, latin1.encode(value)])));
-    outgoing.setMethod({ tag: 'other', val: request.method });
-    outgoing.setScheme({ tag: 'other', val: url.protocol.slice(0, -1) });
-    outgoing.setAuthority(url.host);
-    outgoing.setPathWithQuery(url.pathname + url.search);
-    const options = new RequestOptions();
-    for (const part of ['Connect', 'FirstByte', 'BetweenBytes']) options[`set${part}Timeout`](BigInt(timeout) * 1_000_000n);
-    return [outgoing.body(), handle(outgoing, options)];
-  } catch {
-    throw new NumaxError('invalid', 'the request has a URL, a method or a header that cannot be sent');
+/**
+ * Decompresses a body, and removes the headers that describe its compressed form. So the response can be relayed as it is.
+ * @param {ReadableStream} body
+ * @param {Headers} headers
+ */
+function decoded(body, headers) {
+  const codings = listOf(headers, 'content-encoding').map((coding) => (coding === 'x-gzip' ? 'gzip' : coding));
+  if (codings.length === 0 || !codings.every((coding) => coding === 'gzip' || coding === 'deflate')) return body;
+  headers.delete('content-encoding');
+  headers.delete('content-length');
+  return codings.reduceRight((stream, coding) => stream.pipeThrough(new DecompressionStream(coding)), body);
+}
+
+/**
+ * Turns `hop` into the request that follows a redirect. Returns the reason if there is none.
+ * @param {Hop} hop
+ * @param {number} status
+ * @param {string} location
+ */
+function redirect(hop, status, location) {
+  // Servers send UTF-8 here, and a header has one character for each byte.
+  const url = URL.parse(location.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`), hop.url);
+  if (!url || url.username || url.password) return 'a redirect has an invalid location';
+  if (status === 303 ? hop.method !== 'HEAD' : status < 303 && hop.method === 'POST') {
+    hop.method = 'GET';
+    hop.payload = undefined;
+    for (const name of BODY_HEADERS) hop.headers.delete(name);
+  }
+  if (hop.payload instanceof ReadableStream) return 'a redirect needs the request body again, but that was a stream';
+  if (url.origin !== hop.url.origin) for (const name of CREDENTIALS) hop.headers.delete(name);
+  hop.url = url;
+  return undefined;
+}
+
+/**
+ * @param {Request} request
+ * @param {Options} options
+ * @returns {Promise<Response>}
+ */
+export async function fetchRequest(request, { toError, timeout }) {
+  const { url, method, content, signal, options: { redirect: mode = 'follow', integrity } = {} } = request[STATE];
+  if (integrity) throw new TypeError('fetch does not support `integrity`; check the body with crypto.subtle.digest');
+  if (url.startsWith('data:')) return readDataUrl(url);
+  /** @type {Hop} */
+  const hop = { url: new URL(url), method, headers: withDefaults(request.headers), payload: content ? toPayload(content.take()) : undefined };
+  for (let redirects = 0; ; redirects++) {
+    if (signal?.aborted) throw signal.reason;
+    if (!/^https?:$/.test(hop.url.protocol)) throw toError(new NumaxError('invalid', `fetch does not support ${hop.url.protocol} URLs`));
+    const exchange = new Exchange(hop, { toError, timeout, signal });
+    const { status, headers } = await exchange.head();
+    const location = headers.get('location');
+    if (mode === 'manual' || location === null || !REDIRECTS.includes(status)) {
+      const body = method !== 'HEAD' && allowsBody(status) ? new Content(decoded(exchange.body(), headers)) : null;
+      if (!body) exchange.close();
+      const where = { type: 'basic', url: hop.url.href.split('#')[0], redirected: redirects > 0 };
+      return fromState(Response, { status, statusText: STATUS_TEXT[status] ?? '', headers, content: body, ...where });
+    }
+    exchange.close();
+    let problem;
+    if (mode === 'error') problem = 'unexpected redirect';
+    else if (redirects === MAX_REDIRECTS) problem = 'too many redirects';
+    else problem = redirect(hop, status, location);
+    if (problem) throw toError(new NumaxError('unavailable', `${hop.url.origin}: ${problem}`));
   }
 }
 
-export async function send(request, timeout) {
-  const url = new URL(request.url);
-  const bytes = new Uint8Array(await request.arrayBuffer());
-  const [body, coming] = begin(request, url, bytes.length, timeout);
-  const stream = body.write();
-  let whole = true;
-  try {
-    write(stream, bytes);
-  } catch {
-    whole = false; // the answer says why
-  }
-  stream[Symbol.dispose]();
-  if (whole) OutgoingBody.finish(body, undefined);
-  else body[Symbol.dispose]();
-  const ready = coming.subscribe();
-  ready.block();
-  ready[Symbol.dispose]();
-  const { tag, val: answer } = coming.get().val;
-  coming[Symbol.dispose]();
-  if (tag === 'err') throw failed(url, answer);
-  try {
-    const parts = [...chunksOf(answer, () => failed(url, { tag: 'the answer broke off' }))];
-    return new Response(parts.length > 0 ? joined(parts) : null, { status: answer.status(), headers: headersOf(answer) });
-  } finally {
-    answer[Symbol.dispose]();
-  }
+/** @param {Request | Response} message */
+async function buffer(message) {
+  const state = message[STATE];
+  if (state.content?.data instanceof ReadableStream) state.content = new Content(await readAll(state.content.take()));
+}
+
+/**
+ * The SDK's `fetch`: both bodies are whole, and the request completes even if the handler does not await it.
+ * @param {Request} request
+ * @param {number} timeout in milliseconds
+ */
+export function send(request, timeout) {
+  const whole = async () => {
+    await buffer(request);
+    const response = await fetchRequest(request, { toError: (error) => error, timeout });
+    await buffer(response);
+    return response;
+  };
+  const response = whole();
+  unfinished.add(response);
+  return response.finally(() => unfinished.delete(response));
 }

@@ -14,3 +14,34 @@ export const inGuest = () => guest.getStore() === true;
  * @param {() => T} handler
  */
 export const asGuest = (handler) => guest.run(true, handler);
+
+/** What Node.js has and a real node lacks. The README has the same list. @type {[object, string[]][]} */
+const MISSING = [
+  [globalThis, ['Buffer', 'process', 'global', 'setImmediate', 'clearImmediate', 'navigator']],
+  [globalThis, ['WebSocket', 'EventSource', 'BroadcastChannel', 'MessageChannel', 'MessagePort', 'MessageEvent']],
+  [globalThis, ['WebAssembly', 'SharedArrayBuffer', 'Atomics', 'URLPattern', 'Temporal', 'PerformanceObserver']],
+  [performance, ['mark', 'measure', 'getEntries', 'getEntriesByName', 'getEntriesByType', 'clearMarks', 'clearMeasures']],
+];
+
+/**
+ * Whether the module's own source has called `getter`. Node.js needs its globals, and packages load other files here than in a build.
+ * @param {Function} getter
+ */
+function isModuleCaller(getter) {
+  const trace = { stack: '' };
+  Error.captureStackTrace(trace, getter);
+  const caller = trace.stack.split('\n')[1] ?? '';
+  return /[\\/]/.test(caller) && !/\bnode:|node_modules|\.test\.\w+:/.test(caller) && !caller.includes(new URL('.', import.meta.url).pathname);
+}
+
+/** Makes the missing APIs undefined in the module's handlers. */
+export function hideMissingApis() {
+  for (const [owner, names] of MISSING) {
+    for (const name of names.filter((name) => name in owner)) {
+      let value = Reflect.get(owner, name);
+      /** @returns {unknown} */
+      const get = () => (inGuest() && isModuleCaller(get) ? undefined : value);
+      Object.defineProperty(owner, name, { configurable: true, get, set: (given) => { value = given; } });
+    }
+  }
+}

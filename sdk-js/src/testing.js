@@ -1,14 +1,14 @@
 // Nodes in memory, for tests.
 
 import { register } from 'node:module';
-import { answer } from './errors.js';
+import { checkedResponse, errorResponse } from './errors.js';
 import { Memory, member } from './node.js';
 import * as change from './on/change.js';
 import * as message from './on/message.js';
 import * as peer from './on/peer.js';
 import * as tick from './on/tick.js';
 import { env } from './others.js';
-import { asGuest } from './parity.js';
+import { asGuest, hideMissingApis } from './parity.js';
 
 // `import page from './index.html'` as in a build, for `node --import @numax/sdk/test --test`.
 const html = `import { readFile } from 'node:fs/promises';
@@ -16,6 +16,8 @@ export const load = async (url, context, next) => url.endsWith('.html')
   ? { format: 'module', shortCircuit: true, source: 'export default ' + JSON.stringify(await readFile(new URL(url), 'utf8')) }
   : next(url, context);`;
 register(`data:text/javascript,${encodeURIComponent(html)}`);
+
+hideMissingApis();
 
 /** Calls are made one after another, whatever a test does not wait for. */
 let last = Promise.resolve();
@@ -41,8 +43,10 @@ class Node {
   fetch = (path, init) =>
     this.turn(async () => {
       const request = new Request(new URL(path, 'http://localhost'), init);
+      if (!request.headers.has('host')) request.headers.set('host', new URL(request.url).host);
       this.#memory.serving = true;
-      const response = await answer(() => this.#module.default.fetch(request, env));
+      const handle = async () => checkedResponse(await this.#module.default.fetch(request, env));
+      const response = await handle().catch(errorResponse);
       this.#memory.serving = false;
       if (response.status >= 500) this.#memory.rollback();
       this.#memory.commit();

@@ -96,9 +96,6 @@ export class Value extends Uint8Array {
   }
 }
 
-/** The host's bytes as this module's kind of array: built guests get them as one that is no `instanceof Uint8Array`. */
-export const array = (b) => new Uint8Array(b.buffer, b.byteOffset, b.length);
-
 /** What the host gave; undefined stays undefined. */
 export const value = (b) => (b === undefined ? undefined : new Value(b.buffer, b.byteOffset, b.length));
 
@@ -112,6 +109,7 @@ let isBuilt = false;
 
 /** The top level has run. */
 export const endRegistration = () => void (isBuilt = true);
+export const isRunning = () => isBuilt;
 
 /** A function for the host to call. */
 export function registered(f, what) {

@@ -23,8 +23,10 @@ import { engine, run } from './engine.mjs';
 const FEATURES = {
   'wasi:http/outgoing-handler': ['fetch'],
   'wasi:random/random': ['Math.random', 'crypto'],
-  'wasi:clocks/monotonic-clock': ['Date', 'performance', 'setTimeout', 'setInterval'],
+  'wasi:clocks/monotonic-clock': ['Date', 'performance', 'setTimeout', 'setInterval', 'AbortSignal.timeout'],
 };
+/** The files of the SDK that provide some of those names. */
+const INSTALLERS = { 'wasi:http/outgoing-handler': 'web/install-fetch', 'wasi:clocks/monotonic-clock': 'web/install-timers' };
 const EVERYTHING = ['globalThis', 'self'];
 
 /** Stands in the bundle's last statement until the source map is known. */
@@ -37,9 +39,11 @@ async function bundle({ entry, sdk }, exports) {
   const common = {
     bundle: true,
     format: 'esm',
-    platform: 'neutral',
+    // Packages such as axios replace their Node.js files through the `browser` field.
+    platform: 'browser',
+    define: { 'process.env.NODE_ENV': '"production"' },
     target: 'es2024',
-    mainFields: ['module', 'main'],
+    mainFields: ['browser', 'module', 'main'],
     conditions: ['worker', 'browser', 'import'],
     loader: { '.html': 'text' },
     metafile: true,
@@ -55,11 +59,28 @@ async function bundle({ entry, sdk }, exports) {
       b.onResolve({ filter: /^(numax|wasi):/ }, ({ path }) => ({ path, external: true, sideEffects: false }));
       b.onResolve({ filter: /^@numax\/sdk(\/|$)/ }, ({ path }) => {
         const name = path.slice('@numax/sdk/'.length) || 'index';
-        return { path: join(sdk, `${name}.js`), sideEffects: name === 'building' };
+        return { path: join(sdk, `${name}.js`), sideEffects: name === 'building' || name.includes('/install') };
       });
     },
   };
-  const first = Object.values((await build({ ...common, entryPoints: [entry], plugins: [ours] })).metafile.outputs)[0];
+  // Each name of FEATURES that the module uses freely is taken from a file of its own, so the metafile shows it.
+  const mark = (name) => `numax-uses:${name}`;
+  const watch = {
+    name: 'uses',
+    setup(b) {
+      // The names that the SDK's `fetch` mentions are not the module's.
+      b.onResolve({ filter: /^\.\/outgoing\.js$/ }, ({ importer }) => (isOurs(importer) ? { external: true, sideEffects: false } : undefined));
+      b.onResolve({ filter: /^numax-uses:/ }, ({ path }) => ({ path, namespace: 'uses', sideEffects: false }));
+      b.onLoad({ filter: /.*/, namespace: 'uses' }, ({ path }) => {
+        const name = path.slice('numax-uses:'.length);
+        const local = `__${name.replace('.', '_')}`;
+        return { contents: `const ${local} = [];\nexport { ${local} as ${JSON.stringify(name)} };` };
+      });
+    },
+  };
+  const probes = Object.values(FEATURES).flat().concat(EVERYTHING);
+  const seen = await build({ ...common, entryPoints: [entry], plugins: [ours, watch], inject: probes.map(mark) });
+  const first = Object.values(seen.metafile.outputs)[0];
   const used = (name) => Object.entries(first.inputs).some(([path, { bytesInOutput }]) => bytesInOutput > 0 && resolve(dirname(entry), path) === join(sdk, name));
   const has = (name) => first.exports.includes(name);
   // Each file of `on` registers functions for a handler: a module that uses one exports it.
@@ -85,27 +106,12 @@ async function bundle({ entry, sdk }, exports) {
   ].join('\n');
   const input = (contents) => ({ contents, resolveDir: dirname(entry), sourcefile: 'numax-entry.js' });
 
-  // Each name of FEATURES that the module uses freely is taken from a file of its own, so the metafile shows it.
-  const mark = (name) => `numax-uses:${name}`;
-  const watch = {
-    name: 'uses',
-    setup(b) {
-      b.onResolve({ filter: /^numax-uses:/ }, ({ path }) => ({ path, namespace: 'uses', sideEffects: false }));
-      b.onLoad({ filter: /.*/, namespace: 'uses' }, ({ path }) => {
-        const name = path.slice('numax-uses:'.length);
-        const local = `__${name.replace('.', '_')}`;
-        return { contents: `const ${local} = [];\nexport { ${local} as ${JSON.stringify(name)} };` };
-      });
-    },
-  };
-  const probes = Object.values(FEATURES).flat().concat(EVERYTHING);
-  const seen = await build({ ...common, stdin: input(glue), plugins: [ours, watch], inject: probes.map(mark) });
   const names = new Set(
-    Object.entries(Object.values(seen.metafile.outputs)[0].inputs)
+    Object.entries(first.inputs)
       .filter(([path, { bytesInOutput }]) => path.startsWith('uses:') && bytesInOutput > 0)
       .map(([path]) => path.slice('uses:numax-uses:'.length)),
   );
-  // The engine draws a random boundary when it encodes a form. Frameworks that only parse forms do not count.
+  // Encoding a form draws a random boundary. Frameworks that only parse forms do not count.
   const own = Object.keys(first.inputs).filter((path) => !path.includes('node_modules/') && !isOurs(path));
   const ownFiles = own.map((path) => resolve(dirname(entry), path)).filter((path) => existsSync(path));
   const readsForm = ownFiles.some((path) => /\bformData\b/.test(readFileSync(path, 'utf8')));
@@ -115,13 +121,17 @@ async function bundle({ entry, sdk }, exports) {
 
   // The engine binds all handlers, so those that the module lacks are there, too, and stay out of the component.
   const absent = Object.entries(exports).filter(([name]) => !(name in handlers));
+  const hono = has('default') && Object.keys(first.inputs).find((path) => path.endsWith('node_modules/hono/dist/hono.js'));
   const whole = [
+    ...['web/install', ...features.flatMap((feature) => INSTALLERS[feature] ?? [])].map((file) => `import '@numax/sdk/${file}';`),
     `import { built } from '@numax/sdk/building';`,
+    ...(has('default') ? [`import { warmUp } from '${hono ? '@numax/sdk/warm-up-hono' : '@numax/sdk/warm-up'}';`, 'await warmUp();'] : []),
     glue,
     ...absent.map(([name, functions]) => `export const ${name} = { ${functions.map((f) => `${f}() {}`).join(', ')} };`),
     `built(${LINES});`,
   ].join('\n');
-  const result = await build({ ...common, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
+  const alias = hono ? { 'numax-hono': resolve(dirname(entry), hono) } : {};
+  const result = await build({ ...common, alias, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
   const text = (end) => result.outputFiles.find(({ path }) => path.endsWith(end)).text;
   const output = Object.entries(result.metafile.outputs).find(([path]) => path.endsWith('.js'))[1];
   const sources = Object.keys(result.metafile.inputs).map((path) => resolve(dirname(entry), path));

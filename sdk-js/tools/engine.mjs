@@ -10,6 +10,7 @@ import { pid } from 'node:process';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { WASI } from 'node:wasi';
+import { tuned } from './bindings.mjs';
 
 /** What of the engine is kept: all but the fetch event, which answers one request per instance. The SDK has its own way. */
 const FEATURES = ['stdio', 'random', 'clocks', 'http'];
@@ -41,7 +42,7 @@ async function make(dir, wit) {
   const own = `${dir}.${pid}`;
   mkdirSync(own, { recursive: true });
   writeFileSync(join(own, 'engine.wasm'), wasm);
-  writeFileSync(join(own, 'initializer.js'), jsBindings);
+  writeFileSync(join(own, 'initializer.js'), tuned(jsBindings));
   writeFileSync(join(own, 'env.json'), JSON.stringify(env));
   if (existsSync(dir)) rmSync(own, { recursive: true });
   else renameSync(own, dir);

@@ -20,10 +20,10 @@ const PACKAGES: &Files = files!("tools":
 );
 
 /// The program that calls what was installed, which it looks for in the folders above itself.
-const DRIVER: &Files = files!("tools": "build.mjs" "engine.mjs");
+const DRIVER: &Files = files!("tools": "build.mjs" "engine.mjs" "bindings.mjs");
 
 /// What makes the engine, and decides what it is.
-pub const ENGINE: &Files = files!("tools": "engine.mjs");
+pub const ENGINE: &Files = files!("tools": "engine.mjs" "bindings.mjs");
 
 /// Written last: an installation that was broken off has none.
 const DONE: &str = ".installed";

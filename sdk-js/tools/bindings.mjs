@@ -1,0 +1,123 @@
+// Rewrites the bindings that ComponentizeJS generates. They are written for an engine with a JIT compiler, and this one has none.
+//
+// The rewritten bindings also free the arguments of a host call when it returns, not when the handler does, and keep a leading
+// U+FEFF of a string. They do not drop resources on garbage collection: the SDK drops each one itself.
+
+/** What the rewritten code calls. The engine frees what `$realloc` has given out when an export returns. */
+const SUPPORT = `
+const SCRATCH_BYTES = 1024;
+const largeArguments = [];
+let heapBuffer, heap, scratchStart = 0, scratchNext = 0, scratchEnd = 0, loweredLength = 0;
+
+function viewMemory() {
+  heapBuffer = $memory.buffer;
+  heap = new Uint8Array(heapBuffer);
+  dv = new DataView(heapBuffer);
+}
+
+function allocate(size) {
+  const pointer = $realloc(0, 0, 8, size);
+  if ($memory.buffer !== heapBuffer) viewMemory();
+  return pointer;
+}
+
+function enterExport() {
+  largeArguments.length = 0;
+  scratchStart = scratchNext = allocate(SCRATCH_BYTES);
+  scratchEnd = scratchStart + SCRATCH_BYTES;
+}
+
+function allocateArgument(size) {
+  let pointer = scratchNext;
+  if (pointer + size <= scratchEnd) scratchNext += (size + 7) & ~7;
+  else largeArguments.push(pointer = allocate(size));
+  return pointer;
+}
+
+function leaveImport() {
+  scratchNext = scratchStart;
+  while (largeArguments.length > 0) $dealloc(largeArguments.pop());
+  if ($memory.buffer !== heapBuffer) viewMemory();
+}
+
+function lowerBytes(bytes) {
+  if (!(bytes instanceof Uint8Array)) bytes = new Uint8Array(bytes.buffer ?? bytes, bytes.byteOffset, bytes.byteLength);
+  const pointer = allocateArgument(loweredLength = bytes.length);
+  heap.set(bytes, pointer);
+  return pointer;
+}
+
+function lowerString(text) {
+  if (typeof text !== 'string') throw new TypeError('expected a string, received [' + typeof text + ']');
+  return text === '' ? allocateArgument(loweredLength = 0) : lowerBytes(TEXT_ENCODER_UTF8.encode(text));
+}
+
+// The end of every body is such an error, so it captures no stack.
+class ComponentError {
+  constructor(payload) {
+    this.payload = payload;
+  }
+  toString() {
+    return 'the host returned the error ' + (this.payload?.tag ?? this.payload);
+  }
+}
+
+viewMemory();
+
+// The bindings have a realm of their own. Its promises and iterators are set up on first use, which belongs before the snapshot.
+(async ([first]) => await first)([0]);
+`;
+
+/** @typedef {[RegExp, string][]} Rules */
+
+/** @type {Rules} */
+const EVERYWHERE = [
+  [/^ *_debugLog\([^]*?\);\n/gm, ''],
+  [/^const finalizationRegistry_[^]*?^\}\);\n/gm, ''],
+  [/^ *finalizationRegistry_.*\n/gm, ''],
+  [/Object\.defineProperty\((\w+), symbolRscHandle, \{ writable: true, value: (\w+)\}\)/g, '$1[symbolRscHandle] = $2'],
+  [/\[symbolRscHandle\]/g, '.handle'],
+  [/^class ComponentError [^]*?^\}\n/gm, ''],
+  [/new TextDecoder\(\)/g, "new TextDecoder('utf-8', { ignoreBOM: true })"],
+];
+
+/** @type {Rules} */
+const IMPORTS = [
+  // Each method makes a closure and calls it.
+  [/\([\w, ]*\) \{\s*function helper\(arg0(?:, )?([\w, ]*)\) \{([^]*?)\}\s*return helper\(.*\);/g, '($1) {\nconst arg0 = this;$2'],
+  [
+    /var encodeRes = _utf8AllocateAndEncode\((\w+), .*\s*var (\w+) ?= encodeRes.ptr;\s*var (\w+) = encodeRes.len;/g,
+    'var $2 = lowerString($1), $3 = loweredLength;',
+  ],
+  [/var (len\d+) = Array.isArray\((\w+)\).*\s*var (\w+) = \$realloc\(0, 0, 1, [^]*?\.set\(valData\d+\);\s*\}/g, 'var $3 = lowerBytes($2), $1 = loweredLength;'],
+  [/\$realloc\(0, 0, \d+, /g, 'allocateArgument('],
+  [/^ *(?:ret = )?\$import_.*;$/gm, '$& leaveImport();'],
+  [/dataView\(\$memory\)/g, 'dv'],
+  [/new Uint8Array\(\$memory\.buffer\.slice\((.*)\)\)/g, 'heap.slice($1)'],
+  [/\$memory\.buffer/g, 'heapBuffer'],
+];
+
+/** @type {Rules} */
+const EXPORTS = [
+  [/async function export_.*\{$/gm, '$& enterExport();'],
+  [/new Uint8Array\(\$memory\.buffer\.slice\((.*)\)\)/g, 'heap.slice($1)'],
+];
+
+/** @type {(code: string, rules: Rules) => string} */
+function rewrite(code, rules) {
+  for (const [pattern, replacement] of rules) {
+    if (code.search(pattern) < 0) throw new Error(`the bindings of ComponentizeJS no longer contain ${pattern}; update bindings.mjs`);
+    code = code.replace(pattern, replacement);
+  }
+  return code;
+}
+
+/** @param {string} generated the bindings: helpers, then imports, then exports */
+export function tuned(generated) {
+  const code = rewrite(generated, EVERYWHERE);
+  const exports = code.indexOf('async function export_');
+  const body = `${rewrite(code.slice(0, exports), IMPORTS)}${rewrite(code.slice(exports), EXPORTS)}\n${SUPPORT}`;
+  // The interpreter looks a global up by name on each use, and a variable of a function by its index.
+  const entryPoints = ['bindExports', ...(body.match(/(?<=function )export_[\w$]+/g) ?? [])];
+  return `Object.assign(globalThis, (({ BigInt, Object, Uint8Array }) => {\n${body}\nreturn { ${entryPoints.join(', ')} };\n})(contentGlobal));\n`;
+}
