@@ -21,6 +21,15 @@ for (const [object, name, shown] of [
 }
 refuse('the top level runs while the module is built, and cannot call numax. Do it in a function, for example in init()');
 
+/** What the console shows for a value. It cannot see the fields of the SDK's web classes. */
+function printable(x) {
+  if (x instanceof Error) return describe(x);
+  if (x instanceof Headers) return Object.fromEntries(x);
+  if (x instanceof Request) return { method: x.method, url: x.url };
+  if (x instanceof Response) return { status: x.status, url: x.url, headers: printable(x.headers) };
+  return x;
+}
+
 /** Has the stacks of errors name the sources in place of the bundle. Frames of the SDK and of the engine are left out. */
 function nameSources({ files, rows }) {
   const stack = Object.getOwnPropertyDescriptor(Error.prototype, 'stack');
@@ -39,7 +48,7 @@ function nameSources({ files, rows }) {
   // The engine's console shows an error by its place in the bundle, and frameworks log so what they catch.
   for (const level of ['debug', 'log', 'info', 'warn', 'error']) {
     const print = console[level].bind(console);
-    console[level] = (...all) => print(...all.map((x) => (x instanceof Error ? describe(x) : x)));
+    console[level] = (...all) => print(...all.map(printable));
   }
 }
 
