@@ -18,8 +18,8 @@ pub const VERSION: &str = "0.2.0";
 
 /// The files of `numax:runtime` itself.
 const NUMAX: &[(&str, &str)] = files!(
-    "changes.wit" "cluster.wit" "common.wit" "counters.wit" "docs.wit" "lifecycle.wit" "lists.wit" "live.wit" "local.wit"
-    "maps.wit" "messaging.wit" "passwords.wit" "registers.wit" "sets.wit" "timers.wit" "turn.wit" "worlds.wit"
+    "changes.wit" "cluster.wit" "common.wit" "counters.wit" "crypto.wit" "docs.wit" "lifecycle.wit" "lists.wit" "live.wit"
+    "local.wit" "maps.wit" "messaging.wit" "passwords.wit" "registers.wit" "sets.wit" "timers.wit" "turn.wit" "worlds.wit"
 );
 
 /// The WASI packages it uses, one file each. A package stands after those it uses: that is the order to parse them in.
@@ -104,7 +104,7 @@ pub(crate) fn everything() -> String {
 }
 
 /// The worlds that import one interface each.
-pub const IMPORT_WORLDS: [&str; 18] = [
+pub const IMPORT_WORLDS: [&str; 19] = [
     "use-counters",
     "use-pn-counters",
     "use-registers",
@@ -121,6 +121,7 @@ pub const IMPORT_WORLDS: [&str; 18] = [
     "use-cluster",
     "use-info",
     "use-passwords",
+    "use-crypto",
     "use-env",
     "use-http",
 ];

@@ -5,7 +5,9 @@
 pub(crate) mod bindings;
 mod changes;
 mod cluster;
+mod compute;
 mod counters;
+pub(crate) mod crypto;
 mod docs;
 mod info;
 mod lists;

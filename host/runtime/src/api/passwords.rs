@@ -2,13 +2,12 @@
 //! of its session.
 
 use super::Answer;
-use super::bindings::host::common::{Error, Host as _};
+use super::compute::{answer, compute};
 use crate::grant::{SessionError, fits};
 use crate::instance::Data;
-use crate::session::no_memory;
 use argon2::password_hash::Error::PasswordInvalid;
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier};
-use numax_limits::{MemoryWait, Size};
+use numax_limits::Size;
 use wasmtime::StoreContextMut;
 use wasmtime::component::Linker;
 use wasmtime_wasi::p2::bindings::random::random::Host as _;
@@ -40,21 +39,11 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Data>) -> wasmtime::Result<()> {
     })
 }
 
-fn answer<T>(data: &mut Data, answer: Answer<T>) -> wasmtime::Result<(Result<T, Error>,)> {
-    if data.deterministic.is_none() {
-        data.cpu.check().map_err(|quota| data.session.out_of_cpu(quota))?;
-    }
-    Ok((match answer {
-        Ok(value) => Ok(value),
-        Err(error) => Err(data.session.convert_error(error)?),
-    },))
-}
-
 /// With the library's defaults, which are OWASP's: 19 MiB, two passes.
 async fn hash(data: &mut Data, password: String, salt: Vec<u8>) -> Answer<String> {
     fits("password", password.len(), MAX_LENGTH)?;
     let work = move || Argon2::default().hash_password_with_salt(password.as_bytes(), &salt);
-    let hash = compute(data, Params::DEFAULT_M_COST, work).await?;
+    let hash = compute(data, Size::Small, u64::from(Params::DEFAULT_M_COST) << 10, work).await?;
     Ok(hash.map_err(|error| SessionError::Unavailable(error.to_string()))?.to_string())
 }
 
@@ -67,34 +56,10 @@ async fn verify(data: &mut Data, password: String, hash: String) -> Answer<bool>
     if cost.m_cost() > memory || cost.t_cost() > passes {
         return Err(SessionError::Invalid(format!("a hash may ask for m={memory} and t={passes} at most")));
     }
-    match compute(data, cost.m_cost(), move || Argon2::default().verify_password(password.as_bytes(), &hash))
-        .await?
-    {
+    let work = move || Argon2::default().verify_password(password.as_bytes(), &hash);
+    match compute(data, Size::Small, u64::from(cost.m_cost()) << 10, work).await? {
         Ok(()) => Ok(true),
         Err(PasswordInvalid) => Ok(false),
         Err(_) => Err(no_hash()),
-    }
-}
-
-/// Does work that takes so many KiB. Those are taken when it begins: many may wait for a processor.
-async fn compute<T: Send + 'static>(
-    data: &mut Data,
-    kib: u32,
-    mut work: impl FnOnce() -> T + Send + 'static,
-) -> Answer<T> {
-    let (bytes, mut wait) = (u64::from(kib) << 10, MemoryWait::default());
-    loop {
-        let mut memory = data.session.memory.reserve(0).map_err(|_| no_memory())?;
-        let done = data
-            .cpu
-            .offload(Size::Small, move || if memory.resize(bytes) { Ok(work()) } else { Err(work) })
-            .await;
-        work = match done.map_err(|error| SessionError::Unavailable(error.to_string()))? {
-            Ok(done) => return Ok(done),
-            Err(work) => work,
-        };
-        if !data.session.memory.wait_for(&mut wait, bytes).await {
-            return Err(no_memory());
-        }
     }
 }

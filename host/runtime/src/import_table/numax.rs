@@ -108,6 +108,22 @@ pub(super) const NUMAX: &[Interface] = &[
         ],
     },
     Interface {
+        name: "numax:runtime/crypto",
+        version: VERSION,
+        functions: &[
+            f("pbkdf2", Harmless, Nothing("only computes")),
+            f("scrypt", Harmless, Nothing("only computes")),
+            f("hkdf", Harmless, Nothing("only computes")),
+            f("encrypt", Harmless, Nothing("only computes")),
+            f("decrypt", Harmless, Nothing("only computes")),
+            f("generate-key", Harmless, Nothing("only computes")),
+            f("public-key", Harmless, Nothing("only computes")),
+            f("sign", Harmless, Nothing("only computes")),
+            f("verify", Harmless, Nothing("only computes")),
+            f("agree", Harmless, Nothing("only computes")),
+        ],
+    },
+    Interface {
         name: "numax:runtime/info",
         version: VERSION,
         functions: &[

@@ -42,6 +42,7 @@ pub(crate) fn build(engine: &wasmtime::Engine) -> Result<Linker<Data>> {
     l.allow_shadowing(false);
     api::add_to_linker(&mut l)?;
     crate::compat::add_to_linker(&mut l)?;
+    api::crypto::add_to_linker(&mut l)?;
     api::passwords::add_to_linker(&mut l)?;
     #[cfg(feature = "experimental-crdts")]
     crate::crdts::add_to_linker(&mut l)?;

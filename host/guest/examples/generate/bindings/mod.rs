@@ -100,8 +100,9 @@ pub fn all() -> Result<Vec<Generated>, BuildError> {
 fn sdk_worlds() -> Result<(Resolve, PackageId), BuildError> {
     let mut resolve = Resolve::default();
     resolve.push_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wit")).map_err(internal)?;
-    let includes: String =
-        IMPORT_WORLDS.iter().map(|w| format!("  include numax:runtime/{w}@{VERSION};\n")).collect();
+    // Rust and Go compile their own cryptography libraries.
+    let worlds = IMPORT_WORLDS.iter().filter(|world| **world != "use-crypto");
+    let includes: String = worlds.map(|w| format!("  include numax:runtime/{w}@{VERSION};\n")).collect();
     let mut text = format!(
         "package numax:sdk;\nworld imports {{\n{includes}  import wasi:http/types@0.2.12;\n  import wasi:io/streams@0.2.12;\n}}\n"
     );
