@@ -68,7 +68,7 @@ impl Kind {
         }
     }
 
-    /// Names of numax 0.1, which policies and command lines still accept.
+    /// Names of numax 0.1 and of pre-release builds, which policies and command lines still accept.
     pub fn old_names(self) -> &'static [&'static str] {
         match self {
             Self::Counter => &["gcounter"],
@@ -77,7 +77,8 @@ impl Kind {
             Self::Map => &["lww_map"],
             Self::Set => &["orset"],
             Self::List => &["rga"],
-            Self::Heads | Self::Doc | Self::Other(_) => &[],
+            Self::Doc => &["text"],
+            Self::Heads | Self::Other(_) => &[],
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use numax_node::config::{Show, load, template};
@@ -27,7 +27,13 @@ enum ConfigCommand {
     Init {
         /// File to write
         #[arg(value_name = "FILE", default_value = "numax.toml")]
-        file: std::path::PathBuf,
+        file: PathBuf,
+        /// The same as FILE
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        output: Option<PathBuf>,
+        /// Overwrite an existing file
+        #[arg(long)]
+        force: bool,
     },
     /// Check the configuration and its modules' policies without running anything
     #[command(after_help = "Example:\n  numax config validate --config ./numax.toml")]
@@ -51,10 +57,11 @@ enum ConfigCommand {
 
 pub(crate) fn run(args: &ConfigArgs) -> Result<(), Failure> {
     match &args.command {
-        ConfigCommand::Init { file } => init(file),
+        ConfigCommand::Init { file, output, force } => init(output.as_ref().unwrap_or(file), *force),
         ConfigCommand::Validate(settings) => validate(settings),
         ConfigCommand::Show { effective, secrets, running, settings } => {
             let config = load(&settings.inputs()).map_err(settings::failure)?;
+            config.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
             let text = match running {
                 true => Running::at(&config.datastore.value)?
                     .call(async |node| node.get("config", false).await)?,
@@ -66,9 +73,14 @@ pub(crate) fn run(args: &ConfigArgs) -> Result<(), Failure> {
     }
 }
 
-fn init(file: &Path) -> Result<(), Failure> {
+fn init(file: &Path, force: bool) -> Result<(), Failure> {
     let failed = |error| Failure::failed(format!("cannot write {}: {error}", file.display()));
-    let mut new = fs::File::create_new(file).map_err(failed)?;
+    let mut new = match fs::File::create_new(file) {
+        Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => return Err(failed(error)),
+        Err(_) if force => fs::File::create(file).map_err(failed)?,
+        Err(_) => return Err(failed(std::io::Error::other("it exists; overwrite it with --force"))),
+        Ok(new) => new,
+    };
     std::io::Write::write_all(&mut new, template().as_bytes()).map_err(failed)?;
     print(&file.display().to_string());
     Ok(())
@@ -78,6 +90,7 @@ fn validate(settings: &SettingsArgs) -> Result<(), Failure> {
     let inputs = settings.inputs();
     let config = load(&inputs).map_err(settings::failure)?;
     crate::logging::start(config.log_level.value, config.log_format.value);
+    config.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
     super::run::warn_of_unknown(&inputs, &[]);
     super::run::modules::distinct(&config.modules)?;
     super::run::api::settings(&config)?;

@@ -149,9 +149,9 @@ fn a_run_that_repeats_lets_nothing_in_from_outside() {
 fn a_variable_that_sets_nothing_is_said() {
     let folder = tempfile::tempdir().unwrap();
     let values = ["run", "--data", "d", "--print-gcounter", "k"];
-    let variables = [("NX_PEER", "127.0.0.1:1"), ("NX_CLOUD_TOKEN", "x"), ("NX_LOG_FORMAT", "json")];
+    let variables = [("NX_PEERZ", "127.0.0.1:1"), ("NX_CLOUD_TOKEN", "x"), ("NX_LOG_FORMAT", "json")];
     let ended = super::program::run_with(folder.path(), &values, &variables);
-    ended.expect(0, &["NX_PEER is no setting", "did you mean NX_PEERS?", "NX_CLOUD_TOKEN is no setting"]);
+    ended.expect(0, &["NX_PEERZ is no setting", "did you mean NX_PEERS?", "NX_CLOUD_TOKEN is no setting"]);
     run(folder.path(), &["run", "--peer", "nowhere"]).expect(2, &["--peer", "nowhere"]);
     let help = run(folder.path(), &["run", "--help"]).expect(0, &[]);
     assert!(

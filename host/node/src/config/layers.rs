@@ -9,6 +9,7 @@ use numax_policy::toml_report::TomlError;
 use numax_snapshots::AwsVariables;
 
 use super::file::{self, FileLayer};
+use super::older::{self, Successor};
 use super::settings::{KEYS, Key, Said};
 use super::{ConfigError, NodeConfig, Source};
 
@@ -48,7 +49,8 @@ pub fn load(inputs: &Inputs) -> Result<NodeConfig, ConfigError> {
     if !issues.is_empty() {
         return Err(ConfigError::File(TomlError::new(&name, &text, issues)));
     }
-    Ok(NodeConfig { aws: inputs.aws.clone(), file: path, modules: layer.modules, ..config })
+    let warnings = resolver.warnings()?;
+    Ok(NodeConfig { aws: inputs.aws.clone(), file: path, modules: layer.modules, warnings, ..config })
 }
 
 /// The environment variables that numax itself reads. Guests never inherit them.
@@ -61,6 +63,7 @@ pub fn own_variables() -> impl Iterator<Item = &'static str> {
 pub fn unknown_variables(inputs: &Inputs) -> Vec<(String, Option<&'static str>)> {
     let known: Vec<_> = own_variables().collect();
     let unknown = inputs.variables.keys().filter(|name| !known.contains(&name.as_str()));
+    let unknown = unknown.filter(|name| older::VARIABLES.iter().all(|(old, _)| old != name));
     unknown.map(|name| (name.clone(), suggest(name, &known))).collect()
 }
 
@@ -87,6 +90,27 @@ struct Resolver<'a> {
 }
 
 impl Resolver<'_> {
+    fn file_source(&self, offset: usize) -> Source {
+        let line = self.text.get(..offset).unwrap_or_default().matches('\n').count() + 1;
+        Source::File { path: self.path.to_path_buf(), line }
+    }
+
+    /// The warnings about older settings in all layers. Fails for a flag or variable that is refused.
+    fn warnings(&self) -> Result<Vec<String>, ConfigError> {
+        let in_file =
+            self.layer.warnings.iter().map(|(at, text)| format!("{}: {text}", self.file_source(*at)));
+        let mut warnings = Vec::from_iter(in_file);
+        for (name, successor) in older::VARIABLES.iter().chain(older::FLAGS) {
+            let flag = self.inputs.flags.contains_key(name).then_some("true");
+            if let Some(value) = flag.or(self.inputs.variables.get(*name).map(String::as_str)) {
+                let refused =
+                    |why: &str| ConfigError::Value { origin: (*name).to_owned(), wrong: why.to_owned() };
+                warnings.push(successor.warning(name, value).map_err(refused)?);
+            }
+        }
+        Ok(warnings)
+    }
+
     fn said(&self, key: &Key) -> Vec<Said> {
         let split = |text: &String| -> Vec<String> {
             match key.many {
@@ -99,12 +123,17 @@ impl Resolver<'_> {
             let words = words.iter().flat_map(split).collect();
             said.push(Said { words, source: Source::Flag(key.flag), span: None });
         }
-        if let Some(text) = self.inputs.variables.get(key.variable) {
-            said.push(Said { words: split(text), source: Source::Variable(key.variable), span: None });
+        let renamed =
+            older::VARIABLES.iter().filter(|(_, it)| *it == Successor::Renamed(key.section, key.name));
+        let names = [key.variable].into_iter().chain(renamed.map(|(name, _)| *name));
+        let variables =
+            Vec::from_iter(names.filter_map(|name| Some((name, self.inputs.variables.get(name)?))));
+        if let Some((name, _)) = variables.first() {
+            let words = variables.iter().flat_map(|(_, text)| split(text)).collect();
+            said.push(Said { words, source: Source::Variable(name), span: None });
         }
         if let Some(entry) = self.layer.entries.get(key.flag) {
-            let line = self.text.get(..entry.span.start).unwrap_or_default().matches('\n').count() + 1;
-            let source = Source::File { path: self.path.to_path_buf(), line };
+            let source = self.file_source(entry.span.start);
             said.push(Said { words: entry.words.clone(), source, span: Some(entry.span.clone()) });
         }
         if !key.default.is_empty() {

@@ -7,6 +7,7 @@
 mod file;
 mod layers;
 mod live;
+mod older;
 mod settings;
 mod values;
 mod written;
@@ -22,6 +23,7 @@ pub use layers::{
     API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, Inputs, load, own_variables, unknown_variables,
 };
 pub(crate) use live::{entry_warning, follow};
+pub use older::older_flags;
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{
     Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel,

@@ -105,7 +105,7 @@ impl FromText for Duration {
 
 impl FromText for bool {
     fn from_text(text: &str) -> Result<Self, String> {
-        text.parse().map_err(|_| format!("`{text}` is neither true nor false"))
+        text.to_ascii_lowercase().parse().map_err(|_| format!("`{text}` is neither true nor false"))
     }
 }
 
@@ -271,7 +271,7 @@ macro_rules! words {
 
         impl FromText for $name {
             fn from_text(text: &str) -> Result<Self, String> {
-                match text {
+                match text.to_ascii_lowercase().as_str() {
                     $($word => Ok(Self::$variant),)+
                     _ => Err(unknown_word(text, Self::WORDS)),
                 }

@@ -59,7 +59,7 @@ impl Engine {
     /// The engine with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|engine| engine.name() == name)
+        Self::ALL.into_iter().find(|engine| engine.name().eq_ignore_ascii_case(name))
     }
 }
 

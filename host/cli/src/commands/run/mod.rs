@@ -62,6 +62,7 @@ fn prepare(args: &ServeArgs, inherit_env: bool) -> Result<(Inputs, NodeConfig, V
     }
     let mut config = load(&inputs).map_err(settings::failure)?;
     logging::start(config.log_level.value, config.log_format.value);
+    config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let modules = modules::wanted(args, &config, inherit_env)?;
     warn_of_unknown(&inputs, &modules);
     config.compiler = numax_os::process::own_program();

@@ -52,6 +52,9 @@ pub(crate) struct KeysArgs {
     /// Only this family: counters, pn-counters, registers, maps, sets, lists, docs, local [default: all except local]
     #[arg(long, alias = "kind", value_name = "FAMILY")]
     pub family: Option<String>,
+    /// Has no effect; accepted for scripts of pre-release builds
+    #[arg(long, hide = true)]
+    pub removed: bool,
     #[command(flatten)]
     pub look: LookArgs,
     /// Print JSON

@@ -88,6 +88,9 @@ fn values(args: &LookArgs, key: &str, query: &ValueQuery, json: bool) -> Result<
 }
 
 pub(crate) fn keys(args: &KeysArgs) -> Result<(), Failure> {
+    if args.removed {
+        eprintln!("warning: --removed has no effect: a datastore keeps no record of removed keys");
+    }
     let query = KeyQuery { prefix: args.prefix.clone(), family: args.family.clone(), ..KeyQuery::default() };
     let (source, mut out, mut first) = (Source::open(&args.look)?, BufWriter::new(io::stdout().lock()), true);
     source.write_keys(query, |found| match args.json {
