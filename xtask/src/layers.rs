@@ -16,7 +16,7 @@ const LAYERS: &[&[&str]] = &[
     &["instance"],
     &["api"],
     &["compat", "crdts", "legacy"],
-    &["linker"],
+    &["linker", "prerelease"],
     &["module"],
     &["runtime"],
     &["live"],

@@ -1,7 +1,7 @@
 //! Core module → component.
 
-use crate::BuildError;
 use crate::wit::{Wit, internal};
+use crate::{BuildError, prerelease};
 use std::path::Path;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER;
 use wasmparser::{Parser, Payload};
@@ -15,7 +15,8 @@ use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 pub fn encode_reactor(core: &[u8], shown: &Path) -> Result<Vec<u8>, BuildError> {
     let unfit = |detail: String| BuildError::Component { file: shown.to_path_buf(), detail };
     let names = core_exports(core).map_err(&unfit)?;
-    let (mut resolve, package) = Wit.resolve()?;
+    let (mut resolve, package) =
+        if prerelease::is_go_module(core) { prerelease::resolve()? } else { Wit.resolve()? };
     let everything = resolve.select_world(&[package], Some("everything")).map_err(internal)?;
     let mut exports = resolve.worlds[everything].exports.clone();
     exports.retain(|key, _| {

@@ -1,6 +1,6 @@
 //! What a module wins and loses when one policy replaces another.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use crate::capability::{Capability, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
@@ -75,6 +75,9 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
         text: _,
         wasi: _,
         quotas: _,
+        timers: _,
+        watches: _,
+        warnings: _,
     } = policy;
     let mut lines = Vec::new();
     let mut add = |capability, subjects: Vec<String>| {
@@ -132,12 +135,17 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
     let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
     // The one comment that has a meaning.
     let from_project = policy.text.starts_with(BUILT) && have_folders;
+    let timers = policy.timers.iter().map(|(name, period)| format!("{} {period:?}", quote(name)));
+    let watches = policy.watches.iter().map(|(kind, keys)| format!("{kind} {}", quote(&keys.to_string())));
+    let sorted = |entries: BTreeSet<String>| format!("[{}]", Vec::from_iter(entries).join(", "));
     let mut all = vec![
         ("base of fs", quote(if from_project { ".." } else { "." })),
         ("wasi", quote(if policy.wasi == WasiVersion::P2 { "0.2" } else { "0.3" })),
         ("http.files", files.as_ref().map_or_else(unset, |folder| quote(&folder.to_string_lossy()))),
         ("http.reuse.max", reuse.max.to_string()),
         ("http.reuse.idle", format!("{:?}", reuse.idle)),
+        ("events.every", sorted(timers.collect())),
+        ("events.watch", sorted(watches.collect())),
     ];
     all.extend(quotas(policy).map(|(name, limit)| (name, quota(limit))));
     all

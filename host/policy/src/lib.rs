@@ -26,6 +26,7 @@ pub mod network;
 mod parse;
 mod pattern;
 mod policy;
+pub mod prerelease;
 mod schema;
 pub mod signature;
 mod surface;

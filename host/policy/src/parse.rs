@@ -31,12 +31,12 @@ use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::{Issue, TomlError};
 
-const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas"];
+const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas", "events"];
 const HTTP: &[&str] = &["routes", "reuse", "files"];
 /// What may stand under `[capabilities]`, beside the names of [`Values`].
 const CAPABILITIES: &[&str] = &["keyvalue", "cluster", "messaging", "network", "random", "time", "env", "fs"];
 /// The same in the words of the first generation. Its families stood under `crdt`.
-const OLD: &[&str] = &["db", "crdt", "net"];
+const OLD: &[&str] = &["db", "crdt", "net", "config"];
 
 /// Reads a whole policy.
 pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
@@ -61,6 +61,9 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         }
         if let Some(value) = root.get("quotas") {
             policy.quotas = quotas(&value);
+        }
+        if let Some(value) = root.get("events") {
+            crate::prerelease::read(&value, &mut policy);
         }
         let own = Path::new(file).with_file_name("");
         // What was shipped has the line too, and no project around it.
@@ -141,7 +144,11 @@ fn capabilities(section: &Section<'_>, policy: &mut Policy) {
     policy.random = section.flag("random");
     policy.time = section.flag("time");
     policy.env = section.get("env").map(|v| patterns(&v)).unwrap_or_default();
-    if let Some(list) = section.get("fs").map(|v| list(&v, MAX_SHORT)) {
+    // It never granted anything. Read as `env`, it would show the module variables that were hidden from it.
+    if section.get("config").is_some_and(|v| !patterns(&v).is_empty()) {
+        policy.warnings.push("the policy key `capabilities.config` has no effect; list settings under `env`");
+    }
+    if let Some(list) = section.get("fs").map(|v| v.list_up_to(MAX_SHORT)) {
         policy.fs = list.iter().filter_map(folder).collect();
     }
 }
@@ -183,11 +190,11 @@ fn keys(value: &Value<'_>) -> KeyPatterns {
         }
         Some(pattern)
     };
-    KeyPatterns::new(list(value, MAX_LIST).iter().filter_map(key).collect())
+    KeyPatterns::new(value.list_up_to(MAX_LIST).iter().filter_map(key).collect())
 }
 
 fn patterns(value: &Value<'_>) -> KeyPatterns {
-    let elements = list(value, MAX_LIST);
+    let elements = value.list_up_to(MAX_LIST);
     KeyPatterns::new(elements.iter().filter_map(pattern).collect())
 }
 
@@ -196,7 +203,7 @@ fn pattern(value: &Value<'_>) -> Option<KeyPattern> {
 }
 
 fn topics(section: &Section<'_>, key: &str) -> Vec<TopicPattern> {
-    let list = section.get(key).map(|v| list(&v, MAX_LIST)).unwrap_or_default();
+    let list = section.get(key).map(|v| v.list_up_to(MAX_LIST)).unwrap_or_default();
     list.iter().filter_map(|value| parse_string(value, "is not a topic pattern", topic)).collect()
 }
 
@@ -209,7 +216,7 @@ fn topic(text: &str) -> Result<TopicPattern, String> {
 
 /// A list of strings, each through its own parser.
 fn parsed<T>(section: &Section<'_>, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
-    let list = section.get(key).map(|v| list(&v, MAX_LIST)).unwrap_or_default();
+    let list = section.get(key).map(|v| v.list_up_to(MAX_LIST)).unwrap_or_default();
     list.iter().filter_map(|value| parse_string(value, "cannot be granted", &parse)).collect()
 }
 
@@ -261,18 +268,9 @@ fn check_length(value: &Value<'_>, path: &str) {
     }
 }
 
-/// A list of at most so many entries, else an empty one. The whole node pays for them.
-fn list<'a>(value: &Value<'a>, most: usize) -> Vec<Value<'a>> {
-    if value.entries() > most {
-        value.report(format!("`{}` has more than {most} entries", value.name()), None);
-        return Vec::new();
-    }
-    value.list().unwrap_or_default()
-}
-
 fn http(section: &Section<'_>) -> Http {
     let mut http = Http::default();
-    if let Some(list) = section.get("routes").map(|v| list(&v, MAX_SHORT)) {
+    if let Some(list) = section.get("routes").map(|v| v.list_up_to(MAX_SHORT)) {
         http.routes.clear();
         for value in list {
             let Some(route) = pattern(&value) else { continue };

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use numax_crdt::Kind;
+
 use crate::capability::{Access, Capability, FsGrant, Subject, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::parse::MAX_TOPIC;
@@ -46,6 +48,9 @@ pub struct Policy {
     pub(crate) fs: Vec<FsGrant>,
     pub(crate) http: Http,
     pub(crate) quotas: Quotas,
+    pub(crate) timers: Vec<(String, Duration)>,
+    pub(crate) watches: Vec<(Kind, KeyPattern)>,
+    pub(crate) warnings: Vec<&'static str>,
 }
 
 /// `[http]`: which requests reach the module, and how its instances are used.
@@ -254,6 +259,24 @@ impl Policy {
     #[must_use]
     pub fn files(&self, module: &Path) -> Option<PathBuf> {
         self.http.files.as_ref().map(|_| module.with_extension("public"))
+    }
+
+    /// The names and periods of the timers in `[events]`.
+    #[must_use]
+    pub fn timers(&self) -> &[(String, Duration)] {
+        &self.timers
+    }
+
+    /// The values that `[events]` watches.
+    #[must_use]
+    pub fn watches(&self) -> &[(Kind, KeyPattern)] {
+        &self.watches
+    }
+
+    /// A message for each key that is accepted but has no effect.
+    #[must_use]
+    pub fn warnings(&self) -> &[&'static str] {
+        &self.warnings
     }
 
     /// `[quotas]`.

@@ -78,6 +78,7 @@ fn capabilities() -> Value {
         ("env", list("Names of the settings to see; a trailing * makes a prefix")),
         ("fs", with(short(typed("array", "Folders to see")), "items", folder)),
         access("db"),
+        ("config", list("Deprecated and without effect; use `env`")),
         ("crdt", table("The families by their old names", old_families.map(access))),
         ("net", table("Old names", [("peers", typed("boolean", "The old name of `cluster`"))])),
     ];
@@ -115,12 +116,19 @@ pub fn schema() -> Value {
             ),
         ),
     ];
+    let events = [
+        ("every", typed("array", "Timers, each with a `name` and a `period`")),
+        ("watch", typed("array", "Watches, each with a `prefix` and optionally a `kind`")),
+        ("cron", typed("array", "Has no effect")),
+        ("subscribe", list("Has no effect")),
+    ];
     let root = [
         ("version", json!({ "const": 1 })),
         ("wasi", json!({ "enum": ["0.2", "0.3"] })),
         ("capabilities", capabilities()),
         ("http", table("Which requests reach the module", http)),
         ("quotas", table("Limits, beside those of the node", quotas)),
+        ("events", table("Deprecated; register for events in `init`", events)),
     ];
     let apart = table(
         "Reading and writing apart",

@@ -6,13 +6,15 @@ use wasmparser::{
 };
 
 use crate::frozen::{self, FrozenRead};
-use crate::legacy;
+use crate::{legacy, prerelease};
 
 /// The names that a component imports and exports, with their versions: `wasi:io/poll@0.2.6`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Surface {
     /// Whether it is a core module. Its imports are functions then: `nx.db_get`.
     pub core: bool,
+    /// Whether it imports the [pre-release](prerelease) API.
+    pub prerelease: bool,
     /// What the host must provide.
     pub imports: Vec<String>,
     /// The functions in it: `wasi:io/poll@0.2.6#poll`. Of a core module, its imports and their [replacements](legacy::replacement).
@@ -98,6 +100,7 @@ impl Surface {
             (crate::nesting::check(bytes)?, Parser::new(0), bytes, 0);
         // By the index that an import names: the functions of each type, if it is that of an instance.
         let mut types: Vec<Vec<String>> = Vec::new();
+        let mut prerelease_types = Vec::new();
         loop {
             let Chunk::Parsed { payload, consumed } = parser.parse(rest, true)? else {
                 return Err(cut());
@@ -121,6 +124,8 @@ impl Surface {
                         let name = import.name.name;
                         match import.ty {
                             ComponentTypeRef::Instance(at) => {
+                                surface.prerelease |=
+                                    prerelease::is_import(name, prerelease_types.contains(&(at as usize)));
                                 for function in types.get(at as usize).into_iter().flatten() {
                                     push(&mut surface.functions, format!("{name}#{function}"), &mut names)?;
                                 }
@@ -142,7 +147,11 @@ impl Surface {
                 }
                 Payload::ComponentTypeSection(section) => {
                     for made in section {
-                        types.push(functions(&made?));
+                        let made = made?;
+                        if prerelease::is_type(&made) {
+                            prerelease_types.push(types.len());
+                        }
+                        types.push(functions(&made));
                     }
                 }
                 Payload::ComponentAliasSection(section) => {
@@ -158,6 +167,15 @@ impl Surface {
                 Payload::End(_) => return Ok(surface),
                 _ => {}
             }
+        }
+    }
+
+    /// Its [functions](Self::functions), with those of the pre-release API replaced by released ones.
+    #[must_use]
+    pub fn current_functions(&self) -> Vec<String> {
+        match self.prerelease {
+            true => self.functions.iter().flat_map(|function| prerelease::replacements(function)).collect(),
+            false => self.functions.clone(),
         }
     }
 

@@ -248,7 +248,7 @@ impl<'a> Value<'a> {
     #[must_use]
     pub fn one_of<T: Copy>(&self, choices: &[(&str, T)]) -> Option<T> {
         let word = self.string()?;
-        if let Some((_, choice)) = choices.iter().find(|(name, _)| *name == word) {
+        if let Some((_, choice)) = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&word)) {
             return Some(*choice);
         }
         let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
@@ -265,9 +265,13 @@ impl<'a> Value<'a> {
         None
     }
 
-    /// The length of a list; 0 for anything else.
-    pub(crate) fn entries(&self) -> usize {
-        self.value.get_ref().as_array().map_or(0, |array| array.len())
+    /// A list of at most so many entries, else an empty one. The whole node pays for them.
+    pub(crate) fn list_up_to(&self, most: usize) -> Vec<Value<'a>> {
+        if self.value.get_ref().as_array().is_some_and(|array| array.len() > most) {
+            self.report(format!("`{}` has more than {most} entries", self.path), None);
+            return Vec::new();
+        }
+        self.list().unwrap_or_default()
     }
 
     /// A list, each element with its own place.

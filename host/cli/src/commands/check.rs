@@ -28,6 +28,8 @@ pub(crate) fn run(module: &Path, as_json: bool) -> Result<(), Failure> {
     };
     let module = Artifact::read(module, policy, ModuleOptions::default()).map_err(Failure::failed)?;
     warnings.extend(obstacles(&config, &module));
+    warnings.extend(module.surface().prerelease.then(|| numax_policy::prerelease::DEPRECATED.to_owned()));
+    warnings.extend(module.policy().warnings().iter().map(ToString::to_string));
     let imports = module.imports();
     let legacy = module.is_legacy();
     let name = |handler: Handler| if legacy { "run or _start" } else { handler.interface() };

@@ -15,7 +15,7 @@ mod live;
 mod local;
 mod maps;
 mod messaging;
-mod page;
+pub(crate) mod page;
 pub(crate) mod passwords;
 mod pn_counters;
 mod registers;

@@ -43,7 +43,7 @@ pub(super) fn fits(others: usize, bytes: usize, limit: usize) -> bool {
 }
 
 /// Counts a page of so many entries and bytes as the module's memory.
-pub(super) fn hold(session: &mut Session, entries: usize, bytes: usize) -> Answer<()> {
+pub(crate) fn hold(session: &mut Session, entries: usize, bytes: usize) -> Answer<()> {
     session.hold_answer(entries * ENTRY + bytes)
 }
 
@@ -133,7 +133,7 @@ pub(super) async fn within<T: Size>(
 }
 
 /// The keys of a family that lie within a range and that the module may read.
-pub(super) async fn keys(session: &mut Session, kind: Kind, range: &Range) -> Answer<Part<String>> {
+pub(crate) async fn keys(session: &mut Session, kind: Kind, range: &Range) -> Answer<Part<String>> {
     let read = |draft: &mut Draft, range: &Names, limit: usize| {
         draft.keys(kind, range, limit).map(|page| names(page, |key| key))
     };

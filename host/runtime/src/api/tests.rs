@@ -246,7 +246,8 @@ async fn a_rollback_gives_nothing_back_of_what_a_swap_has_committed() {
     let write = numax_policy::Capability::Write(numax_policy::Values::Of(Kind::Map));
     let charge = |session: &Session| session.authorise(write, "0000", crate::session::Cost::Write(100_000));
     charge(&session).unwrap();
-    let swapped = session.compare_and_set(&key(0), "field".into(), None, vec![0; 100_000].into(), ()).await;
+    let swapped =
+        session.compare_and_set((Kind::Map, key(0), "field".into()), None, vec![0; 100_000].into(), ()).await;
     assert!(swapped.unwrap().unwrap());
     session.rollback();
     // Time to pay for the head of its batch, and not for the value.

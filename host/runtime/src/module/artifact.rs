@@ -111,7 +111,7 @@ impl Artifact {
     /// The text of the least policy for what it imports, or of one that grants all that it could ask for.
     pub fn least_policy(&self, grant_all: bool) -> String {
         let options = init::Options { grant_all, ..init::Options::least(&self.options.name) };
-        init::least_policy(&self.surface.functions, &self.surface.exports, &options)
+        init::least_policy(&self.surface.current_functions(), &self.surface.exports, &options)
     }
 
     /// Whether it is a core module, which runs on the legacy ABI.
@@ -213,8 +213,15 @@ impl Artifact {
         }
         let mismatch = |detail| LoadError::Mismatch { module: name.clone(), detail };
         let linker = engine.linker().map_err(|e| mismatch(format!("{e:#}")))?;
-        let pre = compiled.link(linker).map_err(|e| mismatch(format!("{e:#}")))?;
-        let exports = Exports::find(&self.surface.exports, &pre, loaded).map_err(mismatch)?;
+        let pre = match self.surface.prerelease {
+            true => crate::prerelease::linker(linker).and_then(|linker| compiled.link(&linker)),
+            false => compiled.link(linker),
+        };
+        let pre = pre.map_err(|e| mismatch(format!("{e:#}")))?;
+        let exports = Exports::find(&self.surface, &pre, loaded).map_err(mismatch)?;
+        if exports.prerelease.is_some() {
+            tracing::warn!(module = %name, "{}", numax_policy::prerelease::DEPRECATED);
+        }
         #[cfg(feature = "experimental-crdts")]
         if exports.crdt.is_some() {
             let checked = compiled.isolate().and_then(|alone| {
@@ -233,6 +240,9 @@ impl Artifact {
     pub fn load(mut self, engine: &Engine) -> Result<Module, LoadError> {
         self.check()?;
         self.check_memory()?;
+        for warning in self.policy.warnings() {
+            tracing::warn!(module = %self.options.name, "{warning}");
+        }
         let _paths =
             engine.protected_paths().admit(&self.options.name, &self.policy, &self.options.guarded)?;
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;

@@ -5,8 +5,9 @@ use crate::api::bindings::{CommandPre, ProxyPre, change, lifecycle, message, pee
 use crate::compat::keyvalue::WatcherIndices;
 use crate::instance::Data;
 use crate::legacy::Program;
+use crate::prerelease::HandlerIndices;
 use numax_engine::Loaded;
-use numax_policy::Handler;
+use numax_policy::{Handler, Surface};
 use wasmtime::Store;
 use wasmtime::component::InstancePre;
 
@@ -24,6 +25,8 @@ pub(crate) struct Exports {
     pub(crate) change: Option<change::WithChangeIndices>,
     pub(crate) message: Option<message::WithMessageIndices>,
     pub(crate) peer: Option<peer::WithPeerIndices>,
+    /// A pre-release component has this instead of the five handlers above.
+    pub(crate) prerelease: Option<HandlerIndices>,
     #[cfg(feature = "experimental-crdts")]
     pub(crate) crdt: Option<InstancePre<Data>>,
 }
@@ -59,8 +62,15 @@ impl Exports {
 
     /// Looks for each of them. An export that is there under the right name with the wrong type is an error and not an
     /// absence.
-    pub(crate) fn find(names: &[String], pre: &InstancePre<Data>, loaded: Loaded) -> Result<Exports, String> {
-        let has = |handler: Handler| handler.among(names);
+    pub(crate) fn find(
+        surface: &Surface,
+        pre: &InstancePre<Data>,
+        loaded: Loaded,
+    ) -> Result<Exports, String> {
+        let (names, prerelease) = (&surface.exports, HandlerIndices::find(surface, pre.component()));
+        let has = |handler: Handler| {
+            handler.among(names).filter(|name| prerelease.is_none() || name.starts_with("wasi:"))
+        };
         fn optional<P>(
             name: Option<&String>,
             make: impl FnOnce() -> wasmtime::Result<P>,
@@ -87,18 +97,22 @@ impl Exports {
             peer: optional(has(Handler::Peer), || peer::WithPeerIndices::new(pre))?,
             #[cfg(feature = "experimental-crdts")]
             crdt: names.iter().any(|name| name == crate::crdts::EXPORT).then(|| pre.clone()),
+            prerelease,
             pre: Some(pre.clone()),
             _loaded: loaded,
         })
     }
 
     pub(crate) fn kind(&self) -> ModuleKind {
+        let old = self.prerelease.as_ref();
         ModuleKind {
             command: self.command.is_some(),
             http: self.http.is_some(),
-            lifecycle: self.lifecycle.is_some(),
-            tick: self.tick.is_some(),
-            change: self.change.is_some() || self.watcher.is_some(),
+            lifecycle: self.lifecycle.is_some() || old.is_some_and(|old| old.init.is_some()),
+            tick: self.tick.is_some() || old.is_some_and(|old| old.tick.is_some()),
+            change: self.change.is_some()
+                || self.watcher.is_some()
+                || old.is_some_and(|old| old.change.is_some()),
             message: self.message.is_some(),
             peer: self.peer.is_some(),
         }

@@ -199,20 +199,19 @@ impl Session {
         }
     }
 
-    /// Writes a map's field as a batch of its own, if the committer finds what is expected there. The turn must be empty, and
+    /// Writes a register or a map's field as a batch of its own, if the committer finds what is expected there. The turn must be empty, and
     /// must have read that value. `held` is kept as in [`Session::commit_holding`].
     ///
     /// # Errors
     /// The outer one as [`Session::commit`]; the inner one if the module may not store it.
     pub(crate) async fn compare_and_set(
         &mut self,
-        map: &Key,
-        field: Bytes,
+        (kind, key, field): (Kind, Key, Bytes),
         expected: Option<Bytes>,
         value: Bytes,
         held: impl Send + 'static,
     ) -> Result<Result<bool, SessionError>, RunError> {
-        let bytes = map.as_bytes().len() + field.len() + value.len();
+        let bytes = key.as_bytes().len() + field.len() + value.len();
         let weight = bytes + expected.as_ref().map_or(0, Bytes::len);
         let measures = Measures { bytes, sent: bytes, writes: 1, weight, added_at: Some(0) };
         let room = match self.room_to_commit(measures).await {
@@ -220,11 +219,11 @@ impl Session {
             Err(refused) => return Ok(Err(refused)),
         };
         self.settle();
-        self.grant.owe(Op::bound(map.as_bytes().len(), 0, 1, 0));
+        self.grant.owe(Op::bound(key.as_bytes().len(), 0, 1, 0));
         let Some(open) = &mut self.open else { return Ok(Ok(false)) };
         // Rows that were loaded for the turn are out of date after this.
         open.draft.rollback();
-        let row = (Kind::Map, map.clone(), field);
+        let row = (kind, key, field);
         let compared =
             open.replica.compare_and_set(row, expected, value, self.writer, holding(held, room)).await;
         let (written, ticket) = compared.map_err(|e| self.stopped(&e.to_string()))?;

@@ -140,6 +140,9 @@ fn validate(files: &[PathBuf], as_json: bool) -> Result<(), Failure> {
                         file.display()
                     );
                 }
+                for warning in policy.warnings() {
+                    eprintln!("warning: {}: {warning}", file.display());
+                }
                 if !as_json {
                     eprintln!("{}: valid, {} grants", file.display(), grants.len());
                     grants.iter().for_each(|grant| print(grant));

@@ -2,6 +2,8 @@
 
 mod data;
 mod interface;
+mod older_apps;
+mod older_settings;
 mod prerelease;
 mod wit;
 

@@ -8,6 +8,7 @@ use super::bucket::{Bucket, Entry, Id, number};
 use crate::instance::Data;
 use crate::session::{Cost, Session, SessionError};
 use bytes::Bytes;
+use numax_crdt::Kind;
 use numax_limits::{Reservation, WeakMap};
 use std::sync::LazyLock;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -91,7 +92,8 @@ impl Cas {
         let (field, now) = entry.map(|Entry { field, id, value }| (field, (id, value))).unzip();
         if now == seen {
             let new = bucket.new_field(data, &key, value)?;
-            if data.session.compare_and_set(&bucket.map, key.clone().into(), field, new, lock).await?? {
+            let row = (Kind::Map, bucket.map.clone(), key.clone().into());
+            if data.session.compare_and_set(row, field, new, lock).await?? {
                 return Ok(None);
             }
         }
