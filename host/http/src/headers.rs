@@ -1,8 +1,8 @@
 //! Reads and checks standard headers.
 
-use http::header::{CONTENT_LENGTH, HOST};
+use http::header::{CONTENT_LENGTH, COOKIE, HOST};
 use http::uri::Authority;
-use http::{HeaderMap, Request, StatusCode};
+use http::{HeaderMap, HeaderValue, Request, StatusCode};
 
 /// The announced length of a body.
 pub fn content_length(headers: &HeaderMap) -> Option<u64> {
@@ -26,6 +26,16 @@ pub fn has_valid_host<B>(request: &Request<B>) -> bool {
         (Some(_), Some(_)) => false,
     };
     is_named && !target.is_some_and(|target| target.as_str().contains('@'))
+}
+
+/// Joins cookie fields into the single header that applications expect (RFC 9113, 8.2.3).
+pub fn join_cookies(headers: &mut HeaderMap) {
+    let cookies: Vec<_> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
+    if cookies.len() > 1
+        && let Ok(joined) = HeaderValue::try_from(cookies.join(&b"; "[..]))
+    {
+        headers.insert(COOKIE, joined);
+    }
 }
 
 /// The elements of a comma-separated list, over all lines of the header.

@@ -4,7 +4,8 @@ use super::{Body, IntoResponse as _, Request, Response};
 use crate::Handlers;
 use crate::bindings::imports::wasi::http::types as raw;
 use crate::bindings::imports::wasi::io::streams::{InputStream, OutputStream, StreamError};
-use ::http::{HeaderName, Method, header::CONTENT_LENGTH};
+use ::http::header::{CONTENT_LENGTH, HOST};
+use ::http::{HeaderName, Method};
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
 
@@ -39,6 +40,9 @@ fn request(incoming: raw::IncomingRequest) -> io::Result<Request> {
     let target = incoming.path_with_query().unwrap_or_else(|| "/".into());
     let mut request = Request::default();
     (*request.method_mut(), *request.uri_mut()) = (method, target.try_into().map_err(io::Error::other)?);
+    if let Some(host) = incoming.authority() {
+        request.headers_mut().insert(HOST, host.try_into().map_err(io::Error::other)?);
+    }
     for (name, value) in incoming.headers().entries() {
         let name = HeaderName::try_from(name).map_err(io::Error::other)?;
         let value = value.try_into().map_err(io::Error::other)?;

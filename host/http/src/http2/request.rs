@@ -4,7 +4,7 @@ use super::received::WINDOW;
 use crate::headers::content_length;
 use h2::RecvStream;
 use http::header::COOKIE;
-use http::{HeaderMap, HeaderValue, Request, Uri};
+use http::{HeaderMap, Request, Uri};
 
 /// Cookie fields that count as one header. Browsers keep up to 180 cookies for a site, and send each in its own field.
 const MAX_COOKIES: usize = 200;
@@ -37,16 +37,6 @@ pub(super) fn copy_uri(uri: &Uri) -> Option<Uri> {
     parts.authority = parts.authority.map(|host| host.as_str().parse()).transpose().ok()?;
     parts.path_and_query = parts.path_and_query.map(|path| path.as_str().parse()).transpose().ok()?;
     Uri::from_parts(parts).ok()
-}
-
-/// Joins cookie fields into the single header that applications expect (RFC 9113, 8.2.3).
-pub(super) fn join_cookies(headers: &mut HeaderMap) {
-    let cookies: Vec<_> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
-    if cookies.len() > 1
-        && let Ok(joined) = HeaderValue::try_from(cookies.join(&b"; "[..]))
-    {
-        headers.insert(COOKIE, joined);
-    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::frame_budget::{BudgetedInput, FrameBudget};
 use super::queue::{Budgets, StreamQueue, Ticket};
 use super::received::{Received, WINDOW};
-use super::request::{copy_uri, header_count, join_cookies, queued_size};
+use super::request::{copy_uri, header_count, queued_size};
 use super::response::Sender;
 use super::spare::SentHeads;
 use crate::body::RequestBody;
@@ -11,6 +11,7 @@ use crate::clock::Clock;
 use crate::connection::{Connection, Direction};
 use crate::handler::Handler;
 use crate::headers::content_length;
+use crate::headers::join_cookies;
 use crate::socket::Socket;
 use crate::worker::Worker;
 use bytes::Bytes;

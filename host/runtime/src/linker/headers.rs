@@ -11,7 +11,7 @@ use wasmtime::Result;
 use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi_http::p2::HeaderResult;
 use wasmtime_wasi_http::p2::bindings::http::types::{self, HostFields, HostOutgoingRequest, Method};
-use wasmtime_wasi_http::{FieldMap, WasiHttpCtx, WasiHttpView};
+use wasmtime_wasi_http::{DEFAULT_FORBIDDEN_HEADERS, FieldMap, WasiHttpCtx, WasiHttpView};
 
 /// Entries of one. Thousands of tiny ones would take several times those bytes, also after they are deleted.
 const ENTRIES: usize = 500;
@@ -80,12 +80,20 @@ fn added(
     },))
 }
 
+/// Whether a header is `host` or hop-by-hop. The node sets those itself, and ignores a guest's. wasi:http would return an error,
+/// but HTTP libraries set them routinely.
+fn is_ignored(name: &str) -> bool {
+    static IGNORED: [http::HeaderName; 9] = DEFAULT_FORBIDDEN_HEADERS;
+    IGNORED.iter().any(|ignored| ignored.as_str().eq_ignore_ascii_case(name))
+}
+
 fn sets(l: &mut Linker<Data>) -> Result<()> {
     wrap_sync!(l, TYPES, "[constructor]fields", |d| {
         let made = HostFields::new(&mut d.http())?;
         Ok((counted(d, made)?,))
     });
     wrap_sync!(l, TYPES, "[static]fields.from-list", |d, entries: Vec<(String, Vec<u8>)>| {
+        let entries = entries.into_iter().filter(|(name, _)| !is_ignored(name)).collect();
         Ok((match HostFields::from_list(&mut d.http(), entries) {
             Ok(made) => check_size(d, made.rep()).and_then(|()| counted(d, made)).map(Ok)?,
             Err(e) => Err(types::Host::convert_header_error(&mut d.http(), e)?),
@@ -93,12 +101,19 @@ fn sets(l: &mut Linker<Data>) -> Result<()> {
     });
     wrap_sync!(l, TYPES, "[method]fields.set", |d, fields: Fields, name: String, values: Vec<Vec<u8>>| {
         let handle = fields.rep();
-        let done = HostFields::set(&mut d.http(), fields, name, values);
+        let done =
+            if is_ignored(&name) { Ok(()) } else { HostFields::set(&mut d.http(), fields, name, values) };
         added(d, handle, done)
     });
     wrap_sync!(l, TYPES, "[method]fields.append", |d, fields: Fields, name: String, value: Vec<u8>| {
         let handle = fields.rep();
-        let done = HostFields::append(&mut d.http(), fields, name, value);
+        let done =
+            if is_ignored(&name) { Ok(()) } else { HostFields::append(&mut d.http(), fields, name, value) };
+        added(d, handle, done)
+    });
+    wrap_sync!(l, TYPES, "[method]fields.delete", |d, fields: Fields, name: String| {
+        let handle = fields.rep();
+        let done = if is_ignored(&name) { Ok(()) } else { HostFields::delete(&mut d.http(), fields, name) };
         added(d, handle, done)
     });
     wrap_sync!(l, TYPES, "[method]fields.clone", |d, fields: Fields| {

@@ -13,6 +13,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use numax_http::ReadBudget;
+use numax_http::headers::join_cookies;
 use numax_policy::Capability;
 use numax_policy::network::{Host, Outbound, is_public};
 use std::io::ErrorKind;
@@ -49,6 +50,7 @@ pub(crate) fn send(
     // At once, so that requests which wait are counted too, and refused ones hold no head.
     let admitted = origin(&network, request.uri()).and_then(|origin| {
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        join_cookies(request.headers_mut());
         // Whoever closes first cannot use that pair of ports for a minute, and a machine has few for its calls of one server.
         request.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         Ok((origin, request, network.socket_permit().ok_or(Error::ConnectionLimitReached)?))
