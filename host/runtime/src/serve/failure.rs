@@ -11,7 +11,7 @@ use wasmtime_wasi_http::WasiBody;
 const ERROR_ID: &str = "numax-error-id";
 
 /// Bytes of a guest's standard error that are logged with a failure.
-const STDERR_TAIL: usize = 512;
+const EXCERPT: usize = 1024;
 
 /// Reports the failures of one request.
 pub(super) struct FailureLog<'a> {
@@ -63,14 +63,32 @@ impl FailureLog<'_> {
     }
 }
 
-/// Adds the end of a guest's standard error to a message, before any stack trace. A Rust panic appears only there.
+/// Adds a guest's standard error to a message, before any stack trace. A Rust panic appears only there.
 pub(super) fn with_stderr(mut message: String, stderr: &str) -> String {
-    let tail = stderr[stderr.floor_char_boundary(stderr.len().saturating_sub(STDERR_TAIL))..].trim();
-    if !tail.is_empty() {
+    let said = excerpt(stderr.trim());
+    if !said.is_empty() {
         message
-            .insert_str(message.find(FRAME).unwrap_or(message.len()), &format!(", after it said {tail:?}"));
+            .insert_str(message.find(FRAME).unwrap_or(message.len()), &format!(", after it said {said:?}"));
     }
     message
+}
+
+/// Shortens standard error so that an error's message remains. Stack frames are indented. JavaScript and Go print the message
+/// before them, and Python after them.
+fn excerpt(stderr: &str) -> String {
+    if stderr.len() <= EXCERPT {
+        return stderr.to_owned();
+    }
+    let mut text: String = stderr
+        .split_inclusive('\n')
+        .filter(|line| !line.starts_with("  ") && !line.starts_with('\t'))
+        .collect();
+    if text.len() > EXCERPT {
+        let middle =
+            text.floor_char_boundary(EXCERPT / 2)..text.floor_char_boundary(text.len() - EXCERPT / 2);
+        text.replace_range(middle, " … ");
+    }
+    text
 }
 
 /// Whether a 500 looks like the plain response that SDKs and routers return for an exception.
@@ -84,4 +102,19 @@ pub(super) fn with_id(mut response: Response<WasiBody>, id: Option<String>) -> R
         let _ = response.headers_mut().try_insert(ERROR_ID, id);
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_excerpt_keeps_the_message_wherever_a_language_prints_it() {
+        let (frames, noise) = ("    at dispatch (main.js:1)\n".repeat(200), "grün\n".repeat(500));
+        for (before, after) in [("", &*frames), (&*frames, ""), (&*noise, &*frames), ("", &*noise)] {
+            let text = excerpt(&format!("{before}Error: no tea\n{after}"));
+            assert!(text.contains("Error: no tea") && text.len() < EXCERPT + 10, "{text}");
+        }
+        assert_eq!(excerpt("failed\n  left: 1"), "failed\n  left: 1");
+    }
 }

@@ -6,11 +6,13 @@ use crate::error::RunError;
 use crate::gate::{Gate, Tag};
 use crate::module::Module;
 use crate::runtime::{Runtime, Slot, begin_call, classify};
-use http::{Method, Request, Response};
+use http::{Method, Request, Response, StatusCode};
 use numax_crdt::Dot;
 use numax_http::files::Readers;
+use numax_http::headers::join_cookies;
 use numax_limits::{Account, IdleInstances, metered};
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -96,12 +98,13 @@ impl InstancePool {
         if self.withdrawn.is_cancelled() {
             return Err(withdrawn());
         }
+        join_cookies(request.headers_mut());
         begin_call(&mut instance.slot.store)?;
         let (meter, body) = (instance.slot.store.data().cpu.clone(), request.extensions_mut().remove());
         let result = metered(&meter, Box::pin(instance.call(request, is_https, head))).await;
         let data = instance.slot.store.data_mut();
         let was_unavailable = data.session.take_unavailable();
-        result.map_err(|error| match classify(error, &self.module) {
+        let has_succeeded = result.map_err(|error| match classify(error, &self.module) {
             // Most guests trap when the datastore fails.
             RunError::Trap(trap) if was_unavailable => RunError::Unavailable(format!(
                 "a call was `unavailable`, and then the guest trapped: {}",
@@ -115,7 +118,8 @@ impl InstancePool {
             error => error,
         })?;
         instance.uses += 1;
-        if instance.uses < grant.policy().http().reuse.max
+        if has_succeeded
+            && instance.uses < grant.policy().http().reuse.max
             && instance.kept.pay(body, &data.session.memory)
             && let mut idle = self.idle()
             && idle.len() < MAX_IDLE
@@ -166,12 +170,14 @@ impl IdleInstances for InstancePool {
 }
 
 impl Instance {
+    /// Returns whether the guest has set a response other than 500. SDKs and routers catch an exception and respond with 500, but
+    /// the exception may have left a lock held or a variable half updated.
     async fn call(
         &mut self,
         request: Request<WasiBody>,
         is_https: bool,
         head: oneshot::Sender<Head>,
-    ) -> wasmtime::Result<()> {
+    ) -> wasmtime::Result<bool> {
         let store = &mut self.slot.store;
         let data = store.data_mut();
         let (gate, errors) = (data.session.gate().clone(), data.errors.clone());
@@ -185,8 +191,14 @@ impl Instance {
             data.http().new_incoming_request(if is_https { Scheme::Https } else { Scheme::Http }, request)?;
         // A reused instance could keep every request, so the headers count as its memory.
         let request = crate::linker::headers::counted(data, request)?;
+        let has_succeeded = Arc::new(AtomicBool::new(false));
+        let outcome = has_succeeded.clone();
         // The callback runs inside `response-outparam.set`, after its commit.
         let out = data.http().new_response_outparam_from_callback(move |mut response| {
+            outcome.store(
+                response.as_ref().is_ok_and(|it| it.status() != StatusCode::INTERNAL_SERVER_ERROR),
+                Relaxed,
+            );
             if let (Some(plan), Ok(response)) = (live.finish(), &mut response) {
                 response.extensions_mut().insert(plan);
             }
@@ -197,7 +209,7 @@ impl Instance {
         self.proxy.wasi_http_incoming_handler().call_handle(&mut *store, request, out).await?;
         // Returning is a commit point.
         store.data_mut().session.commit().await?;
-        Ok(())
+        Ok(has_succeeded.load(Relaxed))
     }
 }
 

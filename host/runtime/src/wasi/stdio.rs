@@ -21,7 +21,7 @@ struct Inner {
     grant: Arc<ModuleGrant>,
     stream: &'static str,
     partial: Mutex<Vec<u8>>,
-    /// The first lines since they were last taken.
+    /// The first and the last lines since they were last taken.
     said: Mutex<String>,
 }
 
@@ -30,7 +30,7 @@ impl LineLog {
         LineLog(Arc::new(Inner { grant, stream, partial: Mutex::default(), said: Mutex::default() }))
     }
 
-    /// The first of the lines that were logged since this was last asked.
+    /// The first and the last of the lines that were logged since this was last asked.
     pub(crate) fn take_said(&self) -> String {
         std::mem::take(&mut self.0.said.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -58,8 +58,11 @@ impl Inner {
         if may {
             tracing::info!(target: "numax::guest", module = %self.grant.name(), stream = self.stream, "{}", text.trim_end().replace('\r', "\\r"));
             let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-            if said.len() < MAX_LINE {
-                said.push_str(&text);
+            said.push_str(&text);
+            if said.len() > 3 * MAX_LINE {
+                let middle =
+                    said.floor_char_boundary(MAX_LINE)..said.floor_char_boundary(said.len() - MAX_LINE);
+                said.replace_range(middle, "\n … ");
             }
         }
         may

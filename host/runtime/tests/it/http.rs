@@ -291,14 +291,16 @@ async fn a_body_that_is_kept_unread_does_not_hold_up_its_connection() {
 }
 
 #[tokio::test]
-async fn an_instance_that_trapped_is_not_used_again() {
+async fn an_instance_that_failed_is_not_used_again() {
     let node = Node::new();
     let policy = with_http("reuse = { max = 100, idle = \"1h\" }");
     let server = serve(&node, load(Guest::Web, "http-reuse-trap", &policy)).await;
     assert_eq!(get(server.addr(), "/instance").await.text(), "1");
-    assert_eq!(get(server.addr(), "/instance").await.text(), "2");
-    assert_eq!(get(server.addr(), "/trap").await.status(), 500);
-    assert_eq!(get(server.addr(), "/instance").await.text(), "1");
+    for failure in ["/trap", "/caught", "/forget"] {
+        assert_eq!(get(server.addr(), "/instance").await.text(), "2");
+        assert_eq!(get(server.addr(), failure).await.status(), 500);
+        assert_eq!(get(server.addr(), "/instance").await.text(), "1", "after {failure}");
+    }
 }
 
 #[tokio::test]

@@ -30,6 +30,7 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             "/bytes" => bytes(query.parse().expect("a number"), out),
             "/request" => describe(&request, out),
             "/hold" => hold(&request, out),
+            "/caught" => answer(out, 500, "internal error"),
             "/trap" => give_up(),
             "/grow" => {
                 let mib: usize = query.parse().expect("a number");

@@ -1,0 +1,37 @@
+//! An app that receives, forwards and sets headers.
+use numax::http::{HttpError, IntoResponse as _, Request, RequestExt as _, Response, Result, fetch};
+
+numax::on!(http => handle);
+
+fn handle(request: Request) -> Result<Response> {
+    let upstream = std::env::var("UPSTREAM_TLS")?;
+    Ok(match request.route()[1..] {
+        ["host"] => request.header("host").unwrap_or("(absent)").into_response(),
+        ["header", name] => {
+            let values = request.headers().get_all(name).iter().filter_map(|value| value.to_str().ok());
+            Vec::from_iter(values).join(" | ").into_response()
+        }
+        ["keep-alive"] => {
+            let mut response = "ok".into_response();
+            response.headers_mut().insert("connection", "keep-alive".parse()?);
+            response
+        }
+        ["forward", ref path @ ..] => {
+            let mut call = fetch(format!("{upstream}/{}", path.join("/")));
+            for (name, value) in request.headers() {
+                call = call.header(name.as_str(), value.to_str()?);
+            }
+            call.send()?.map(|body| body.0.into())
+        }
+        ["send", name] => {
+            let call = fetch(format!("{upstream}/header/{name}")).header(name, "a=1").header(name, "b=2");
+            call.send()?.map(|body| body.0.into())
+        }
+        ["error"] => {
+            (0..40).for_each(|_| eprintln!("{}", "noise ".repeat(120)));
+            Err("no tea left")?
+        }
+        ["panic"] => panic!("no cups left"),
+        _ => Err(HttpError(404, "no such case"))?,
+    })
+}
