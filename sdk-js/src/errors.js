@@ -48,6 +48,7 @@ let refused;
 export const refuse = (why) => {
   refused = why;
 };
+export const hostIsAvailable = () => refused === undefined;
 
 /**
  * Calls the host. The engine throws the error of a result as an object that is no Error and has a `payload`; ours become a

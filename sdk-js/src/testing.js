@@ -2,6 +2,8 @@
 
 import { register } from 'node:module';
 import { checkedResponse, errorResponse } from './errors.js';
+import './crypto/parity.js';
+import './intl/parity.js';
 import { Memory, member } from './node.js';
 import * as change from './on/change.js';
 import * as message from './on/message.js';

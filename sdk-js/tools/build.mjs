@@ -13,8 +13,10 @@ import { SourceMap, builtinModules } from 'node:module';
 import { basename, dirname, join, parse, resolve } from 'node:path';
 import { stdin } from 'node:process';
 import { createInterface } from 'node:readline';
+import { pathToFileURL } from 'node:url';
 import { build, formatMessages } from 'esbuild';
 import { engine, run } from './engine.mjs';
+import { unicodePolyfills } from './unicode/polyfills.mjs';
 
 /**
  * What the engine offers that needs the host: the interface, and the names that a module reaches it by. A module that uses
@@ -31,6 +33,9 @@ const EVERYTHING = ['globalThis', 'self'];
 
 /** Stands in the bundle's last statement until the source map is known. */
 const LINES = '__numaxLines';
+
+/** Stands in the bundle's first line for the Unicode polyfills, which are bundled apart and cached. */
+const UNICODE = '__numaxUnicode';
 
 class Wrong extends Error {}
 
@@ -116,6 +121,10 @@ async function bundle({ entry, sdk }, exports) {
   const ownFiles = own.map((path) => resolve(dirname(entry), path)).filter((path) => existsSync(path));
   const readsForm = ownFiles.some((path) => /\bformData\b/.test(readFileSync(path, 'utf8')));
   if (readsForm || /\bnew FormData\b/.test(seen.outputFiles[0].text)) names.add('crypto');
+  const code = seen.outputFiles[0].text;
+  const unicode = await unicodeScript(code, ownFiles);
+  // Without an argument, `format` reads the clock.
+  if (/\bDateTimeFormat\b/.test(code)) names.add('Date');
   const all = EVERYTHING.some((name) => names.has(name));
   const features = Object.keys(FEATURES).filter((feature) => all || FEATURES[feature].some((name) => names.has(name)));
 
@@ -126,19 +135,20 @@ async function bundle({ entry, sdk }, exports) {
     ...['web/install', ...features.flatMap((feature) => INSTALLERS[feature] ?? [])].map((file) => `import '@numax/sdk/${file}';`),
     `import { built } from '@numax/sdk/building';`,
     ...(has('default') ? [`import { warmUp } from '${hono ? '@numax/sdk/warm-up-hono' : '@numax/sdk/warm-up'}';`, 'await warmUp();'] : []),
+    ...(features.includes('wasi:random/random') && /\bsubtle\b/.test(code) ? [`import '@numax/sdk/crypto/install';`] : []),
     glue,
     ...absent.map(([name, functions]) => `export const ${name} = { ${functions.map((f) => `${f}() {}`).join(', ')} };`),
     `built(${LINES});`,
   ].join('\n');
   const alias = hono ? { 'numax-hono': resolve(dirname(entry), hono) } : {};
-  const result = await build({ ...common, alias, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
+  const result = await build({ ...common, ...unicodeOptions(code), alias, stdin: input(whole), plugins: [ours], minifySyntax: true, sourcemap: 'external' });
   const text = (end) => result.outputFiles.find(({ path }) => path.endsWith(end)).text;
   const output = Object.entries(result.metafile.outputs).find(([path]) => path.endsWith('.js'))[1];
   const sources = Object.keys(result.metafile.inputs).map((path) => resolve(dirname(entry), path));
   const imports = [...features, ...output.imports.map(({ path }) => path)];
   const map = new SourceMap(JSON.parse(text('.map')));
   return {
-    code: text('.js').replace(LINES, () => JSON.stringify(lineTable(text('.js'), map))),
+    code: text('.js').replace(LINES, () => JSON.stringify(lineTable(text('.js'), map))).replace(UNICODE, () => unicode),
     map,
     warnings: result.warnings,
     report: {
@@ -148,6 +158,28 @@ async function bundle({ entry, sdk }, exports) {
       sources: sources.filter((path) => existsSync(path)),
     },
   };
+}
+
+/**
+ * The engine cannot parse a literal with `\p{…}`, so it must become a call of `RegExp`. esbuild's own setting for that overlooks
+ * escapes inside a class. These settings convert every literal with the flag u, v or y.
+ */
+function unicodeOptions(code) {
+  const keepLiterals = !/\\[pP]\{/.test(code);
+  return { banner: { js: `${UNICODE};` }, supported: { 'regexp-sticky-and-unicode-flags': keepLiterals, 'regexp-set-notation': keepLiterals } };
+}
+
+/** The Unicode polyfills for the tree-shaken `code`, with the locales that the project and its `ownFiles` name. */
+async function unicodeScript(code, ownFiles) {
+  const { projectLocales } = await import(pathToFileURL(join(config.sdk, 'intl/project.js')));
+  const locales = () => {
+    try {
+      return projectLocales(dirname(config.entry), ownFiles);
+    } catch (e) {
+      throw new Wrong(e.message);
+    }
+  };
+  return unicodePolyfills(code, locales, config.sdk, join(dirname(config.engine), 'unicode'));
 }
 
 /** For each row of the bundle, `column,file,line` wherever another line of a source begins. `file` is an index of `files`. */

@@ -20,7 +20,10 @@ const PACKAGES: &Files = files!("tools":
 );
 
 /// The program that calls what was installed, which it looks for in the folders above itself.
-const DRIVER: &Files = files!("tools": "build.mjs" "engine.mjs" "bindings.mjs");
+const DRIVER: &Files = files!("tools":
+    "build.mjs" "engine.mjs" "bindings.mjs"
+    "unicode/characters.mjs" "unicode/collation.mjs" "unicode/dates.mjs" "unicode/polyfills.mjs" "unicode/zones.mjs"
+);
 
 /// What makes the engine, and decides what it is.
 pub const ENGINE: &Files = files!("tools": "engine.mjs" "bindings.mjs");
@@ -60,7 +63,7 @@ impl Tools {
 fn install(dir: &Path, ctx: &mut BuildCtx<'_>) -> Result<(), BuildError> {
     NODE.ready()?;
     embedded::write(PACKAGES, dir)?;
-    ctx.step("install ComponentizeJS and esbuild from npm (53 MB, once)");
+    ctx.step("install ComponentizeJS, esbuild and polyfills from npm (150 MB, once)");
     // `npm ci` would empty this folder, and nothing proves that an interrupted installation left it.
     let packages = dir.join("node_modules");
     ctx.warn(back_up(&packages, dir).map_err(BuildError::io("move", &packages))?.as_slice());
