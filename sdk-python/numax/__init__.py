@@ -11,14 +11,13 @@ It registers functions at the top level: `every`, `cron`, `watch`, `subscribe`, 
 
 The top level runs while the module is built. What it computes is part of the component; it can name values and register
 functions, but not call numax, and what it draws by chance or reads off a clock is frozen. Handlers can do all that. Requests
-are answered by instances of their own, as a rule a fresh one each: keep state in numax, not in variables. Import everything
-at the top level: the files of the standard library are not there at run time.
+are answered by instances of their own, as a rule a fresh one each: keep state in numax, not in variables.
 
 What a handler writes is one batch. An exception takes it back, and so does any answer of 500 or more. Other answers keep it.
 """
 
 from numax._values import Json, Value
-from numax._wsgi import wsgi
+from numax._wsgi import asgi, wsgi
 from numax.errors import Denied, HttpError, Invalid, NumaxError, Quota, Unavailable
 from numax.events import Change, Message, cron, every, on_peer, subscribe, watch
 from numax.families import Counter, Doc, List, Map, PnCounter, Register, Set, local
@@ -29,6 +28,6 @@ from numax.others import Peer, follow, id, in_turns, info, live, passwords, peer
 __all__ = [
     "Change", "Counter", "Counters", "Denied", "Doc", "Docs", "HttpError", "Invalid", "Json", "List", "Lists", "Map", "Maps", "Message",
     "NumaxError", "Peer", "PnCounter", "PnCounters", "Quota", "Register", "Registers", "Request", "Response", "Set", "Sets",
-    "Unavailable", "Value", "cron", "every", "fetch", "follow", "id", "in_turns", "info", "live", "local", "on_peer", "passwords",
+    "Unavailable", "Value", "asgi", "cron", "every", "fetch", "follow", "id", "in_turns", "info", "live", "local", "on_peer", "passwords",
     "peers", "publish", "subscribe", "turn", "watch", "wsgi",
 ]

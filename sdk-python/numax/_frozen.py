@@ -146,6 +146,6 @@ def watch() -> Iterator[list[Read]]:
 
 def reseed() -> None:
     """Gives the global generator and every unseeded one a new seed. Each instance calls this once."""
-    random.seed()
-    for generator in _unseeded.values():
-        random.Random.seed(generator)
+    shared = vars(random)["_inst"]
+    for generator in {**_unseeded, id(shared): shared}.values():
+        random.Random.seed(generator, int.from_bytes(os.urandom(32), "little"))

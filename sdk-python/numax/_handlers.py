@@ -22,8 +22,10 @@ def settle() -> None:
     events.is_built = True
     _frozen.reseed()
     sys.argv[:] = _host.environment.get_arguments()
-    os.environ.clear()
-    os.environ.update(_host.environment.get_environment())
+    if os.environ:
+        os.environ.clear()
+    for name, value in _host.environment.get_environment():
+        os.environ[name] = value
 
 
 def _tell(f: Callable[..., Any], *args: Any) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import traceback
 from collections.abc import Iterator
+from functools import cached_property
 from itertools import chain
 from typing import Any
 
@@ -11,9 +12,8 @@ from componentize_py_types import Err, Ok
 from wit_world.imports import http_types as _types
 
 from numax import _handlers, _host
-from numax._values import text
 from numax.errors import HttpError
-from numax.http import Request, Response, respond
+from numax.http import Request, Response, encode_headers, respond
 
 READ = 65536
 """Bytes of a body read at a time."""
@@ -30,17 +30,21 @@ class IncomingHandler:
         _handlers.settle()
         chunks = _read(request)
         try:
-            response = respond(_handlers.module.http, lambda: _to_request(request, chunks))
+            response = sent = respond(_handlers.module.http, lambda: _Incoming(request, chunks))
             try:
-                outgoing = _to_outgoing(response)
+                outgoing = _to_outgoing(sent)
             except ValueError:
                 traceback.print_exc()
-                response = Response("internal error\n", 500)
-                outgoing = _to_outgoing(response)
-            _send(response, outgoing, response_out)
+                sent = Response("internal error\n", 500)
+                outgoing = _to_outgoing(sent)
+            _send(sent, outgoing, response_out)
+            try:
+                response._close()
+            except Exception:
+                _host.turn.rollback()
+                traceback.print_exc()
         finally:
             chunks.close()
-            request.__exit__(None, None, None)
 
 
 def _send(response: Response, outgoing: Any, out: Any) -> None:
@@ -66,27 +70,37 @@ def _closed(error: Exception) -> bool:
     return isinstance(error, Err) and type(error.value).__name__ == "StreamError_Closed"
 
 
-def _to_request(incoming: Any, chunks: Iterator[bytes]) -> Request:
-    method = incoming.method()
-    name = type(method).__name__.removeprefix("Method_").upper()
-    with incoming.headers() as fields:
-        headers = [(key, value.decode("latin-1")) for key, value in fields.entries()]
-    first, size = [], 0
-    for chunk in chunks:
-        first.append(chunk)
-        size += len(chunk)
-        if size > SMALL:
-            break
-    target = incoming.path_with_query() or "/"
-    request = Request(method.value if name == "OTHER" else name, target, headers, chain(first, chunks))
-    request.scheme = "https" if type(incoming.scheme()).__name__.lower() == "scheme_https" else "http"
-    request.host = incoming.authority() or request.host
-    return request
+class _Incoming(Request):
+    """Asks the host for a part of the request when the handler first uses it. The handle is dropped with this object."""
+
+    def __init__(self, incoming: Any, chunks: Iterator[bytes]) -> None:
+        self._incoming = incoming
+        method = incoming.method()
+        name = type(method).__name__.removeprefix("Method_").upper()
+        first, size = [], 0
+        for chunk in chunks:
+            first.append(chunk)
+            size += len(chunk)
+            if size > SMALL:
+                break
+        super().__init__(method.value if name == "OTHER" else name, incoming.path_with_query() or "/", (), chain(first, chunks))
+
+    @cached_property
+    def headers(self) -> list[tuple[str, str]]:
+        with self._incoming.headers() as fields:
+            return [("host", self.host), *[(key, value.decode("latin-1")) for key, value in fields.entries() if key != "host"]]
+
+    @cached_property
+    def scheme(self) -> str:
+        return "https" if isinstance(self._incoming.scheme(), _types.Scheme_Https) else "http"
+
+    @cached_property
+    def host(self) -> str:
+        return self._incoming.authority() or "localhost"
 
 
 def _to_outgoing(response: Response) -> Any:
-    lines = ((name, one) for name, value in response.headers.items() for one in (value if isinstance(value, list) else [value]))
-    head = [(text(name, "the name of a header").lower(), str(value).encode("latin-1")) for name, value in lines]
+    head = encode_headers(response.headers.items())
     try:
         fields = _types.Fields.from_list(head)
     except Err as error:
@@ -94,7 +108,8 @@ def _to_outgoing(response: Response) -> Any:
         why = type(error.value).__name__.removeprefix("HeaderError_").lower()
         raise ValueError(f"a header of the response may not be set by a module ({why}): {names}") from None
     outgoing = _types.OutgoingResponse(fields)
-    outgoing.set_status_code(response.status)
+    if response.status != 200:
+        outgoing.set_status_code(int(response.status))
     return outgoing
 
 
@@ -115,7 +130,7 @@ def _read(incoming: Any) -> Any:
                 yield chunk
     finally:
         stream.__exit__(None, None, None)
-        _types.IncomingBody.finish(body).__exit__(None, None, None)
+        body.__exit__(None, None, None)
 
 
 def _write(stream: Any, part: bytes) -> None:

@@ -37,9 +37,12 @@ def _shown(x: Any) -> Any:
     raise TypeError(f"{type(x).__name__} has no form in JSON")
 
 
+_encode = json.JSONEncoder(default=_shown, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+
+
 def dumps(x: Any) -> str:
     """JSON without needless spaces."""
-    return json.dumps(x, default=_shown, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    return _encode(x)
 
 
 def Json(x: Any) -> Value:  # noqa: N802

@@ -1,33 +1,60 @@
-"""Apps of Flask, Django and others that speak WSGI (PEP 3333)."""
+"""Apps of Flask, Django and others that speak WSGI (PEP 3333), and the entry to ASGI."""
 
 from __future__ import annotations
 
+import inspect
 import io
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import chain
 from typing import Any
 from urllib.parse import unquote
 
-from numax.http import Request, Response
+from numax.http import Request, Response, by_name
+
+
+def asgi(app: Callable[..., Any]) -> Callable[[Request], Response]:
+    """An ASGI app as a handler: `http = numax.asgi(app)`. The request body is read whole; the response can stream."""
+    from numax._asgi import Server  # Only these apps pay for asyncio.
+
+    return Server(app)
 
 
 def wsgi(app: Callable[..., Any]) -> Callable[[Request], Response]:
-    """A WSGI app as a handler: `http = numax.wsgi(app)`. Request and answer are held whole."""
+    """A WSGI app as a handler: `http = numax.wsgi(app)`. The request body is read whole; the response can stream."""
+    if inspect.iscoroutinefunction(app) or inspect.iscoroutinefunction(type(app).__call__):
+        return asgi(app)
 
     def http(request: Request) -> Response:
-        answer, parts = Response(), []
+        answer, is_sent = Response(), False
+        written: list[bytes] = []
 
         def start_response(status: str, headers: list[tuple[str, str]], exc_info: Any = None) -> Callable[[bytes], None]:
-            answer.status = int(status.split()[0])
-            answer.headers = {name.lower(): [value for key, value in headers if key.lower() == name.lower()] for name, _ in headers}
-            return parts.append
+            if exc_info and is_sent:
+                raise exc_info[1]
+            answer.status, answer.headers = int(status.split()[0]), dict(by_name(headers))
+            return written.append
+
+        def parts() -> Iterator[bytes]:
+            for part in chain(body, [b""]):
+                written.append(part)
+                yield from filter(None, written)
+                written.clear()
 
         body = app(_environ(request), start_response)
+        answer._on_close = getattr(body, "close", None)
         try:
-            parts.extend(body)
-        finally:
-            getattr(body, "close", lambda: None)()
-        answer.body = b"".join(parts)
+            # An app may call `start_response` as late as its first chunk.
+            rest = parts()
+            first = next(rest, b"")
+            if isinstance(body, (list, tuple)) or not first or answer.headers.get("content-length") == [str(len(first))]:
+                answer.body = b"".join([first, *rest])
+                answer._close()
+            else:
+                answer.body, is_sent = chain([first], rest), True
+        except BaseException:
+            answer._close()
+            raise
         return answer
 
     return http
@@ -41,12 +68,10 @@ def _environ(request: Request) -> dict[str, Any]:
             key = "HTTP_" + name.upper().replace("-", "_")
             headers[key] = headers[key] + ("; " if key == "HTTP_COOKIE" else ", ") + value if key in headers else value
     headers.pop("HTTP_CONTENT_LENGTH", None)
-    name, _, port = request.host.rpartition(":")
-    if not port.isdigit():
-        name, port = request.host, "443" if request.scheme == "https" else "80"
+    name, port = request._server()
     return {
         "CONTENT_TYPE": headers.pop("HTTP_CONTENT_TYPE", ""), "CONTENT_LENGTH": str(len(request.body)),
-        **headers, "HTTP_HOST": request.host, "SERVER_NAME": name, "SERVER_PORT": port, "SERVER_PROTOCOL": "HTTP/1.1",
+        **headers, "HTTP_HOST": request.host, "SERVER_NAME": name, "SERVER_PORT": str(port), "SERVER_PROTOCOL": "HTTP/1.1",
         "REQUEST_METHOD": request.method, "SCRIPT_NAME": "", "PATH_INFO": unquote(request.path, "latin-1"),
         "QUERY_STRING": request.query_string, "wsgi.url_scheme": request.scheme, "wsgi.input": io.BytesIO(request.body),
         "wsgi.version": (1, 0), "wsgi.errors": sys.stderr, "wsgi.multithread": False, "wsgi.multiprocess": True, "wsgi.run_once": False,

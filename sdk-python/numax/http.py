@@ -5,10 +5,12 @@ from __future__ import annotations
 import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import cached_property
 from typing import Any, TypeAlias, TypeVar
 from urllib.parse import parse_qsl, unquote
 
 from numax import _host
+from numax._multipart import text_fields
 from numax._values import Data, Value, data, dumps, text
 from numax.errors import Denied, HttpError, Invalid, call
 
@@ -22,6 +24,37 @@ def _truth(word: str) -> bool:
     if word.lower() not in ("true", "1", "on", "", "false", "0", "off"):
         raise ValueError(word)
     return word.lower() not in ("false", "0", "off")
+
+
+class Repeated(str):
+    """The lines of a repeated header, joined with commas. When it is sent on, they are separate lines again."""
+
+    lines: list[str]
+
+    @staticmethod
+    def of(lines: list[str]) -> str:
+        if len(lines) == 1:
+            return lines[0]
+        joined = Repeated(", ".join(lines))
+        joined.lines = lines
+        return joined
+
+
+def by_name(headers: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
+    """The values of each header, by its name in lower case."""
+    values: dict[str, list[str]] = {}
+    for name, value in headers:
+        values.setdefault(name.lower(), []).append(value)
+    return values
+
+
+def _lines(value: str | list[str]) -> list[str]:
+    return value if isinstance(value, list) else value.lines if type(value) is Repeated else [value]
+
+
+def encode_headers(headers: Iterable[tuple[str, str | list[str]]]) -> list[tuple[str, bytes]]:
+    """Header lines as the host takes them."""
+    return [(text(name, "the name of a header").lower(), str(line).encode("latin-1")) for name, value in headers for line in _lines(value)]
 
 
 class _Chunks:
@@ -50,17 +83,34 @@ class Request:
     def __init__(self, method: str, target: str, headers: Iterable[tuple[str, str]] = (), chunks: Iterable[bytes] = ()) -> None:
         self.method = method
         """"GET", "POST", …"""
-        path, _, query = target.partition("?")
-        self.path, self.query_string = path, query
-        self.headers = list(headers)
-        """All headers, as they came."""
-        self.scheme, self.host = "http", self.header("host") or "localhost"
-        """Whom the client has asked; the host with its port."""
-        self.route = ["GET" if method == "HEAD" else method, *(unquote(part) for part in path.split("/") if part)]
+        self.path, _, self.query_string = target.partition("?")
+        self.route = ["GET" if method == "HEAD" else method, *[unquote(part) for part in self.path.split("/") if part]]
         """The method and the decoded segments of the path, to match: `case ["PUT", "todos", key]`. A HEAD is a GET."""
-        self._query = parse_qsl(query, keep_blank_values=True)
-        self._chunks = _Chunks(chunks)
+        self._headers, self._chunks = list(headers), _Chunks(chunks)
         self._body: Value | None = None
+
+    @cached_property
+    def headers(self) -> list[tuple[str, str]]:
+        """All headers, as they came."""
+        return self._headers
+
+    @cached_property
+    def scheme(self) -> str:
+        """Either "http" or "https"."""
+        return "http"
+
+    @cached_property
+    def host(self) -> str:
+        """The host that the client has asked for, with its port."""
+        return self.header("host") or "localhost"
+
+    @cached_property
+    def _query(self) -> list[tuple[str, str]]:
+        return parse_qsl(self.query_string, keep_blank_values=True) if self.query_string else []
+
+    def _server(self) -> tuple[str, int]:
+        name, _, port = self.host.rpartition(":")
+        return (name, int(port)) if port.isdecimal() else (self.host, 443 if self.scheme == "https" else 80)
 
     def query(self, name: str, kind: Callable[[str], T] = str, default: Any = None) -> Any:  # type: ignore[assignment]
         """The first parameter of this name in the query as `kind`; a value that is none is answered with 400."""
@@ -74,6 +124,10 @@ class Request:
     def header(self, name: str, default: str | None = None) -> str | None:
         """The first header of this name, whatever its case."""
         return next((value for key, value in self.headers if key.lower() == name.lower()), default)
+
+    def header_values(self, name: str) -> list[str]:
+        """The values of all headers of this name, in order."""
+        return [value for key, value in self.headers if key.lower() == name.lower()]
 
     def cookie(self, name: str, default: str | None = None) -> str | None:
         """A cookie's value."""
@@ -98,7 +152,10 @@ class Request:
 
     @property
     def form(self) -> dict[str, str]:
-        """The fields of a URL-encoded form; of several with one name, the last."""
+        """The text fields of a URL-encoded or multipart form; of several with one name, the last."""
+        kind = self.header("content-type") or ""
+        if kind.lower().startswith("multipart/form-data"):
+            return text_fields(kind, self.body)
         return dict(parse_qsl(self.text(), keep_blank_values=True))
 
     def json(self) -> Any:
@@ -114,17 +171,29 @@ class Response:
     """An HTTP response: a `str` is sent as plain text, what is neither text nor bytes nor an iterator as JSON. A header
     whose value is a list is sent once for each item."""
 
+    _on_close: Callable[[], None] | None = None
+
     def __init__(self, body: Any = b"", status: int = 200, headers: Mapping[str, str | list[str]] | None = None) -> None:
         if not isinstance(status, int) or not 100 <= status <= 999:
             raise ValueError(f"the status is {status!r}; it must be between 100 and 999")
         self.status = status
         self.headers = dict(headers or {})
         kind = "text/plain; charset=utf-8" if isinstance(body, (str, Value)) else None
-        if not isinstance(body, (bytes, str, Iterator)):
+        if type(body) in (dict, list) or not isinstance(body, (bytes, str, Iterator)):
             body, kind = dumps(body), "application/json"
         self.body: Body = data(body) if isinstance(body, str) else body
-        if kind and not any(name.lower() == "content-type" for name in self.headers):
+        if kind and not (headers and "content-type" in map(str.lower, headers)):
             self.headers["content-type"] = kind
+
+    def header_values(self, name: str) -> list[str]:
+        """The values of all headers of this name, in order."""
+        return [line for key, value in self.headers.items() if key.lower() == name.lower() for line in _lines(value)]
+
+    def _close(self) -> None:
+        """Lets a WSGI or ASGI app finish, once the response is sent or abandoned."""
+        on_close, self._on_close = self._on_close, None
+        if on_close:
+            on_close()
 
     def parts(self) -> Iterator[bytes]:
         """The body in the parts that it is sent in."""
@@ -142,13 +211,26 @@ class Response:
         return Value(self.text().encode()).json()
 
 
-def fetch(url: str, method: str = "GET", headers: Mapping[str, str] | None = None, body: Data = b"", timeout: float = 30) -> Response:
+def fetch(
+    url: str,
+    method: str = "GET",
+    headers: Mapping[str, str | list[str]] | Iterable[tuple[str, str]] | None = None,
+    body: Data = b"",
+    timeout: float = 30,
+) -> Response:
     """Sends a request to an origin under `network.outbound` in the policy, which ends the turn, and gives the whole answer, with
     the names of its headers in lower case. Redirects are not followed. It may take `timeout` seconds. Raises
     `Denied`, `Invalid` or `Unavailable`."""
     if not 0 < timeout < 2**31:
         raise Invalid(f"a timeout of {timeout} s")
-    head = {text(name, "the name of a header").lower(): str(value) for name, value in (headers or {}).items()}
+    lines: Any = headers or ()
+    if hasattr(lines, "items"):
+        # A later spelling of a name replaces an earlier one.
+        lines = {text(name, "the name of a header").lower(): value for name, value in lines.items()}.items()
+    try:
+        head = encode_headers(lines)
+    except UnicodeEncodeError:
+        raise Invalid("the value of a header is not Latin-1") from None
     return call(_host.send, text(url, "a URL"), text(method, "a method"), head, data(body, "the body"), timeout)
 
 
@@ -167,12 +249,8 @@ def respond(handler: Callable[[Request], Any], make: Callable[[], Request]) -> R
         if error.status >= 500 or isinstance(error, Denied):
             traceback.print_exc()
         return Response("denied\n" if isinstance(error, Denied) else f"{error}\n", error.status)
-    except (Exception, SystemExit) as error:
+    except (Exception, SystemExit):
         traceback.print_exc()
-        if isinstance(error, (ModuleNotFoundError, FileNotFoundError)):
-            print("Handlers see only the folders under `fs` in the policy. Import and read others at the top level.", file=sys.stderr)
-        if type(error).__name__ == "URLError":
-            print("`network.outbound` and HTTPS work through `numax.fetch`, not through urllib.", file=sys.stderr)
         return Response("internal error\n", 500)
     finally:
         sys.stderr.flush()

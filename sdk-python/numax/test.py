@@ -35,7 +35,10 @@ class Node:
             if response.status >= 500:
                 self._memory.rollback()
             self._memory.commit()
-            response.body = b"".join(response.parts())
+            try:
+                response.body = b"".join(response.parts())
+            finally:
+                response._close()
             return response
 
         return self.turn(call)

@@ -1,4 +1,5 @@
 import importlib.util
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -7,6 +8,7 @@ from typing import Any
 import numax
 
 ROOT = Path(__file__).resolve().parent.parent
+sys.path.append(str(ROOT / "tools"))
 _spec = importlib.util.spec_from_file_location("numax_build", ROOT / "tools/build.py")
 assert _spec and _spec.loader
 build = importlib.util.module_from_spec(_spec)
@@ -22,7 +24,7 @@ def prepare(**files: str) -> tuple[dict[str, Any], set[str]]:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
         (project / "dangling").symlink_to("nowhere")
-        report = build.prepare(project, project / "app.py", out, [project / "uploads"])
+        report = build.prepare(project, project / "app.py", out, build.Selection(project, [project / "uploads"]))
         return report, {p.relative_to(out).as_posix() for p in out.rglob("*.py")}
 
 
@@ -75,7 +77,7 @@ class Interfaces(unittest.TestCase):
     def test_every_name_of_the_sdk_is_known(self) -> None:
         offered = {name for names in build.INTERFACES.values() for name in names}
         without = {"Change", "Denied", "HttpError", "Invalid", "Json", "Message", "NumaxError", "Peer", "Quota", "Request", "wsgi", "Response"}
-        without |= {"Unavailable", "Value", "id", "in_turns", "on_peer", "turn"}
+        without |= {"Unavailable", "Value", "asgi", "id", "in_turns", "on_peer", "turn"}
         self.assertEqual(set(numax.__all__), offered | without)
         self.assertLess(set(build.REGISTERED), set(numax.__all__))
 
@@ -117,18 +119,15 @@ class Warnings(unittest.TestCase):
         for line in [
             "import random\ndef f(): return random.random()\n",
             "import random\nf = lambda: random.random()\n",
+            "def f():\n    import hashlib\n",
             "import random\nrng = random.Random(7)\n",
             "from datetime import timedelta\nday = timedelta(days=1)\n",
             "import time\nif __name__ == '__main__':\n    print(time.time())\n",
         ]:
             self.assertEqual(self.warnings(line), [], line)
 
-    def test_imports_that_come_too_late(self) -> None:
-        self.assertIn("hashlib is imported inside of f()", self.warnings("def f():\n    import hashlib\n")[0])
-        self.assertEqual(self.warnings("import hashlib\ndef f():\n    import hashlib\n"), [])
-
     def test_what_does_not_exist(self) -> None:
-        self.assertIn("ssl does not exist in WebAssembly", self.warnings("import ssl\n")[0])
+        self.assertIn("lzma does not exist in WebAssembly", self.warnings("import lzma\n")[0])
 
 
 class Files(unittest.TestCase):

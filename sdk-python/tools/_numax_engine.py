@@ -3,38 +3,30 @@
 `numax build` calls `load` in an instance of the engine. The memory of that instance becomes the module's component.
 """
 
-import codecs
 import gc
 import importlib
 import inspect
 import json
-import linecache
+import os
 import shutil
 import sys
 import traceback
+import weakref
 from pathlib import Path
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
+from typing import Any
 
-# Tracebacks import these when they are printed, and at run time there are no files.
-import ast, tokenize, unicodedata  # noqa: E401, F401
-
-# So does `strptime`, by a name that nobody would think of.
-import _strptime  # noqa: F401
-
+import wit_world
 from componentize_py_types import Err
 from wit_world.imports import (
-    changes, cluster, common, counters, docs, environment, info, lists, live, local, maps, messaging, outgoing_handler, passwords,
-    pn_counters, registers, sets, timers, turn,
+    changes, cluster, common, counters, crypto, docs, environment, http_types, info, lists, live, local, maps, messaging,
+    monotonic_clock, outgoing_handler, passwords, pn_counters, registers, sets, timers, turn,  # noqa: F401
 )
-
-# An encoding is imported when it is first used: those of host names, and the usual ones of files.
-for encoding in ("ascii", "cp437", "cp1252", "idna", "latin-1", "punycode", "unicode-escape", "utf-8-sig", "utf-16", "utf-16-be", "utf-16-le"):
-    codecs.lookup(encoding)
 
 INTERFACES = {
     interface.__name__.rpartition(".")[2]: interface
     for interface in (
-        changes, cluster, counters, docs, info, lists, live, local, maps, messaging, outgoing_handler, passwords, pn_counters,
+        changes, cluster, counters, crypto, docs, info, lists, live, local, maps, messaging, outgoing_handler, passwords, pn_counters,
         registers, sets, timers, turn,
     )
 }
@@ -44,17 +36,30 @@ host = sys.modules["numax._host"] = ModuleType("numax._host")
 vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 
 from numax import _frozen, _handlers  # noqa: E402
+from numax._guest import archive, exchange, files, handles, imports, tree, warm  # noqa: E402
 from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._incoming import IncomingHandler  # noqa: E402, F401
 from numax._outgoing import send  # noqa: E402
 
 vars(host).update(send=send)
 
-# The standard library is inside componentize-py, and `load` needs it as files.
-for file in Path("/python").rglob("*.py"):
-    copy = Path(__file__).with_name("stdlib") / file.relative_to("/python")
-    copy.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(file, copy)
+# The standard library is inside componentize-py. It is copied out to be packed, with the SDK and its `ssl`.
+SOURCE = Path(__file__).parent
+UNUSABLE = {"ctypes", "curses", "ensurepip", "idlelib", "pydoc_data", "tkinter", "turtle.py", "turtledemo", "venv"}
+for root, pattern in ((Path("/python"), "**/*.py"), (SOURCE, "numax/**/*.py")):
+    for file in root.glob(pattern):
+        if file.relative_to(root).parts[0] not in UNUSABLE:
+            copy = SOURCE / "stdlib" / file.relative_to(root)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(file, copy)
+shutil.copyfile(SOURCE / "numax/_guest/tls.py", SOURCE / "stdlib/ssl.py")
+
+# componentize-py keeps the `weakref.finalize` that it finds after this import. `load` puts the real one back.
+FINALIZE, weakref.finalize = weakref.finalize, handles.Finalizer
+http_types.weakref = SimpleNamespace(finalize=handles.Finalizer)
+
+READERS = {"python": wit_world.read_python, "packages": wit_world.read_packages, "app": wit_world.read_app}
+"""The functions that read each archive once it is in the component."""
 
 TOP_LEVEL = "the top level runs while the module is built, and cannot call numax. Do it in a function, for example in init()"
 
@@ -75,47 +80,131 @@ def explain(error: BaseException, reads: list[_frozen.Read]) -> str:
     told = traceback.TracebackException.from_exception(error)
     told.stack[:] = [frame for frame in told.stack if frame.filename.startswith(("/app/", "/packages/"))]
     text = "".join(told.format()).replace('File "/app/', 'File "')
-    native = sorted({file.parts[2].partition(".")[0] for file in Path("/packages").rglob("*.so")})
-    if isinstance(error, ImportError) and (needed := [name for name in native if name in text]):
-        text += f"{', '.join(needed)}: machine code cannot run here. A guest can use packages that work as Python alone.\n"
+    if hint := imports.native_hint(error):
+        text += "" if hint in text else f"{hint}\n"
+        if hint.startswith("pydantic_core"):
+            text += 'For FastAPI with Pydantic 1, see "Libraries" in .numax/sdk/README.md.\n'
     elif isinstance(error, ModuleNotFoundError) and (error.name or "") not in sys.stdlib_module_names:
         text += "A package from PyPI belongs into `dependencies` under [project] in pyproject.toml.\n"
-    if isinstance(error, FileNotFoundError):
-        text += "A file of the project is found beside the code: Path(__file__).parent / NAME.\n"
     if any(read.name and read.name in text for read in reads):
         text += 'No environment variable is set during the build. See "Settings and secrets" in .numax/sdk/README.md.\n'
     return text.encode(errors="backslashreplace").decode()
 
 
-def keep_sources() -> None:
-    """Keeps the lines of the project's own files, for tracebacks at run time."""
-    for module in list(sys.modules.values()):
-        file = getattr(module, "__file__", None)
-        if isinstance(file, str) and file.startswith("/app/"):
-            # An entry without a time is never compared with its file.
-            linecache.cache[file] = (0, None, linecache.getlines(file), file)
+def mount(paths: dict[str, str]) -> dict[str, archive.Archive]:
+    """Imports and reads files from these archives from now on."""
+
+    def reader(fd: int, pread: Any = os.pread) -> archive.Reader:
+        def read(offset: int, length: int) -> bytes:
+            content = b""
+            while len(content) < length and (more := pread(fd, length - len(content), offset + len(content))):
+                content += more
+            return content
+
+        return read
+
+    opened.extend(os.open(path, os.O_RDONLY) for path in paths.values())
+    archives = {name: archive.Archive(reader(fd)) for name, fd in zip(paths, opened)}
+    tree.packed.update({name: found.root for name, found in archives.items()})
+    files.install()
+    imports.install()
+    for package in ("numax", "numax._guest"):
+        sys.modules[package].__path__ = [f"/python/{package.replace('.', '/')}"]
+    return archives
+
+
+opened: list[int] = []
+"""The descriptors of the archives during the build."""
+
+
+def pack_python() -> None:
+    archive.pack("/python", "/out/python.archive", lambda path: not path.endswith("/__pycache__"), compress=True)
+
+
+def pack_packages() -> None:
+    """Packs the dependencies, and finds those that cannot be imported without their machine code."""
+
+    def wanted(path: str) -> bool:
+        if path.endswith(".so") and ".libs/" not in path:
+            imports.native.append(path.removeprefix("/packages/").partition(".")[0].replace("/", "."))
+        return path != "/packages/bin" and not path.startswith("/packages/.") and not path.endswith((".so", ".libs", ".pyi", ".po"))
+
+    archive.pack("/packages", "/out/.archive", wanted, compress=True)
+    mount({"python": "/engine/python.archive", "packages": "/out/.archive"})
+    broken = {}
+    for package in sorted({name.partition(".")[0] for name in imports.native if "__mypyc" not in name}):
+        try:
+            importlib.import_module(package)
+        except BaseException as error:
+            if hint := imports.native_hint(error):
+                broken[package] = hint
+    Path("/out/.native.json").write_text(json.dumps({"modules": imports.native, "broken": broken}))
+
+
+def library_imports(named: list[str]) -> list[str]:
+    """The interfaces that libraries need, now or after a late import. `named` are the packages that the project imports."""
+    packages = tree.packed["packages"].entries if "packages" in tree.packed else {}
+    needed = ["crypto"] if packages or "hashlib" in named or "hashlib" in sys.modules else []
+    if packages or "http.client" in sys.modules or {"http", "urllib", "xmlrpc"}.intersection(named):
+        needed += ["outgoing-handler", "info"]
+    return needed
+
+
+def load_module(module: dict[str, Any]) -> None:
+    """Runs the top level of the module that this report of build.py describes."""
+    files.left_out.update(module["left_out"])
+    archive.pack("/app", "/out/app.archive", lambda path: path.removeprefix("/app/") not in files.left_out, compress=False)
+    paths, broken = {"python": "/engine/python.archive", "app": "/out/app.archive"}, {}
+    if os.path.exists("/packages/.archive"):
+        native = json.loads(Path("/packages/.native.json").read_text())
+        paths["packages"], imports.native[:], broken = "/packages/.archive", native["modules"], native["broken"]
+    archives = mount(paths)
+
+    real = {name: refuse(interface, TOP_LEVEL) for name, interface in INTERFACES.items()}
+    exchange.unavailable = TOP_LEVEL
+    try:
+        with _frozen.watch() as reads:
+            _handlers.module = importlib.import_module(module["entry"])
+            warm.warm_up()
+    except BaseException as error:
+        raise Err(explain(error, reads)) from None
+    for package, hint in broken.items():
+        if package in module["required"]:
+            raise Err(hint)
+        print(f"warning: {hint}")
+
+    needed = library_imports(module["modules"])
+    Path("/out/imports.json").write_text(json.dumps(needed))
+    Path("/out/frozen-reads.json").write_text(json.dumps([read._asdict() for read in reads]), encoding="utf-8")
+    exchange.unavailable = ""
+    for name, interface in INTERFACES.items():
+        vars(interface).update(real[name])
+        if name.replace("_", "-") not in module["imports"] + needed:
+            refuse(interface, f"the module was built without `{name}`: import what it uses of numax in a file of the project")
+    sys.stdout.flush()
+    for name, found in archives.items():
+        found.read = READERS[name]
+        os.close(opened.pop())
+    tree.is_granted.cache_clear()
+    # A collection in a handler would write to every page of the snapshot, and so copy it.
+    gc.freeze()
 
 
 class WitWorld:
     """The engine's own export."""
 
-    def load(self, report: str) -> None:
-        """Runs the top level of the module that `report`, of build.py, describes."""
-        module = json.loads(report)
+    def load(self, job: str) -> None:
+        """Does one job of a build: `pack-python`, `pack-packages`, or a report of build.py."""
+        weakref.finalize = FINALIZE
         sys.path[:] = ["/app", "/packages", "/python"]
         sys.path_importer_cache.clear()
-        sys.pycache_prefix = "/bytecode"
-        real = {name: refuse(interface, TOP_LEVEL) for name, interface in INTERFACES.items()}
+        sys.dont_write_bytecode = True
         try:
-            with _frozen.watch() as reads:
-                _handlers.module = importlib.import_module(module["entry"])
-        except BaseException as error:
-            raise Err(explain(error, reads)) from None
-        Path("/out/frozen-reads.json").write_text(json.dumps([read._asdict() for read in reads]), encoding="utf-8")
-        for name, interface in INTERFACES.items():
-            vars(interface).update(real[name])
-            if name.replace("_", "-") not in module["imports"]:
-                refuse(interface, f"the module was built without `{name}`: import what it uses of numax in a file of the project")
-        keep_sources()
-        # A collection in a handler would write to every page of the snapshot, and so copy it.
-        gc.freeze()
+            if job == "pack-python":
+                pack_python()
+            elif job == "pack-packages":
+                pack_packages()
+            else:
+                load_module(json.loads(job))
+        except OSError as error:
+            raise Err(f"cannot pack the module's files: {error}") from None

@@ -1,9 +1,9 @@
 """The first step of `numax build`: reads a module without running it, and prepares a folder to build from.
 
-    build.py PROJECT ENTRY OUT REPORT [DATA...]
+    build.py PROJECT ENTRY OUT REPORT RULES
 
-copies the project's sources into OUT, without the folders of DATA that the module writes into, and writes into REPORT, as JSON, the module to import, the interfaces that it imports and
-exports, and the warnings for its author. Messages for people go
+copies the project into OUT. RULES is JSON with the fields of a `Selection`. It writes into REPORT, as JSON, the module to import,
+the interfaces that it imports and exports, the files to leave out, and the warnings for its author. Messages for people go
 to standard error; the exit status is 1 when they say what is wrong. Needs Python 3.10 and no packages.
 """
 
@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import ast
 import json
-import shutil
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
+
+from project_files import Selection
 
 HANDLERS = {"http": "incoming-handler", "run": "run", "init": "lifecycle", "shutdown": "lifecycle"}
 """The functions that are handlers, and the interface that a component exports for each."""
@@ -63,10 +64,8 @@ HARMLESS = {"datetime.timedelta", "datetime.timezone", "datetime.date", "datetim
     "random.Random", "random.SystemRandom", "uuid.uuid4", "datetime.datetime.fromisoformat", "datetime.datetime.strptime", "time.sleep"}
 """What is of those modules and does not ask the system, or is left to `numax._frozen`."""
 
-MISSING = {"ssl", "ctypes", "lzma", "bz2"}
+MISSING = {"ctypes", "lzma", "bz2", "mmap"}
 """Parts of the standard library that do not exist for WebAssembly."""
-
-IGNORED = ["target", "dist", "node_modules", "__pycache__", "venv", ".*", "*.pyc", "*.sock", "*.egg-info", "policy.toml", "*.policy.toml"]
 
 
 class Wrong(Exception):
@@ -131,23 +130,13 @@ class Source:
         everything = {name for offered in INTERFACES.values() for name in offered}
         return everything if uses != attributes or "*" in names else names
 
-    def warnings(self, loaded: set[str]) -> Iterator[str]:
-        """What works otherwise than it looks. `loaded`: modules that some file imports at its top level."""
+    def warnings(self) -> Iterator[str]:
+        """What works otherwise than it looks."""
         for node in at_top(self.tree):
             name = self.dotted(node.func) if isinstance(node, ast.Call) else None
             why = name and FROZEN.get(name.partition(".")[0])
             if why and name not in HARMLESS:
                 yield f"{self.at(node)}: {name} at the top level {why}. Call it in a handler."
-        for function in ast.walk(self.tree):
-            if not isinstance(function, (ast.FunctionDef, ast.AsyncFunctionDef)):
-                continue
-            for statement in ast.walk(function):
-                for module in imported(statement):
-                    if module not in loaded:
-                        yield (
-                            f"{self.shown}:{getattr(statement, 'lineno', 1)}: {module} is imported inside of {function.name}(), when its file is not "
-                            f"there any more. Import it at the top level."
-                        )
         for statement in ast.walk(self.tree):
             for module in imported(statement):
                 if module.partition(".")[0] in MISSING:
@@ -161,6 +150,14 @@ def imported(node: ast.AST) -> list[str]:
     if isinstance(node, ast.ImportFrom) and node.module and not node.level:
         return [node.module]
     return []
+
+
+def required(node: ast.AST) -> Iterator[str]:
+    """The top-level packages that are imported outside `try` and `if`, also in functions."""
+    yield from (module.partition(".")[0] for module in imported(node))
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, (ast.Try, ast.If, ast.expr)):
+            yield from required(child)
 
 
 def at_top(tree: ast.Module) -> Iterator[ast.expr | ast.stmt]:
@@ -218,36 +215,38 @@ def handlers(entry: Source, used: set[str]) -> set[str]:
             f"{entry.shown} has nothing that numax calls. Write for example:\n"
             f"    def http(request):\n        return 'hello'\n"
             f"or define run, init or shutdown, or register a function with {', '.join(REGISTERED)}.\n"
-            f"For Flask and other WSGI apps see .numax/sdk/README.md."
+            f"For Flask or Django, add `http = numax.wsgi(app)`. For Starlette, add `http = numax.asgi(app)`."
         )
     return found
 
 
-def prepare(project: Path, entry: Path, out: Path, data: Sequence[Path] = ()) -> dict[str, str | list[str]]:
+def prepare(project: Path, entry: Path, out: Path, selection: Selection) -> dict[str, object]:
     """Does what the module's documentation says; returns the report."""
     files = sources(project, entry)
     used = set[str]().union(*(f.used() for f in files))
     found = sorted(handlers(files[0], used))
     interfaces = [name for name, offered in INTERFACES.items() if not used.isdisjoint(offered)]
-    loaded = {m for f in files for node in at_top(f.tree) for m in imported(node)}
-    warnings = [w for f in files for w in f.warnings(loaded)]
-
-    only_data = [folder for folder in data if not any((project / f.shown).is_relative_to(folder) for f in files)]
-
-    def ignored(folder: str, names: list[str]) -> set[str]:
-        needless = {name for name in names if (path := Path(folder, name)) in only_data or not path.exists()}
-        return needless | shutil.ignore_patterns(*IGNORED)(folder, names)
-
-    shutil.copytree(project, out, ignore=ignored)
+    selection.sources = [project / f.shown for f in files]
+    warnings = [w for f in files for w in f.warnings()] + selection.copy(out)
     name = ".".join(entry.relative_to(project).with_suffix("").parts)
-    return {"entry": name, "imports": ALWAYS + interfaces, "exports": found, "warnings": list(dict.fromkeys(warnings))}
+    return {
+        "entry": name,
+        "imports": ALWAYS + interfaces,
+        "exports": found,
+        "warnings": list(dict.fromkeys(warnings)),
+        "modules": sorted({module.partition(".")[0] for f in files for module in f.modules()}),
+        "required": sorted({module for f in files for module in required(f.tree)}),
+        "left_out": selection.left_out,
+    }
 
 
 def main() -> None:
     """The command line."""
-    project, entry, out, report, *data = map(Path, sys.argv[1:])
+    project, entry, out, report = map(Path, sys.argv[1:5])
+    rules = json.loads(sys.argv[5])
+    written, granted = ([Path(folder) for folder in rules[kind]] for kind in ("written", "granted"))
     try:
-        result = prepare(project, entry, out, data)
+        result = prepare(project, entry, out, Selection(project, written, granted, rules["include"], rules["exclude"]))
     except Wrong as error:
         sys.exit(str(error))
     except OSError as error:

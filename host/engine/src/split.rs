@@ -107,6 +107,8 @@ pub(crate) fn split(wasm: &[u8]) -> Option<Parts> {
                     _ if module.memory.is_none() && (module.code >= SMALL || module.functions >= MANY) => {
                         Some(body.to_vec())
                     }
+                    // Data without a memory, such as Python's standard library, rarely changes with an edit either.
+                    _ if module.memory.is_none() && body.len() >= ENGINE => Some(body.to_vec()),
                     _ => None,
                 };
                 if let Some(code) = code {

@@ -5,15 +5,17 @@
 //! checkers. Nothing else of that environment is seen.
 
 use crate::cache::Inputs;
-use crate::lang::Toolchain;
+use crate::lang::{Toolchain, embedded};
 use crate::output::{Output, scratch};
 use crate::uses::Uses;
 use crate::wit::internal;
 use crate::{BuildCtx, BuildError, Language, Project, sdk};
+use numax_policy::Policy;
 use serde::Deserialize;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+mod archive;
 mod engine;
 mod manifest;
 mod prune;
@@ -30,9 +32,11 @@ pub struct Python;
 /// The Python inside componentize-py: packages must be fit for it.
 const GUEST_PYTHON: &str = "3.14";
 
-/// Whose wheels are taken of packages that have none of Python alone, on any machine. Their machine code never runs, but
-/// many only use it to be faster: MarkupSafe for Jinja2, PyYAML.
-const NATIVE: [&str; 2] = ["manylinux_2_28_x86_64", "manylinux2014_x86_64"];
+/// The platforms whose wheels are taken, on any machine. Their machine code never runs, but many packages only use it to be
+/// faster: MarkupSafe for Jinja2, PyYAML. Asked for pure wheels alone, pip would silently go back to old versions that have one.
+fn platforms() -> impl Iterator<Item = String> {
+    (17..=39).map(|glibc| format!("manylinux_2_{glibc}_x86_64")).chain(["manylinux2014_x86_64".to_owned()])
+}
 
 /// What the preparing step reports.
 #[derive(Deserialize)]
@@ -47,6 +51,7 @@ impl Toolchain for Python {
     fn inputs(&self, project: &Project, _ctx: &mut BuildCtx<'_>) -> Result<Inputs, BuildError> {
         let mut inputs = Inputs::new();
         inputs.tree(&project.dir).fact("tools", tools::hash());
+        inputs.fact("folders", format!("{:?}", [true, false].map(|write| policy_folders(project, write))));
         for (name, text) in sdk::files(Language::Python) {
             inputs.fact(*name, *text);
         }
@@ -63,22 +68,25 @@ impl Toolchain for Python {
         ctx.step("read the module");
         let (mut prepare, file) = (tools.script(&["-S"]), temporary.join("report.json"));
         prepare.arg(&tools.driver).args([&project.dir, &manifest.entry, &temporary.join("source"), &file]);
-        let own =
-            numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
-        if let Some(Ok(policy)) = own.map(|file| numax_policy::Policy::load(&file)) {
-            prepare.args(policy.fs().iter().filter(|folder| folder.write).map(|folder| folder.path()));
-        }
+        let rules = serde_json::json!({
+            "written": policy_folders(project, true),
+            "granted": policy_folders(project, false),
+            "include": manifest.include,
+            "exclude": manifest.exclude,
+        });
+        prepare.arg(rules.to_string());
         ctx.run(&mut prepare, "Repair what is named above and build again.")?;
         let text = fs::read_to_string(&file).map_err(BuildError::io("read", &file))?;
-        let report: Report = serde_json::from_str(&text).map_err(internal)?;
+        let mut report: Report = serde_json::from_str(&text).map_err(internal)?;
         for warning in &report.warnings {
             ctx.output(&format!("warning: {warning}"));
         }
-        install(&manifest.dependencies, &work, &tools, ctx)?;
-
         let engine = Engine::ready(&tools, ctx)?;
+        install(&manifest.dependencies, &work, &tools, &engine, ctx)?;
+
         ctx.step("run its top level");
         let snapshot = engine.load(&text, &work, temporary, ctx)?;
+        report.uses.imports.extend_from_slice(&snapshot.imports);
         let component = work.join(format!("{}.wasm", project.name));
         let bytes = engine.component(&report.uses, &snapshot)?;
         fs::write(&component, bytes).map_err(BuildError::io("write", &component))?;
@@ -86,21 +94,35 @@ impl Toolchain for Python {
     }
 }
 
+/// The writable or the read-only folders that the project's policy grants. They hold data, so the build does not pack them.
+fn policy_folders(project: &Project, write: bool) -> Vec<String> {
+    let own = numax_policy::in_project(&project.dir, &project.name).into_iter().find(|file| file.is_file());
+    let Some(Ok(policy)) = own.map(|file| Policy::load(&file)) else { return Vec::new() };
+    let folders = policy.fs().iter().filter(|folder| folder.write == write);
+    folders.map(|folder| folder.path().to_string_lossy().into_owned()).collect()
+}
+
 /// Installs the project's dependencies into a folder for this build, unless just these are there.
 fn install(
     dependencies: &[String],
     work: &Path,
     tools: &Tools,
+    engine: &Engine,
     ctx: &mut BuildCtx<'_>,
 ) -> Result<(), BuildError> {
     let packages = work.join(PACKAGES);
-    let wanted = dependencies.join("\n");
+    // Their archive depends on the interpreter and on the code that writes it.
+    let writer = sdk::files(Language::Python).iter().filter(|(name, _)| name.ends_with("/archive.py"));
+    let format = embedded::hash(&[&writer.copied().collect::<Vec<_>>()]);
+    let wanted = format!("{}\n{format}\n{}", tools::hash(), dependencies.join("\n"));
     if Output::has_version(&packages, &wanted) {
         return Ok(());
     }
     let staged = scratch(work)?;
     if !dependencies.is_empty() {
         pip_install(dependencies, staged.path(), tools, ctx)?;
+        ctx.step("compile them to bytecode");
+        engine.pack_packages(staged.path())?;
     }
     ctx.warn(&Output::install(&packages, &staged, &wanted)?.warnings);
     Ok(())
@@ -113,18 +135,12 @@ fn pip_install(
     ctx: &mut BuildCtx<'_>,
 ) -> Result<(), BuildError> {
     ctx.step("install the project's dependencies from PyPI");
-    let pip = |platforms: &[&str]| {
-        let mut pip = tools.script(&["-m", "pip"]);
-        pip.args(["install", "--quiet", "--only-binary=:all:", "--python-version", GUEST_PYTHON]);
-        pip.args(platforms.iter().flat_map(|platform| ["--platform", platform]));
-        pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"]);
-        pip.arg(into).args(dependencies);
-        pip
-    };
+    let mut pip = tools.script(&["-m", "pip"]);
+    pip.args(["install", "--quiet", "--only-binary=:all:", "--python-version", GUEST_PYTHON]);
+    pip.args(platforms().map(|platform| format!("--platform={platform}")));
+    pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"]);
+    pip.arg(into).args(dependencies);
     let hint = format!("Check the names and the network. A package needs a wheel for Python {GUEST_PYTHON}.");
-    // Asked for both at once, pip would prefer the native wheel of a package that has both.
-    if ctx.ask(&mut pip(&["any"]), &hint).is_err() {
-        ctx.run(&mut pip(&NATIVE), &hint)?;
-    }
+    ctx.run(&mut pip, &hint)?;
     Ok(())
 }

@@ -96,7 +96,6 @@ fn what_top_level_code_may_not_do_is_explained() {
                    def run():\n    import uuid\n";
         let (steps, error) = failure("py-top-level", app);
         assert!(steps.contains("warning: app.py:4: random.random at the top level"), "{steps}");
-        assert!(steps.contains("app.py:9: uuid is imported inside of run()"), "{steps}");
         assert!(error.contains("File \"app.py\", line 5") && error.contains("cannot call numax"), "{error}");
     }
 }
@@ -124,13 +123,15 @@ fn a_package_that_works_as_python_alone_is_taken_and_a_native_one_is_explained()
     };
     let surface = surface(&with("idna==3.10").unwrap().wasm);
     assert_eq!(surface.exports, ["wasi:cli/run@0.2.12"]);
-    assert!(!surface.imports.iter().any(|name| name.starts_with("wasi:http")), "{:?}", surface.imports);
     let app = "from jinja2 import Template\nassert Template('{{ a|e }}').render(a='<') == '&lt;'\ndef run(): pass\n";
     fs::write(dir.join("app.py"), app).unwrap();
     with("jinja2==3.1.6").unwrap();
     fs::write(dir.join("app.py"), "import orjson\ndef run(): pass\n").unwrap();
     let error = with("orjson==3.11.4").unwrap_err().to_string();
     assert!(error.contains("orjson: machine code cannot run here"), "{error}");
+    fs::write(dir.join("app.py"), "def run():\n    import orjson\n").unwrap();
+    let error = with("orjson==3.11.4").unwrap_err().to_string();
+    assert!(error.contains("orjson: machine code cannot run here"), "a late import: {error}");
 }
 
 #[test]

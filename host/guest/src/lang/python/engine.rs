@@ -3,6 +3,7 @@
 //! componentize-py compiles the whole interpreter at each run, which takes ten seconds. So it never sees a module: an instance
 //! of the engine imports that, and the module's component is the engine with the memory of that instance.
 
+use super::archive::Archive;
 use super::prune::{Side, prune};
 use super::seal::with_seal;
 use super::tools::{self, Tools};
@@ -15,18 +16,27 @@ use numax_policy::frozen;
 use numax_runtime::Preinit;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use wasm_encoder::{ComponentSection as _, CustomSection};
 
 /// Bindings are named after their interface; `types` alone would depend on what else is imported.
 const HTTP_TYPES: &str = "wasi:http/types@0.2.12=http_types";
 
-/// What the engine exports beside the handlers.
-const LOAD: &str = "  export load: func(report: string) -> result<_, string>;\n";
+/// What the engine has beside the interfaces of numax. An [`Archive`] implements each of the imported functions.
+const OWN: &str = "  export load: func(job: string) -> result<_, string>;
+  import read-python: func(offset: u32, length: u32) -> list<u8>;
+  import read-packages: func(offset: u32, length: u32) -> list<u8>;
+  import read-app: func(offset: u32, length: u32) -> list<u8>;
+";
 
-/// In the engine's folder: what componentize-py made, and the same for builds, with `load` and `seal` alone. The second is
-/// written last.
+/// In the engine's folder: what componentize-py made, the same for builds, with `load` and `seal` alone, and the archive of
+/// the standard library. The loader is written last.
 const ENGINE: &str = "engine.wasm";
 const LOADER: &str = "loader.wasm";
+const STDLIB: &str = "python.archive";
+
+/// How long compiling the standard library or a project's packages to bytecode may take. Ten seconds are usual.
+const PACKING: Duration = Duration::from_secs(900);
 
 /// In a project's work folder: its installed dependencies.
 pub(super) const PACKAGES: &str = "site-packages";
@@ -36,6 +46,9 @@ pub(super) struct Snapshot {
     memory: Vec<u8>,
     /// The content of the section [`frozen::SECTION`].
     frozen_reads: Vec<u8>,
+    archives: Vec<Archive>,
+    /// The interfaces that the module's libraries need.
+    pub(super) imports: Vec<String>,
 }
 
 /// The engine, by its folder.
@@ -54,7 +67,7 @@ impl Engine {
         let (source, world) = (dir.join("source"), dir.join("wit"));
         embedded::write(sdk, &source)?;
         embedded::write(tools::ENGINE, &source)?;
-        Wit.write_guest_world(&world, &(everything() + LOAD))?;
+        Wit.write_guest_world(&world, &(everything() + OWN))?;
         let mut componentize = tools.componentize(&dir)?;
         componentize.arg("--wit-path").arg(&world);
         componentize.args(["--quiet", "--world", "guest", "--import-interface-name", HTTP_TYPES]);
@@ -63,16 +76,28 @@ impl Engine {
         ctx.run(componentize.arg("--output").arg(dir.join(ENGINE)), hint)?;
 
         let engine = Self(dir);
-        let loads = engine.pruned(|_, name| name == "load")?;
+        let loads = engine.pruned(&[], |_, name| name == "load")?;
         let loader = with_seal(&loads, &types(&loads)?)
             .ok_or_else(|| internal("the Python engine has an unknown shape"))?;
         ctx.step("compile the Python engine (once)");
         crate::cache::compiler()?.precompile(&loader).map_err(internal)?;
+        ctx.step("compile the standard library to bytecode (once)");
+        let stdlib = source.join("stdlib");
+        let tzdata = stdlib.join("tzdata");
+        fs::create_dir_all(&tzdata).map_err(BuildError::io("create", &tzdata))?;
+        let folders = [("/python", stdlib), ("/python/tzdata", tools.packages().join("tzdata"))];
+        pack(&loader, "pack-python", &folders, &engine.0)?;
         let (part, path) = (engine.0.join("loader.part"), engine.0.join(LOADER));
         fs::write(&part, loader)
             .and_then(|()| fs::rename(&part, &path))
             .map_err(BuildError::io("write", &path))?;
         Ok(engine)
+    }
+
+    /// Adds the archive of the packages in this folder to it.
+    pub(super) fn pack_packages(&self, packages: &Path) -> Result<(), BuildError> {
+        let folders = [("/packages", packages.to_owned()), ("/engine", self.0.clone())];
+        pack(&self.read(LOADER)?, "pack-packages", &folders, packages)
     }
 
     /// Runs the top level of the module that `report` describes. `work` has its packages, and `temporary` its sources.
@@ -83,35 +108,37 @@ impl Engine {
         temporary: &Path,
         ctx: &mut BuildCtx<'_>,
     ) -> Result<Snapshot, BuildError> {
-        let (packages, bytecode) = (work.join(PACKAGES), work.join("bytecode"));
-        // Python trusts bytecode by the second and the size of its source: it would miss the second of two quick edits.
-        let app_bytecode = temporary.join("bytecode");
-        let out = temporary.join("out");
-        for folder in [&bytecode, &app_bytecode, &out] {
-            fs::create_dir_all(folder).map_err(BuildError::io("create", folder))?;
-        }
+        let (packages, out) = (work.join(PACKAGES), temporary.join("out"));
+        fs::create_dir_all(&out).map_err(BuildError::io("create", &out))?;
         let done = crate::cache::compiler()?.preinitialise(&Preinit {
             component: &self.read(LOADER)?,
             argument: report,
             read: &[
                 ("/app", temporary.join("source")),
-                ("/packages", packages),
-                ("/python", self.0.join("source/stdlib")),
+                ("/packages", packages.clone()),
+                ("/engine", self.0.clone()),
             ],
-            write: &[("/bytecode", bytecode), ("/bytecode/app", app_bytecode), ("/out", out.clone())],
+            write: &[("/out", out.clone())],
             limit: crate::lang::TOP_LEVEL,
         });
         done.output.lines().for_each(|line| ctx.output(line));
         let memory = done.memory.map_err(|said| BuildError::TopLevel(said.trim_end().to_owned()))?;
-        let file = out.join("frozen-reads.json");
-        Ok(Snapshot { memory, frozen_reads: fs::read(&file).map_err(BuildError::io("read", &file))? })
+        let mut archives = vec![
+            Archive { import: "read-python", bytes: self.read(STDLIB)? },
+            Archive { import: "read-app", bytes: read(&out.join("app.archive"))? },
+        ];
+        if packages.join(".archive").is_file() {
+            archives.push(Archive { import: "read-packages", bytes: read(&packages.join(".archive"))? });
+        }
+        let imports = serde_json::from_slice(&read(&out.join("imports.json"))?).map_err(internal)?;
+        Ok(Snapshot { memory, frozen_reads: read(&out.join("frozen-reads.json"))?, archives, imports })
     }
 
     /// The component of a module that uses this, and left this snapshot.
     pub(super) fn component(&self, uses: &Uses, snapshot: &Snapshot) -> Result<Vec<u8>, BuildError> {
         let (resolve, world) = uses.resolve()?;
         let world = &resolve.worlds[world];
-        let pruned = self.pruned(|side, name| {
+        let pruned = self.pruned(&snapshot.archives, |side, name| {
             let items = if side == Side::Import { &world.imports } else { &world.exports };
             items.keys().any(|key| resolve.name_world_key(key) == name)
         })?;
@@ -123,15 +150,30 @@ impl Engine {
     }
 
     /// The engine with what is `wanted`, and what CPython itself imports.
-    fn pruned(&self, wanted: impl Fn(Side, &str) -> bool) -> Result<Vec<u8>, BuildError> {
+    fn pruned(
+        &self,
+        archives: &[Archive],
+        wanted: impl Fn(Side, &str) -> bool,
+    ) -> Result<Vec<u8>, BuildError> {
         let engine = self.read(ENGINE)?;
         let of_cpython = |name: &str| name.starts_with("wasi:") && !name.starts_with("wasi:http/");
         let wanted = |side, name: &str| (side == Side::Import && of_cpython(name)) || wanted(side, name);
-        prune(&engine, &types(&engine)?, wanted).map_err(internal)
+        prune(&engine, &types(&engine)?, archives, wanted).map_err(internal)
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, BuildError> {
-        let path = self.0.join(name);
-        fs::read(&path).map_err(BuildError::io("read", &path))
+        read(&self.0.join(name))
     }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, BuildError> {
+    fs::read(path).map_err(BuildError::io("read", path))
+}
+
+/// Has the guest's own Python write an archive into `out`, because bytecode depends on the version.
+fn pack(loader: &[u8], job: &str, folders: &[(&str, PathBuf)], out: &Path) -> Result<(), BuildError> {
+    let write = &[("/out", out.to_owned())];
+    let job = Preinit { component: loader, argument: job, read: folders, write, limit: PACKING };
+    let done = crate::cache::compiler()?.preinitialise(&job);
+    done.memory.map(drop).map_err(|said| BuildError::TopLevel(format!("{}{said}", done.output)))
 }

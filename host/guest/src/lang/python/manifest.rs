@@ -18,6 +18,10 @@ pub struct Manifest {
     pub entry: PathBuf,
     /// Packages from PyPI, as `pip install` takes them; the SDK is not among them.
     pub dependencies: Vec<String>,
+    /// Patterns of files to pack, although they would be left out by default.
+    pub include: Vec<String>,
+    /// Patterns of files to leave out of the component.
+    pub exclude: Vec<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -43,6 +47,10 @@ struct ToolTable {
 #[derive(Default, Deserialize)]
 struct NumaxTable {
     entry: Option<String>,
+    #[serde(default)]
+    include: Vec<String>,
+    #[serde(default)]
+    exclude: Vec<String>,
 }
 
 impl Manifest {
@@ -60,7 +68,8 @@ impl Manifest {
         } else {
             PyProject::default()
         };
-        let entry = match parsed.tool.numax.entry {
+        let NumaxTable { entry, include, exclude } = parsed.tool.numax;
+        let entry = match entry {
             Some(name) => {
                 let entry = dir.join(&name);
                 if !entry.is_file() {
@@ -76,7 +85,7 @@ impl Manifest {
             })?,
         };
         let dependencies = parsed.project.dependencies.into_iter().filter(|d| name_of(d) != SDK).collect();
-        Ok(Self { entry, dependencies })
+        Ok(Self { entry, dependencies, include, exclude })
     }
 }
 
@@ -105,7 +114,7 @@ mod tests {
     fn a_lone_file_is_a_project() {
         assert_eq!(
             read(&[("app.py", "")]).unwrap(),
-            Manifest { entry: "app.py".into(), dependencies: vec![] }
+            Manifest { entry: "app.py".into(), dependencies: vec![], include: vec![], exclude: vec![] }
         );
     }
 

@@ -2,25 +2,34 @@
 //!
 //! Items of a component refer to earlier ones only, so one pass will do: an item goes if it is unwanted or refers to one that
 //! went. Core modules stay byte for byte, which lets all modules share their machine code; where one imports a function that
-//! went, it gets one that traps.
+//! went, it gets one that traps, or the reader of an [`Archive`].
 
+use super::archive::{self, Archive};
 use crate::snapshot::{HEAD, Result, component as part, sections, traps};
+use std::collections::HashMap;
 use std::convert::Infallible;
 use wasm_encoder::reencode::{Reencode, ReencodeComponent};
 use wasm_encoder::{
     Alias, CanonicalFunctionSection, Component, ComponentAliasSection, ComponentExportSection,
     ComponentImportSection, ComponentInstanceSection, ComponentSection, ComponentTypeSection, ExportKind,
-    InstanceSection, ModuleArg, RawSection,
+    InstanceSection, ModuleArg, ModuleSection, RawSection,
 };
 use wasmparser::types::Types;
 use wasmparser::{
-    BinaryReader, CanonicalFunction, ComponentAlias, ComponentExport, ComponentExternalKind as Kind,
-    ComponentImport, ComponentOuterAliasKind, ExternalKind, FuncType, SectionLimited,
+    BinaryReader, CanonicalFunction, CanonicalOption, ComponentAlias, ComponentExport,
+    ComponentExternalKind as Kind, ComponentImport, ComponentOuterAliasKind, ExternalKind, FuncType,
+    SectionLimited,
 };
 
 /// The component without the imports and exports whose names are not `wanted`. `types` are the component's.
-pub(super) fn prune(component: &[u8], types: &Types, wanted: impl Fn(Side, &str) -> bool) -> Result<Vec<u8>> {
-    let mut pruner = Pruner::default();
+pub(super) fn prune(
+    component: &[u8],
+    types: &Types,
+    archives: &[Archive],
+    wanted: impl Fn(Side, &str) -> bool,
+) -> Result<Vec<u8>> {
+    let mut pruner =
+        Pruner { archives: archives.iter().map(|archive| archive.import).collect(), ..Pruner::default() };
     for (id, data) in sections(component)? {
         pruner.section(id, data, types, &wanted)?;
     }
@@ -29,6 +38,9 @@ pub(super) fn prune(component: &[u8], types: &Types, wanted: impl Fn(Side, &str)
     instance.instantiate::<_, &str>(TRAPS, [] as [(&str, ModuleArg); 0]);
     let mut first = Component::new();
     first.section(&RawSection { id: part::MODULE, data: &traps(&functions, None)? }).section(&instance);
+    for archive in archives {
+        first.section(&ModuleSection(&archive.module()));
+    }
     Ok([first.as_slice(), &pruner.out.as_slice()[HEAD..]].concat())
 }
 
@@ -39,7 +51,7 @@ pub(super) enum Side {
     Export,
 }
 
-/// The index of the core module that traps, and of its instance. All others move up by one.
+/// The index of the core module that traps, and of its instance. The modules of the archives follow it.
 const TRAPS: u32 = 0;
 
 /// An index space: the new index of each item, unless it went.
@@ -58,6 +70,14 @@ struct Pruner {
     /// How many core functions there were so far. They keep their indices.
     core_functions: u32,
     trapping: Vec<(String, FuncType)>,
+    /// The imports that archives implement.
+    archives: Vec<&'static str>,
+    /// For the old index of each such function, the index of its core module.
+    readers: HashMap<u32, u32>,
+    /// How many core instances the original had so far.
+    core_instances: u32,
+    /// For each core instance that was added for an archive, the old index of the next instance.
+    added_instances: Vec<u32>,
     /// How deep inside of a type the item at hand is. Such a type has index spaces of its own.
     depth: u32,
     /// Whether the item at hand goes.
@@ -79,6 +99,7 @@ impl Pruner {
             part::CORE_INSTANCES => {
                 let mut section = InstanceSection::new();
                 self.parse_instance_section(&mut section, SectionLimited::new(reader)?)?;
+                self.core_instances += section.len();
                 self.out.section(&section);
             }
             part::INSTANCES => {
@@ -105,6 +126,9 @@ impl Pruner {
                 for import in SectionLimited::<ComponentImport<'_>>::new(reader)? {
                     let (import, mut section) = (import?, ComponentImportSection::new());
                     self.goes = !wanted(Side::Import, import.name.name);
+                    if let Some(at) = self.archives.iter().position(|name| *name == import.name.name) {
+                        self.readers.insert(self.functions.new.len() as u32, TRAPS + 1 + at as u32);
+                    }
                     section.import(import.name, self.component_type_ref(import.ty)?);
                     self.item(Some(import.ty.kind()), &section);
                 }
@@ -140,6 +164,12 @@ impl Pruner {
     }
 
     fn canonical(&mut self, function: CanonicalFunction, types: &Types) -> Result<()> {
+        if let CanonicalFunction::Lower { func_index, options } = &function
+            && let Some(&module) = self.readers.get(func_index)
+        {
+            self.reader(module, options);
+            return Ok(());
+        }
         let lifts = matches!(function, CanonicalFunction::Lift { .. });
         let mut section = CanonicalFunctionSection::new();
         self.parse_component_canonical(&mut section, function)?;
@@ -157,6 +187,24 @@ impl Pruner {
         self.core_functions += 1;
         self.item(None, &section);
         Ok(())
+    }
+
+    /// Defines the next core function as the export of an archive's module, with the memory and allocator of a lowering.
+    fn reader(&mut self, module: u32, options: &[CanonicalOption]) {
+        let env = options.iter().filter_map(|option| match *option {
+            CanonicalOption::Memory(index) => Some((archive::MEMORY, ExportKind::Memory, index)),
+            CanonicalOption::Realloc(index) => Some((archive::REALLOC, ExportKind::Func, index)),
+            _ => None,
+        });
+        let next = self.instance_index(self.core_instances);
+        let mut instances = InstanceSection::new();
+        instances.export_items(env.collect::<Vec<_>>());
+        instances.instantiate(module, [(archive::ENV, ModuleArg::Instance(next))]);
+        let read =
+            Alias::CoreInstanceExport { instance: next + 1, kind: ExportKind::Func, name: archive::READ };
+        self.out.section(&instances).section(ComponentAliasSection::new().alias(read));
+        self.added_instances.extend([self.core_instances; 2]);
+        self.core_functions += 1;
     }
 
     /// Ends an item: writes its section unless it goes, and notes its new index.
@@ -221,10 +269,10 @@ impl ReencodeComponent for Pruner {
     }
 
     fn module_index(&mut self, old: u32) -> u32 {
-        old + 1
+        old + 1 + self.archives.len() as u32
     }
 
     fn instance_index(&mut self, old: u32) -> u32 {
-        old + 1
+        old + 1 + self.added_instances.partition_point(|next| *next <= old) as u32
     }
 }

@@ -19,7 +19,7 @@ macro_rules! files {
 const PACKAGES: &Files = files!("tools": "requirements.txt");
 
 /// The script that prepares a module.
-const DRIVER: &Files = files!("tools": "build.py");
+const DRIVER: &Files = files!("tools": "build.py" "project_files.py");
 
 /// What the engine is made of, beside the SDK.
 pub const ENGINE: &Files = files!("tools": "_numax_engine.py");
@@ -103,7 +103,8 @@ impl Tools {
         fs::write(&done, "").map_err(BuildError::io("write", &done))
     }
 
-    fn packages(&self) -> PathBuf {
+    /// Where the tools' own packages are installed.
+    pub fn packages(&self) -> PathBuf {
         self.dir.join("packages")
     }
 

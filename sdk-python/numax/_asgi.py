@@ -1,0 +1,148 @@
+"""Runs an ASGI 3 app, such as one of Starlette. The event loop runs only while numax waits for the app's next message."""
+
+from __future__ import annotations
+
+import asyncio
+import traceback
+from collections.abc import Callable, Coroutine, Iterator
+from typing import Any, TypeAlias
+from urllib.parse import unquote
+
+from numax import _host
+from numax.errors import HttpError
+from numax.http import Request, Response, by_name
+
+Message: TypeAlias = dict[str, Any]
+App: TypeAlias = Callable[..., Coroutine[Any, Any, None]]
+
+
+class _Call:
+    """One call of the app. It receives `first`, and is paused in each `send` until its next message is asked for."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, app: App, scope: Message, first: Message) -> None:
+        self._loop, self._inbox = loop, [first]
+        self._outbox: list[Message] = []
+        self._resumed, self._disconnected = asyncio.Event(), asyncio.Event()
+        self._error: BaseException | None = None
+        self.is_complete = False
+        self._task = loop.create_task(self._run(app, scope))
+
+    async def _run(self, app: App, scope: Message) -> None:
+        try:
+            await app(scope, self._receive, self._send)
+        except (Exception, SystemExit) as error:
+            self._error = error
+        finally:
+            self._loop.stop()
+
+    async def _receive(self) -> Message:
+        if self._inbox:
+            return self._inbox.pop()
+        await self._disconnected.wait()
+        return {"type": "http.disconnect"}
+
+    async def _send(self, message: Message) -> None:
+        self._outbox.append(message)
+        self._loop.stop()
+        if message["type"] != "http.response.start":
+            self._resumed.clear()
+            await self._resumed.wait()
+
+    def next_message(self) -> Message | None:
+        """None once the app has returned. Raises what the app raises."""
+        while not self._outbox and not self._task.done():
+            self._resumed.set()
+            self._loop.run_forever()
+        if self._outbox:
+            return self._outbox.pop(0)
+        error, self._error = self._error, None
+        if error:
+            raise error
+        return None
+
+    def expect(self, kind: str) -> Message:
+        message = self.next_message()
+        if message is None or message["type"] != kind:
+            raise RuntimeError(f"the ASGI app {'sent ' + message['type'] if message else 'returned'} where {kind} was expected")
+        return message
+
+    def next_chunk(self) -> bytes:
+        message = self.expect("http.response.body")
+        self.is_complete = not message.get("more_body")
+        return bytes(message.get("body", b""))
+
+    def chunks(self, first: bytes) -> Iterator[bytes]:
+        yield first
+        while not self.is_complete:
+            yield self.next_chunk()
+
+    def finish(self) -> None:
+        """Runs the app to its end, including its background tasks. Cancels it if the response is incomplete."""
+        self._disconnected.set()
+        if not self.is_complete:
+            self._task.cancel()
+        while self.next_message():
+            pass
+
+
+class Server:
+    """The HTTP handler of an app."""
+
+    def __init__(self, app: App) -> None:
+        self._app, self._loop = app, asyncio.new_event_loop()
+        self._state: dict[str, Any] = {}
+        self._lifespan: _Call | None = None
+
+    def _start(self) -> _Call:
+        scope = {"type": "lifespan", "asgi": {"version": "3.0", "spec_version": "2.0"}, "state": self._state}
+        call = _Call(self._loop, self._app, scope, {"type": "lifespan.startup"})
+        try:
+            message = call.next_message()
+        except Exception:
+            return call  # By the ASGI specification, this means that the app has no lifespan.
+        if message and message["type"] == "lifespan.startup.failed":
+            call.finish()
+            raise RuntimeError(f"the ASGI app failed to start: {message.get('message', '')}")
+        return call
+
+    def __call__(self, request: Request) -> Response:
+        body = {"type": "http.request", "body": bytes(request.body), "more_body": False}
+        self._lifespan = self._lifespan or self._start()
+        call = _Call(self._loop, self._app, self._scope(request), body)
+        try:
+            start = call.expect("http.response.start")
+            headers = by_name((name.decode("latin-1"), value.decode("latin-1")) for name, value in start.get("headers", ()))
+            # An event stream may be silent for long, and its client waits for the headers.
+            first = b"" if headers.get("content-type", [""])[0].startswith("text/event-stream") else call.next_chunk()
+            response = Response(first if call.is_complete else call.chunks(first), start["status"], headers)
+        except BaseException:
+            call.finish()
+            raise
+        if response.status >= 500 and call.is_complete:
+            # Frameworks send their error page first and raise afterwards. The log needs the error before the response.
+            _host.turn.rollback()
+            try:
+                call.finish()
+            except HttpError:
+                raise
+            except Exception:
+                traceback.print_exc()
+        response._on_close = call.finish
+        return response
+
+    def _scope(self, request: Request) -> Message:
+        return {
+            "type": "http",
+            "asgi": {"version": "3.0", "spec_version": "2.4"},
+            "http_version": "1.1",
+            "method": request.method,
+            "scheme": request.scheme,
+            "path": unquote(request.path),
+            "raw_path": request.path.encode(),
+            "query_string": request.query_string.encode(),
+            "root_path": "",
+            "headers": [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in request.headers],
+            "client": None,
+            "server": request._server(),
+            "state": dict(self._state),
+        }
