@@ -45,7 +45,9 @@ impl Upstream {
 
     /// Replaces the placeholders for its origins.
     pub fn substitute(&self, text: &str) -> String {
-        text.replace("http://upstream.test", &self.http).replace("https://upstream.test", &self.https)
+        text.replace("http://upstream.test", &self.http)
+            .replace("https://upstream.test", &self.https)
+            .replace("upstream.test:80", self.http.trim_start_matches("http://"))
     }
 
     /// The body of the response for a path.

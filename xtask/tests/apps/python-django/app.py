@@ -1,0 +1,14 @@
+"""Django without a database. It finds its views, templates and translations by name."""
+
+import numax
+from django.conf import settings
+from django.core.wsgi import get_wsgi_application
+
+settings.configure(
+    ALLOWED_HOSTS=["*"],
+    MIDDLEWARE=["django.middleware.locale.LocaleMiddleware", "django.middleware.common.CommonMiddleware"],
+    ROOT_URLCONF="urls",
+    SECRET_KEY="only a test",
+    TEMPLATES=[{"BACKEND": "django.template.backends.django.DjangoTemplates", "DIRS": ["templates"]}],
+)
+http = numax.wsgi(get_wsgi_application())
