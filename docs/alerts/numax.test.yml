@@ -50,6 +50,7 @@ tests:
     input_series:
       - {series: 'numax_divergences_total{instance="a"}', values: 0 1}
       - {series: 'numax_divergences_total{instance="b"}', values: 0 0}
+      - {series: 'numax_differing_values{instance="c"}', values: 0 1}
     alert_rule_test:
       - {alertname: NumaxDiverged, eval_time: 0m, exp_alerts: []}
       - alertname: NumaxDiverged
@@ -58,7 +59,11 @@ tests:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
               summary: a and a peer have the same batches but different data.
-              description: Follow docs/guides/finding-a-divergence.md. The alert ends when the node restarts.
+              description: Run `numax compare`; see docs/guides/finding-a-divergence.md. After the node has reconciled rows, the alert lasts until it restarts.
+          - exp_labels: {severity: critical, instance: c}
+            exp_annotations:
+              summary: c and a peer have the same batches but different data.
+              description: Run `numax compare`; see docs/guides/finding-a-divergence.md. After the node has reconciled rows, the alert lasts until it restarts.
 
   - interval: 1m
     input_series:

@@ -27,11 +27,11 @@ groups:
           description: Run `numax status`, fix the disk error that it shows, and restart the node.
 
       - alert: NumaxDiverged
-        expr: numax_divergences_total > 0
+        expr: numax_differing_values > 0 or numax_divergences_total > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} and a peer have the same batches but different data."
-          description: Follow docs/guides/finding-a-divergence.md. The alert ends when the node restarts.
+          description: Run `numax compare`; see docs/guides/finding-a-divergence.md. After the node has reconciled rows, the alert lasts until it restarts.
 
       - alert: NumaxPeerLags
         expr: numax_peer_lag_seconds > 60

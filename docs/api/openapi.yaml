@@ -9,6 +9,23 @@ info:
 servers:
 - url: http://127.0.0.1:9102
 paths:
+  /api/v1/cluster:
+    get:
+      tags:
+      - views
+      summary: Get the nodes with their links, version vectors and lag
+      operationId: get_cluster
+      responses:
+        '200':
+          description: The cluster
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ClusterFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
   /api/v1/commands:
     post:
       tags:
@@ -48,6 +65,30 @@ paths:
                 type: array
                 items:
                   $ref: '#/components/schemas/SettingFacts'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/convergence:
+    get:
+      tags:
+      - views
+      summary: Get the rows that differ between nodes
+      operationId: get_convergence
+      parameters:
+      - name: compare
+        in: query
+        description: Compares all rows with each linked peer first. This changes no data.
+        required: false
+        schema:
+          type: boolean
+      responses:
+        '200':
+          description: The latest findings
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Convergence'
         4XX:
           $ref: '#/components/responses/Problem'
         5XX:
@@ -610,6 +651,99 @@ paths:
           $ref: '#/components/responses/Problem'
         5XX:
           $ref: '#/components/responses/Problem'
+  /api/v1/operations:
+    get:
+      tags:
+      - views
+      summary: Poll the latest operations
+      description: The node records for a filter from the first request until ten seconds after the last. The first response is empty.
+      operationId: list_operations
+      parameters:
+      - name: prefix
+        in: query
+        description: Only keys with this prefix.
+        required: false
+        schema:
+          type: string
+      - name: peer
+        in: query
+        description: Only operations written by the node with this name, or with this id. The first eight digits are enough.
+        required: false
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only this family.
+        required: false
+        schema:
+          type: string
+      responses:
+        '200':
+          description: A sample of the operations
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/OperationPage'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/operations/stream:
+    get:
+      tags:
+      - views
+      summary: Stream operations
+      description: |-
+        Sends server-sent events, each with one `Operation` as its data. A `gap` event holds the number of matching operations
+        that were not sent, because of sampling or because the client fell behind.
+      operationId: stream_operations
+      parameters:
+      - name: prefix
+        in: query
+        description: Only keys with this prefix.
+        required: false
+        schema:
+          type: string
+      - name: peer
+        in: query
+        description: Only operations written by the node with this name, or with this id. The first eight digits are enough.
+        required: false
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only this family.
+        required: false
+        schema:
+          type: string
+      responses:
+        '200':
+          description: An endless stream
+          content:
+            text/event-stream:
+              schema:
+                type: string
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/overview:
+    get:
+      tags:
+      - views
+      summary: Get the state of the node and its cluster in one line
+      operationId: get_overview
+      responses:
+        '200':
+          description: The summary
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Overview'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
   /api/v1/peer-addresses:
     get:
       tags:
@@ -814,6 +948,100 @@ paths:
           $ref: '#/components/responses/Problem'
         5XX:
           $ref: '#/components/responses/Problem'
+  /api/v1/throughput:
+    get:
+      tags:
+      - views
+      summary: Get the last hour of throughput and latency
+      operationId: get_throughput
+      parameters:
+      - name: limit
+        in: query
+        description: Only this many of the newest samples.
+        required: false
+        schema:
+          type: integer
+          minimum: 0
+      responses:
+        '200':
+          description: One sample per five seconds, oldest first
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  $ref: '#/components/schemas/Sample'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/values:
+    get:
+      tags:
+      - views
+      summary: List values with a preview and their last change
+      description: The page may be a second old. `/api/v1/keys` returns current and complete values.
+      operationId: list_values
+      parameters:
+      - name: prefix
+        in: query
+        description: Only keys with this prefix.
+        required: false
+        schema:
+          type: string
+      - name: family
+        in: query
+        description: Only this replicated family.
+        required: false
+        schema:
+          type: string
+      - name: cursor
+        in: query
+        description: The `next` field of the previous page.
+        required: false
+        schema:
+          type: string
+      responses:
+        '200':
+          description: A page of values
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/SummaryPage'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
+  /api/v1/values/detail:
+    get:
+      tags:
+      - views
+      summary: Get the first rows of a value with their authors
+      operationId: get_value_detail
+      parameters:
+      - name: family
+        in: query
+        description: The family of the value.
+        required: true
+        schema:
+          type: string
+      - name: key
+        in: query
+        description: The escaped key.
+        required: true
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The value
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ValueDetail'
+        4XX:
+          $ref: '#/components/responses/Problem'
+        5XX:
+          $ref: '#/components/responses/Problem'
 components:
   schemas:
     Activation:
@@ -831,6 +1059,110 @@ components:
           type: string
           description: The id of the staged, the active or the previous version.
       additionalProperties: false
+    Cause:
+      type: string
+      description: Why a row differs.
+      enum:
+      - damaged-rows
+      - two-batches
+      - unknown
+    ClusterFacts:
+      type: object
+      description: The cluster as one node sees it.
+      required:
+      - nodes
+      - links
+      properties:
+        links:
+          type: array
+          items:
+            $ref: '#/components/schemas/LinkFacts'
+          description: The links of this node and of the nodes that report to it. Each pair appears once.
+        nodes:
+          type: array
+          items:
+            $ref: '#/components/schemas/ClusterNode'
+          description: All known nodes, including this one. Nodes with a problem come first, then by name.
+    ClusterNode:
+      type: object
+      description: One node. A node that runs an older version, or has no link with this one, reports nothing about itself.
+      required:
+      - id
+      - name
+      - is_self
+      - state
+      - address
+      properties:
+        address:
+          type: string
+          description: The cluster address, or empty.
+        id:
+          type: string
+          description: The node id.
+        is_self:
+          type: boolean
+          description: Whether this is the node that was asked.
+        lacks:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The number of batches that the node has not confirmed, if measured.
+          minimum: 0
+        lag_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The age of the oldest such batch, in milliseconds.
+          minimum: 0
+        name:
+          type: string
+          description: The node name, or the start of its id.
+        ops_per_s:
+          type:
+          - number
+          - 'null'
+          format: double
+          description: Operations written on that node per second, if reported.
+        rtt_us:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The round-trip time from this node, in microseconds.
+          minimum: 0
+        started_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The start time in Unix milliseconds, if reported.
+          minimum: 0
+        state:
+          type: string
+          description: '`alive`, `suspect`, `dead` or `left`.'
+        transport:
+          type:
+          - string
+          - 'null'
+          description: '`quic` or `tcp`, if the node has a link with this one.'
+        vector:
+          type:
+          - object
+          - 'null'
+          description: 'The version vector, if reported: the number of applied batches by the id of the node that wrote them.'
+          additionalProperties:
+            type: integer
+            format: int64
+            minimum: 0
+          propertyNames:
+            type: string
+        version:
+          type:
+          - string
+          - 'null'
+          description: The numax version, if reported.
     Command:
       type: object
       description: A command whose files are on the node's machine.
@@ -881,6 +1213,123 @@ components:
         truncated:
           type: boolean
           description: Whether the command printed more than that.
+    Comparison:
+      type: object
+      description: One comparison of this node with its peers.
+      required:
+      - ended_ms
+      - took_ms
+      - rows
+      - skipped_rows
+      - truncated
+      - compared
+      - not_compared
+      properties:
+        compared:
+          type: array
+          items:
+            type: string
+          description: The names of the peers that were compared.
+        ended_ms:
+          type: integer
+          format: int64
+          description: When it ended, in Unix milliseconds.
+          minimum: 0
+        not_compared:
+          type: array
+          items:
+            $ref: '#/components/schemas/NotCompared'
+          description: The members that were not compared.
+        rows:
+          type: integer
+          format: int64
+          description: The number of this node's rows that were compared.
+          minimum: 0
+        skipped_rows:
+          type: integer
+          format: int64
+          description: The number of rows that were skipped because a write to them had not reached both nodes.
+          minimum: 0
+        took_ms:
+          type: integer
+          format: int64
+          description: How long it took, in milliseconds.
+          minimum: 0
+        truncated:
+          type: boolean
+          description: Whether more rows differ than the findings list.
+    Convergence:
+      type: object
+      description: The results of comparing rows between nodes.
+      required:
+      - comparing
+      - findings
+      properties:
+        comparing:
+          type: boolean
+          description: Whether a requested comparison is running.
+        findings:
+          type: array
+          items:
+            $ref: '#/components/schemas/Finding'
+          description: The latest findings of this node and of its linked peers. Those that have not healed come first.
+        last:
+          oneOf:
+          - $ref: '#/components/schemas/Comparison'
+            description: The last requested comparison.
+          - type: 'null'
+    Finding:
+      type: object
+      description: A row that differs, or that did.
+      required:
+      - id
+      - family
+      - key
+      - row
+      - sides
+      - cause
+      - explanation
+      - next
+      - found_ms
+      properties:
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: The cause.
+        explanation:
+          type: string
+          description: The cause in words.
+        family:
+          type: string
+          description: The family of the value.
+        found_ms:
+          type: integer
+          format: int64
+          description: When the difference was found, in Unix milliseconds.
+          minimum: 0
+        healed_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: When the row was found equal again. Null while it differs.
+          minimum: 0
+        id:
+          type: string
+          description: Identifies the row on every node.
+        key:
+          type: string
+          description: The escaped key.
+        next:
+          type: string
+          description: What to do.
+        row:
+          type: string
+          description: The row, as `numax inspect` names it.
+        sides:
+          type: array
+          items:
+            $ref: '#/components/schemas/Side'
+          description: What each node held when the difference was found, ordered by name.
     Health:
       type: object
       description: The result of a health check.
@@ -939,6 +1388,26 @@ components:
       - info
       - debug
       - trace
+    LinkFacts:
+      type: object
+      description: A connection between two nodes.
+      required:
+      - from
+      - to
+      properties:
+        from:
+          type: string
+          description: The id of the node that reported the link.
+        rtt_us:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The round-trip time in microseconds, if measured.
+          minimum: 0
+        to:
+          type: string
+          description: The id of the other node.
     ListedSnapshot:
       oneOf:
       - $ref: '#/components/schemas/SnapshotFacts'
@@ -1056,6 +1525,15 @@ components:
             format: int64
             minimum: 0
           description: The number of HTTP responses in each status class, 1xx to 5xx.
+        calls:
+          type: object
+          description: The number of host calls, by interface.
+          additionalProperties:
+            type: integer
+            format: int64
+            minimum: 0
+          propertyNames:
+            type: string
         commits:
           type: integer
           format: int64
@@ -1066,6 +1544,10 @@ components:
           format: int64
           description: The CPU time of all calls, in nanoseconds.
           minimum: 0
+        cpu_share:
+          type: number
+          format: double
+          description: The CPU use during that sample; 1 is one core.
         denials:
           type: integer
           format: int64
@@ -1104,6 +1586,10 @@ components:
           format: int64
           description: The number of times a new version took over.
           minimum: 0
+        requests_per_s:
+          type: number
+          format: double
+          description: HTTP responses per second during the last five-second sample.
         restarts:
           type: integer
           format: int64
@@ -1127,6 +1613,11 @@ components:
         state:
           type: string
           description: '`loading`, `starting`, `running`, `restarting`, `failing` or `stopped`.'
+        traps:
+          type: integer
+          format: int64
+          description: The number of traps.
+          minimum: 0
         trouble:
           type:
           - string
@@ -1275,6 +1766,129 @@ components:
       - ready
       - read-only
       - unavailable
+    NotCompared:
+      type: object
+      description: A member whose rows are unknown.
+      required:
+      - name
+      - reason
+      properties:
+        name:
+          type: string
+          description: The node name.
+        reason:
+          type: string
+          description: Why it was not compared.
+    Operation:
+      type: object
+      description: The change of one value by one batch.
+      required:
+      - seq
+      - time_ms
+      - author
+      - author_id
+      - remote
+      - family
+      - key
+      - change
+      properties:
+        author:
+          type: string
+          description: The name of the node that wrote it.
+        author_id:
+          type: string
+          description: The id of that node.
+        change:
+          type: string
+          description: What happened, such as `set apple=3`.
+        family:
+          type: string
+          description: The family of the value.
+        key:
+          type: string
+          description: The escaped key, cut to 200 characters.
+        remote:
+          type: boolean
+          description: Whether it came from a peer.
+        seq:
+          type: integer
+          format: int64
+          description: Grows with each recorded operation.
+          minimum: 0
+        time_ms:
+          type: integer
+          format: int64
+          description: When the writer committed it, in Unix milliseconds.
+          minimum: 0
+    OperationPage:
+      type: object
+      description: The latest operations that match a filter.
+      required:
+      - operations
+      - matched
+      - omitted
+      - missed
+      properties:
+        matched:
+          type: integer
+          format: int64
+          description: The number of operations that have matched since the node began to record for this filter.
+          minimum: 0
+        missed:
+          type: integer
+          format: int64
+          description: The number of batches that passed too quickly to be filtered.
+          minimum: 0
+        omitted:
+          type: integer
+          format: int64
+          description: How many of those were left out of the sample.
+          minimum: 0
+        operations:
+          type: array
+          items:
+            $ref: '#/components/schemas/Operation'
+          description: Up to 100 operations, newest first. The node samples at most 50 a second.
+    Overview:
+      type: object
+      description: The header of every view.
+      required:
+      - name
+      - severity
+      - summary
+      - nodes
+      - alive
+      - ops_per_s
+      - problems
+      properties:
+        alive:
+          type: integer
+          format: int64
+          description: How many of them are alive.
+          minimum: 0
+        name:
+          type: string
+          description: The node name.
+        nodes:
+          type: integer
+          format: int64
+          description: The number of nodes that have not left, including this one.
+          minimum: 0
+        ops_per_s:
+          type: number
+          format: double
+          description: Local and remote operations per second.
+        problems:
+          type: array
+          items:
+            $ref: '#/components/schemas/Trouble'
+          description: Problems that need an operator's attention.
+        severity:
+          $ref: '#/components/schemas/Severity'
+          description: The severity of the summary.
+        summary:
+          type: string
+          description: The most urgent fact, such as `1 value differs`, `shop-3 is dead` or `in sync`.
     PeerAddress:
       type: object
       description: The cluster address of another node.
@@ -1285,6 +1899,29 @@ components:
           type: string
           description: '`HOST:PORT` or `NODEID@HOST:PORT`.'
       additionalProperties: false
+    Percentiles:
+      type: object
+      description: Latencies in microseconds, interpolated within buckets that double from 66 µs to 8.6 s.
+      required:
+      - p50_us
+      - p95_us
+      - p99_us
+      properties:
+        p50_us:
+          type: integer
+          format: int64
+          description: The median.
+          minimum: 0
+        p95_us:
+          type: integer
+          format: int64
+          description: The 95th percentile.
+          minimum: 0
+        p99_us:
+          type: integer
+          format: int64
+          description: The 99th percentile.
+          minimum: 0
     ProblemDetails:
       type: object
       description: Why a request failed.
@@ -1340,6 +1977,76 @@ components:
           format: int64
           description: The amount in use, if measured.
           minimum: 0
+    RowSummary:
+      type: object
+      description: 'One part of a value: a field, an element, or one writer''s share of a counter.'
+      required:
+      - row
+      - content
+      - author
+      properties:
+        author:
+          type: string
+          description: The name of the node that wrote it.
+        changed_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: When it was written, in Unix milliseconds, if known.
+          minimum: 0
+        content:
+          type: string
+          description: The content, cut to 200 characters.
+        row:
+          type: string
+          description: The row, as `numax inspect` names it.
+    Sample:
+      type: object
+      description: What a node did during five seconds.
+      required:
+      - time_ms
+      - local_ops_per_s
+      - remote_ops_per_s
+      - requests_per_s
+      - errors_per_s
+      properties:
+        commit:
+          oneOf:
+          - $ref: '#/components/schemas/Percentiles'
+            description: The time until a local batch is in the log. Null if there was none.
+          - type: 'null'
+        errors_per_s:
+          type: number
+          format: double
+          description: HTTP responses with a 5xx status, per second.
+        http:
+          oneOf:
+          - $ref: '#/components/schemas/Percentiles'
+            description: The time until the headers of an HTTP response.
+          - type: 'null'
+        local_ops_per_s:
+          type: number
+          format: double
+          description: Operations written on this node, per second.
+        remote_ops_per_s:
+          type: number
+          format: double
+          description: Operations applied from peers, per second.
+        replication:
+          oneOf:
+          - $ref: '#/components/schemas/Percentiles'
+            description: The time from a commit on another node until it is applied here, by the two nodes' clocks.
+          - type: 'null'
+        requests_per_s:
+          type: number
+          format: double
+          description: HTTP responses per second.
+        time_ms:
+          type: integer
+          format: int64
+          description: The end of the interval, in Unix milliseconds.
+          minimum: 0
     SettingFacts:
       type: object
       description: A setting and its value.
@@ -1371,6 +2078,39 @@ components:
           description: The flag, variable or line that set the value, or `default`.
         value:
           description: A string, a number, a boolean or a list of strings.
+    Severity:
+      type: string
+      description: How much attention something needs, most urgent first.
+      enum:
+      - error
+      - warning
+      - ok
+    Side:
+      type: object
+      description: What one node holds in a row that differs.
+      required:
+      - id
+      - name
+      - content
+      - damaged
+      properties:
+        batch:
+          type:
+          - string
+          - 'null'
+          description: The batch that wrote the content.
+        content:
+          type: string
+          description: The start of the row's content, or `(no row)`.
+        damaged:
+          type: boolean
+          description: Whether the node's rows fail their checksum.
+        id:
+          type: string
+          description: The node id.
+        name:
+          type: string
+          description: The node name.
     SnapshotFacts:
       type: object
       description: A snapshot of a datastore.
@@ -1425,6 +2165,22 @@ components:
           format: int64
           description: The number of rows.
           minimum: 0
+    SummaryPage:
+      type: object
+      description: Up to 50 values, ordered by family and then by key.
+      required:
+      - values
+      properties:
+        next:
+          type:
+          - string
+          - 'null'
+          description: The cursor of the next page. Null on the last page.
+        values:
+          type: array
+          items:
+            $ref: '#/components/schemas/ValueSummary'
+          description: The values.
     TelemetryReport:
       type: object
       description: Everything that a node sends if telemetry is enabled.
@@ -1512,6 +2268,57 @@ components:
           - string
           - 'null'
           description: The id of this upload. Null for a dry run.
+    ValueDetail:
+      type: object
+      description: A value with its first rows.
+      required:
+      - summary
+      - rows
+      - more
+      properties:
+        more:
+          type: boolean
+          description: Whether the value has more rows.
+        rows:
+          type: array
+          items:
+            $ref: '#/components/schemas/RowSummary'
+          description: Up to 50 rows.
+        summary:
+          $ref: '#/components/schemas/ValueSummary'
+          description: The value.
+    ValueSummary:
+      type: object
+      description: A value and its last change.
+      required:
+      - family
+      - key
+      - preview
+      - author
+      - author_id
+      properties:
+        author:
+          type: string
+          description: The name of the node that made the last change.
+        author_id:
+          type: string
+          description: The id of that node.
+        changed_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The time of the last change, in Unix milliseconds. Null if it was not found in the rows or the log.
+          minimum: 0
+        family:
+          type: string
+          description: The family of the value.
+        key:
+          type: string
+          description: The escaped key.
+        preview:
+          type: string
+          description: The value as `numax get` prints it, cut to 200 characters.
   responses:
     Problem:
       description: The request failed. The `detail` field says why and what to do.

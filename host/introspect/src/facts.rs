@@ -59,7 +59,7 @@ pub enum NodeState {
 }
 
 /// A problem that needs an operator's attention.
-#[derive(Debug, Clone, Serialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct Trouble {
     /// What is wrong.
     pub what: String,
@@ -89,7 +89,7 @@ pub struct MemberFacts {
 }
 
 /// The status of a module.
-#[derive(Debug, Clone, Serialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct ModuleFacts {
     /// The module name.
     pub name: String,
@@ -98,9 +98,9 @@ pub struct ModuleFacts {
     /// The id of the upload. Null for a module from `numax.toml` or the command line.
     pub version: Option<String>,
     /// Any of `command`, `http` and `reactive`. Empty while the module is not loaded.
-    pub kind: Vec<&'static str>,
+    pub kind: Vec<String>,
     /// `loading`, `starting`, `running`, `restarting`, `failing` or `stopped`.
-    pub state: &'static str,
+    pub state: String,
     /// When the module entered this state, in Unix milliseconds.
     pub since_ms: u64,
     /// The most recent failure.
@@ -130,13 +130,25 @@ pub struct ModuleFacts {
     pub cpu_ns: u64,
     /// The usage of each quota.
     pub quotas: Vec<QuotaFacts>,
+    /// The number of host calls, by interface.
+    #[serde(default)]
+    pub calls: BTreeMap<String, u64>,
+    /// The number of traps.
+    #[serde(default)]
+    pub traps: u64,
+    /// HTTP responses per second during the last five-second sample.
+    #[serde(default)]
+    pub requests_per_s: f64,
+    /// The CPU use during that sample; 1 is one core.
+    #[serde(default)]
+    pub cpu_share: f64,
 }
 
 /// The usage of one quota.
-#[derive(Debug, Clone, Serialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct QuotaFacts {
     /// The quota name, which includes the unit.
-    pub name: &'static str,
+    pub name: String,
     /// The amount in use, if measured.
     pub used: Option<u64>,
     /// The limit, if there is one.

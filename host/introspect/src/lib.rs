@@ -5,6 +5,7 @@
 
 mod control;
 mod facts;
+pub mod format;
 mod logs;
 pub mod meters;
 mod metrics;
@@ -13,6 +14,7 @@ mod telemetry;
 pub mod text;
 mod upload;
 mod values;
+pub mod views;
 
 pub use control::{Command, RuntimeControl};
 pub use facts::{
@@ -61,4 +63,33 @@ pub trait RuntimeIntrospection: Send + Sync + 'static {
 
     /// What stands under a key.
     async fn values(&self, key: String, query: ValueQuery) -> Result<ValueFacts, Problem>;
+
+    /// The state of the node and its cluster in one line, and the problems.
+    async fn overview(&self) -> views::Overview {
+        let (cluster, convergence) = (self.cluster().await, self.convergence().await);
+        views::Overview::new(self.node(), &cluster, &convergence, self.throughput(1).last())
+    }
+
+    /// All nodes with their links, version vectors and lag. Calls make the node ask its peers, at most once a second.
+    /// The first call after a pause waits up to half a second for them.
+    async fn cluster(&self) -> views::ClusterFacts;
+
+    /// The latest findings. Asks the peers as [`cluster`](Self::cluster) does.
+    async fn convergence(&self) -> views::Convergence;
+
+    /// Compares all rows with each linked peer, or joins the comparison that is running. It changes no data, and it
+    /// continues if the future is dropped.
+    async fn compare(&self) -> views::Convergence;
+
+    /// A page of values with their last change. It may be a second old, so that reading does not slow writers.
+    async fn summaries(&self, query: views::SummaryQuery) -> Result<views::SummaryPage, Problem>;
+
+    /// One of those values with its first rows.
+    async fn value_detail(&self, family: String, key: String) -> Result<views::ValueDetail, Problem>;
+
+    /// The latest operations. The node records for a filter from the first call until ten seconds after the last.
+    fn operations(&self, query: &views::OperationQuery) -> Result<views::OperationPage, Problem>;
+
+    /// The last `limit` samples of the past hour, oldest first.
+    fn throughput(&self, limit: usize) -> Vec<views::Sample>;
 }

@@ -70,6 +70,8 @@ pub struct ClusterMeters {
     pub state_transfers: u64,
     /// Comparisons that found different rows on a peer with the same batches.
     pub divergences: u64,
+    /// Values that this node has found to differ on a peer, and that have not healed.
+    pub differing_values: u64,
     /// Time of the last comparison.
     pub compared_ms: u64,
 }

@@ -1,8 +1,8 @@
 //! The facts for people: trouble first.
 
 use std::fmt::{self, Display, Formatter};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::format::{ago, latency, printable, size};
 use crate::{MemberFacts, ModuleFacts, NodeFacts, NodeState, SettingFacts};
 
 impl Display for NodeState {
@@ -77,8 +77,7 @@ pub fn settings(settings: &[SettingFacts]) -> String {
 #[must_use]
 pub fn members(members: &[MemberFacts]) -> String {
     let row = |member: &MemberFacts| {
-        let rtt =
-            member.rtt_us.map_or_else(|| "-".to_owned(), |us| format!("{:?}", Duration::from_micros(us)));
+        let rtt = member.rtt_us.map_or_else(|| "-".to_owned(), latency);
         let name = if member.name.is_empty() { "-" } else { &member.name };
         let state = match member.certificate_days_left {
             _ if member.revoked => "revoked".to_owned(),
@@ -91,67 +90,24 @@ pub fn members(members: &[MemberFacts]) -> String {
     table(["NAME", "STATE", "ADDRESS", "LINK", "RTT", "ID"], members.iter().map(row).collect())
 }
 
-/// Modules for people.
+/// Modules for people. With names of up to 16 characters, the table fits 80 columns.
 #[must_use]
 pub fn modules(modules: &[ModuleFacts]) -> String {
     let row = |module: &ModuleFacts| {
         [
-            module.name.clone(),
-            module.kind.join("+"),
-            module.state.to_owned(),
+            printable(&module.name),
+            module.state.clone(),
             ago(module.since_ms),
-            module.instances.to_string(),
-            format!("{:.2} s", Duration::from_nanos(module.cpu_ns).as_secs_f64()),
+            latency(module.cpu_ns / 1000),
             size(module.memory),
             module.answers.iter().sum::<u64>().to_string(),
-            module.commits.to_string(),
-            module.denials.to_string(),
-            module.restarts.to_string(),
             module.sha256.as_deref().map_or("-", short_hash).to_owned(),
         ]
     };
-    let head = [
-        "MODULE",
-        "KIND",
-        "STATE",
-        "SINCE",
-        "INSTANCES",
-        "CPU",
-        "MEMORY",
-        "REQUESTS",
-        "COMMITS",
-        "DENIED",
-        "RESTARTS",
-        "SHA256",
-    ];
+    let head = ["MODULE", "STATE", "SINCE", "CPU", "MEMORY", "REQUESTS", "SHA256"];
     let mut text = table(head, modules.iter().map(row).collect());
-    for module in modules {
-        if let [.., failed @ (1..)] = module.answers {
-            text.push_str(&format!(
-                "! {} answered with a status of 5xx: {failed}× in all its versions\n",
-                module.name
-            ));
-        }
-        for quota in module.quotas.iter().filter(|quota| quota.exceeded > 0) {
-            let what = match (&quota.name, quota.guaranteed, quota.limit) {
-                // Beside busy neighbours it can be far from its limit, and may only have waited.
-                (name, Some(least), Some(most)) => {
-                    format!("was short of {name} (sure of {least}, at most {most})")
-                }
-                (name, _, Some(limit)) => format!("exceeded {name} (now {limit})"),
-                (name, _, None) => format!("exceeded {name}"),
-            };
-            text.push_str(&format!("! {} {what}: {}×\n", module.name, quota.exceeded));
-        }
-        let name = format!("{}: ", module.name);
-        if let Some(why) = &module.refused {
-            let why = why.strip_prefix(&name).unwrap_or(why);
-            text.push_str(&format!("! {} was not reloaded: {why}\n", module.name));
-        }
-        if let Some(trouble) = &module.trouble {
-            let trouble = trouble.strip_prefix(&name).unwrap_or(trouble);
-            text.push_str(&format!("! {} failed last: {trouble}\n", module.name));
-        }
+    for problem in modules.iter().flat_map(ModuleFacts::problems) {
+        text += &format!("! {}\n", Vec::from_iter(problem.lines().map(printable)).join("\n"));
     }
     text
 }
@@ -160,21 +116,4 @@ pub fn modules(modules: &[ModuleFacts]) -> String {
 #[must_use]
 pub fn short_hash(hash: &str) -> &str {
     hash.get(..12).unwrap_or(hash)
-}
-
-/// How long ago it was, in the largest unit of which there are two.
-fn ago(ms: u64) -> String {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH + Duration::from_millis(ms)).unwrap_or_default();
-    let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
-    let seconds = since.as_secs();
-    let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
-    format!("{} {name}", seconds / unit)
-}
-
-fn size(bytes: u64) -> String {
-    let units = [(30, "GiB"), (20, "MiB"), (10, "KiB")];
-    match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
-        Some((shift, name)) => format!("{} {name}", bytes >> shift),
-        None => format!("{bytes} B"),
-    }
 }

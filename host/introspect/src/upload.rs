@@ -52,13 +52,8 @@ pub struct Uploaded {
     /// Changed quotas and settings, and the names of changed environment variables.
     pub changed: Vec<String>,
     /// The module's status after the switch. Null for a dry run or a staged upload.
-    #[serde(default, deserialize_with = "ignored")]
+    #[serde(default)]
     pub module: Option<ModuleFacts>,
-}
-
-/// `ModuleFacts` holds static strings and cannot be deserialized. `skip_deserializing` would hide the field from OpenAPI.
-fn ignored<'de, D: serde::Deserializer<'de>>(field: D) -> Result<Option<ModuleFacts>, D::Error> {
-    serde::de::IgnoredAny::deserialize(field).map(|_| None)
 }
 
 /// A request to switch to a version that the node has stored.

@@ -1,8 +1,14 @@
 //! What the node says of itself.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use numax_introspect::format::{counted, now_ms};
+use numax_introspect::views::{
+    ClusterFacts, Comparison, Convergence, OperationPage, OperationQuery, Sample, SummaryPage, SummaryQuery,
+    ValueDetail,
+};
 use numax_introspect::{
     KeyPage, KeyQuery, ListedSnapshot, LogRecord, MemberFacts, ModuleFacts, NodeFacts, NodeState, Problem,
     QuotaFacts, RuntimeIntrospection, SettingFacts, SnapshotFacts, TelemetryReport, Trouble, ValueFacts,
@@ -18,6 +24,7 @@ use numax_runtime::{Backend, Module, PeerState};
 use numax_snapshots::{Found, Snapshot, quiet};
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::inspector::Report;
 use crate::modules::{Modules, State, Status};
 use crate::problems::{self, unavailable};
 use crate::telemetry::{self, Telemetry};
@@ -98,6 +105,12 @@ impl RuntimeIntrospection for Modules {
             troubles.push(Trouble {
                 what: format!("it takes no writes: {reason}"),
                 next: "mend that, and start the node again".to_owned(),
+            });
+        }
+        if let Some(differing @ 1..) = node.inspector().map(|inspector| inspector.differing_values()) {
+            troubles.push(Trouble {
+                what: format!("{} between nodes", counted(differing, "value differs", "values differ")),
+                next: "`numax compare` shows the rows and what to do".to_owned(),
             });
         }
         if state == NodeState::Unavailable {
@@ -240,6 +253,67 @@ impl RuntimeIntrospection for Modules {
     async fn values(&self, key: String, query: ValueQuery) -> Result<ValueFacts, Problem> {
         look(self, move |store| numax_rest::look::values(store, &key, &query)).await
     }
+
+    async fn cluster(&self) -> ClusterFacts {
+        let node = self.node();
+        let (of_peers, own_report) = match node.inspector() {
+            Some(inspector) => (inspector.reports().await, inspector.own_report()),
+            None => (BTreeMap::new(), Report::local(node.opened_replica(), &node.history)),
+        };
+        let id = node.opened_replica().map(|replica| replica.node().to_string()).unwrap_or_default();
+        let reports = of_peers.into_iter().map(|(peer, report)| (peer.to_string(), report));
+        let reports = reports.chain([(id.clone(), Arc::new(own_report))]).collect();
+        let mut members = self.members();
+        members.push(MemberFacts {
+            id: id.clone(),
+            name: self.config().node_name.value.clone().unwrap_or_default(),
+            address: node.cluster_address().and_then(|own| Some(own.listen?.to_string())).unwrap_or_default(),
+            state: "alive",
+            ..MemberFacts::default()
+        });
+        crate::views::cluster::describe(&id, members, &reports)
+    }
+
+    async fn convergence(&self) -> Convergence {
+        match self.node().inspector() {
+            Some(inspector) => inspector.convergence().await,
+            None => {
+                let without_peers = Comparison { ended_ms: now_ms(), ..Comparison::default() };
+                Convergence { last: Some(without_peers), ..Convergence::default() }
+            }
+        }
+    }
+
+    async fn compare(&self) -> Convergence {
+        if let Some(inspector) = self.node().inspector() {
+            inspector.compare().await;
+        }
+        self.convergence().await
+    }
+
+    async fn summaries(&self, query: SummaryQuery) -> Result<SummaryPage, Problem> {
+        let replica = self.node().open().await.map_err(unavailable)?;
+        let (explorer, names) = (self.node().explorer.clone(), self.node().names());
+        tokio::task::spawn_blocking(move || explorer.page(&replica, &names(), &query))
+            .await
+            .map_err(unavailable)?
+    }
+
+    async fn value_detail(&self, family: String, key: String) -> Result<ValueDetail, Problem> {
+        let replica = self.node().open().await.map_err(unavailable)?;
+        let (explorer, names) = (self.node().explorer.clone(), self.node().names());
+        tokio::task::spawn_blocking(move || explorer.detail(&replica, &names(), &family, &key))
+            .await
+            .map_err(unavailable)?
+    }
+
+    fn operations(&self, query: &OperationQuery) -> Result<OperationPage, Problem> {
+        self.node().tap.poll(query, self.node().opened_replica(), self.node().names())
+    }
+
+    fn throughput(&self, limit: usize) -> Vec<Sample> {
+        self.node().history.last(limit)
+    }
 }
 
 /// Reads of the datastore as it is now, on a thread that may block.
@@ -280,18 +354,19 @@ impl Modules {
         let kinds = [(kind.command, "command"), (kind.http, "http"), (kind.reactive(), "reactive")];
         let routes = grant.filter(|_| kind.http).map(|grant| &grant.policy().http().routes);
         let quota = |QuotaUse { quota, used, limit, guaranteed, exceeded }| QuotaFacts {
-            name: quota.name(),
+            name: quota.name().to_owned(),
             used,
             limit,
             guaranteed,
             exceeded,
         };
+        let rates = self.node().history.rates_of(&name);
         ModuleFacts {
             name,
             sha256: self.sha256(status),
             version: status.config.as_ref().and_then(|config| config.version.clone()),
-            kind: kinds.into_iter().filter_map(|(is, name)| is.then_some(name)).collect(),
-            state: status.state.name(),
+            kind: kinds.into_iter().filter_map(|(is, name)| is.then_some(name)).map(str::to_owned).collect(),
+            state: status.state.name().to_owned(),
             since_ms: ms(status.since),
             trouble: status.trouble.clone(),
             refused: status.refused.clone(),
@@ -306,6 +381,14 @@ impl Modules {
             denials: counters.denials,
             cpu_ns: u64::try_from(counters.cpu.as_nanos()).unwrap_or(u64::MAX),
             quotas: status.module.iter().flat_map(Module::quotas).map(quota).collect(),
+            calls: grant
+                .iter()
+                .flat_map(|grant| grant.calls())
+                .map(|(name, calls)| (name.to_owned(), calls))
+                .collect(),
+            traps: grant.iter().flat_map(|grant| grant.traps()).map(|(_, traps)| traps).sum(),
+            requests_per_s: rates.requests_per_s,
+            cpu_share: rates.cpu_share,
         }
     }
 }

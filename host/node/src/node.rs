@@ -17,9 +17,13 @@ use crate::added_peers::AddedPeers;
 use crate::cluster::{ClusterAddress, ClusterHandle};
 use crate::config::{NodeConfig, follow};
 use crate::datastore::Datastore;
+use crate::history::History;
+use crate::inspector::Inspector;
+use crate::names::Names;
 use crate::snapshots::Snapshots;
 use crate::store_sizes::StoreSizes;
 use crate::telemetry::Mean;
+use crate::views::{operations::Tap, values::Explorer};
 
 /// A running node. Clones are the same node.
 #[derive(Clone)]
@@ -32,6 +36,9 @@ pub struct Node {
     pub(crate) sizes: StoreSizes,
     /// Connected peers, sampled only while telemetry is enabled.
     pub(crate) mean_peers: Arc<Mean>,
+    pub(crate) history: Arc<History>,
+    pub(crate) tap: Arc<Tap>,
+    pub(crate) explorer: Arc<Explorer>,
     bus: Bus,
     settings: watch::Receiver<NodeConfig>,
     _cluster_ports: Option<Arc<[OwnPort; 2]>>,
@@ -48,8 +55,11 @@ impl Node {
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let (bus, settings) = (Bus::default(), follow(config));
+        let history = Arc::<History>::default();
         let cluster = match config.clustered() {
-            true => Some(Arc::new(ClusterHandle::start(settings.clone(), &datastore, &bus).await?)),
+            true => Some(Arc::new(
+                ClusterHandle::start(settings.clone(), &datastore, &bus, history.clone()).await?,
+            )),
             false => {
                 if numax_net::join::first_peers(datastore.path()).is_ok_and(|peers| !peers.is_empty()) {
                     tracing::warn!(
@@ -75,6 +85,9 @@ impl Node {
             added_peers,
             snapshots,
             sizes: StoreSizes::default(),
+            history,
+            tap: Arc::default(),
+            explorer: Arc::default(),
             bus,
             settings,
             mean_peers: Arc::default(),
@@ -98,6 +111,9 @@ impl Node {
             added_peers: None,
             snapshots,
             sizes: StoreSizes::default(),
+            history: Arc::default(),
+            tap: Arc::default(),
+            explorer: Arc::default(),
             bus: Bus::default(),
             settings,
             mean_peers: Arc::default(),
@@ -162,9 +178,27 @@ impl Node {
 
     /// The meters of replication; all zero without a cluster.
     pub(crate) fn cluster_meters(&self) -> ClusterMeters {
-        self.cluster
-            .as_ref()
-            .map_or_else(crate::cluster::meters::zero, |cluster| cluster.meters.borrow().clone())
+        self.cluster.as_ref().map_or_else(crate::cluster::meters::zero, |cluster| ClusterMeters {
+            differing_values: cluster.inspector.differing_values(),
+            ..cluster.meters.borrow().clone()
+        })
+    }
+
+    pub(crate) fn inspector(&self) -> Option<&Arc<Inspector>> {
+        self.cluster.as_ref().map(|cluster| &cluster.inspector)
+    }
+
+    /// The replica, if the datastore is open.
+    pub(crate) fn opened_replica(&self) -> Option<&Replica> {
+        self.datastore.opened().map(|open| &open.replica)
+    }
+
+    /// A function that returns the current names of all nodes. It does not keep the datastore open.
+    pub(crate) fn names(&self) -> impl Fn() -> Names + Send + use<> {
+        let own = self.opened_replica().map(Replica::node).unwrap_or_default();
+        let (name, bus) =
+            (self.settings.borrow().node_name.value.clone().unwrap_or_default(), self.bus.clone());
+        move || Names::new(own, &name, &bus)
     }
 
     /// Ends the node: tells the peers, ends the links, then closes the datastore with everything

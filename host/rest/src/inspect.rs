@@ -78,7 +78,7 @@ pub(crate) fn row_name(kind: Kind, sub: &[u8], facts: &RowFacts) -> String {
 }
 
 /// What a write says, for people.
-fn content(kind: Kind, value: &Bytes) -> String {
+pub(crate) fn content(kind: Kind, value: &Bytes) -> String {
     match kind {
         Kind::Counter | Kind::PnCounter => {}
         Kind::Set => return "present".to_string(),

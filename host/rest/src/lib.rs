@@ -21,6 +21,7 @@ pub mod repair;
 pub mod replay;
 pub mod scratch;
 pub mod store;
+pub mod summary;
 pub mod value;
 
 mod apply;

@@ -5,6 +5,7 @@ use numax_crdt::{
     Key, Kind, Position, Range, Rows,
     family::{HEAD, counters, entries, exists, lists},
 };
+use numax_replica::at_rest::StateView;
 use serde_json::{Value as Json, json};
 
 use crate::{RestError, escape::escape, store::Store};
@@ -32,7 +33,11 @@ impl Value {
     /// # Errors
     /// When rows cannot be read or are damaged, and for texts in a program that cannot edit them.
     pub fn read(store: &Store, kind: Kind, key: &Key) -> Result<Self, RestError> {
-        let rows = store.rows().value(kind, key);
+        Self::of(store.rows(), kind, key)
+    }
+
+    pub(crate) fn of(view: &StateView, kind: Kind, key: &Key) -> Result<Self, RestError> {
+        let rows = view.value(kind, key);
         let all = Range::default();
         Ok(match kind {
             Kind::Counter => {

@@ -84,6 +84,10 @@ pub fn encode(message: &Message) -> Bytes {
             put_dot(&mut out, last);
             put_intake(&mut out, *intake);
         }
+        Message::Inspect { id, body } | Message::Inspected { id, body } => {
+            put_varint(&mut out, *id);
+            put_bytes(&mut out, body);
+        }
         Message::Skipped { .. } => {}
     }
     out.into()
@@ -145,6 +149,10 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::FLEETING => Message::Fleeting(fleeting(&mut body)?),
         message::FLEETING_ACK => Message::FleetingAck(body.varint("bytes of fleeting messages")?),
         message::WANT_VECTOR => Message::WantVector(VersionVector::read(&mut body)?),
+        message::INSPECT => Message::Inspect { id: body.varint(WHAT)?, body: body.bytes(WHAT, MAX_FRAME)? },
+        message::INSPECTED => {
+            Message::Inspected { id: body.varint(WHAT)?, body: body.bytes(WHAT, MAX_FRAME)? }
+        }
         message::OPTIONAL.. => {
             return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);
         }

@@ -201,6 +201,20 @@ pub enum Message {
     /// Batches that the sender has and the receiver has not confirmed. The response is a [`Vector`](Self::Vector) of these
     /// origins. Optional: it only measures replication lag.
     WantVector(VersionVector),
+    /// A diagnostic request, for a dashboard or a comparison of rows. Optional: replication does not depend on it.
+    Inspect {
+        /// Chosen by the sender, and repeated in the reply.
+        id: u64,
+        /// JSON that the crate `numax-node` defines.
+        body: Bytes,
+    },
+    /// The reply to [`Inspect`](Self::Inspect). Optional.
+    Inspected {
+        /// The number of the request.
+        id: u64,
+        /// JSON that the crate `numax-node` defines.
+        body: Bytes,
+    },
     /// Why the sender ends the link.
     Error(WireError),
     /// An optional message that this build does not know. To be ignored.
@@ -232,6 +246,8 @@ pub(crate) const FLEETING_ACK: u16 = 19;
 /// Types from here on may be skipped by who does not know them.
 pub(crate) const OPTIONAL: u16 = 0x8000;
 pub(crate) const WANT_VECTOR: u16 = 0x8010;
+pub(crate) const INSPECT: u16 = 0x8020;
+pub(crate) const INSPECTED: u16 = 0x8021;
 
 impl Message {
     /// The stream that the message takes.
@@ -239,7 +255,7 @@ impl Message {
     pub fn class(&self) -> Class {
         match self {
             Self::Push(_) => Class::Ops,
-            Self::Piece { .. } => Class::Bulk,
+            Self::Piece { .. } | Self::Inspect { .. } | Self::Inspected { .. } => Class::Bulk,
             Self::Fleeting(_) => Class::Fleeting,
             _ => Class::Control,
         }
@@ -269,6 +285,8 @@ impl Message {
             Self::Fleeting(_) => FLEETING,
             Self::FleetingAck(_) => FLEETING_ACK,
             Self::WantVector(_) => WANT_VECTOR,
+            Self::Inspect { .. } => INSPECT,
+            Self::Inspected { .. } => INSPECTED,
             Self::Skipped { kind } => *kind,
         }
     }

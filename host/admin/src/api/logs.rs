@@ -16,7 +16,7 @@ use super::extract::{Node, Params, json};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An idle stream sends a comment this often, so that proxies keep it open.
-const KEEP_ALIVE: Duration = Duration::from_secs(15);
+pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

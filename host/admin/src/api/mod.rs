@@ -13,6 +13,7 @@ mod openapi;
 mod peers;
 mod snapshots;
 mod status;
+mod views;
 
 use std::sync::Arc;
 
@@ -56,6 +57,14 @@ fn routes() -> OpenApiRouter<Arc<dyn RuntimeControl>> {
         .routes(routes!(snapshots::list_snapshots))
         .routes(routes!(logs::list_logs))
         .routes(routes!(logs::stream_logs))
+        .routes(routes!(views::get_overview))
+        .routes(routes!(views::get_cluster))
+        .routes(routes!(views::get_convergence))
+        .routes(routes!(views::list_values))
+        .routes(routes!(views::get_value_detail))
+        .routes(routes!(views::list_operations))
+        .routes(routes!(views::stream_operations))
+        .routes(routes!(views::get_throughput))
 }
 
 fn document() -> utoipa::openapi::OpenApi {

@@ -14,10 +14,12 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use http::{Method, Request};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
+use numax_introspect::views::Convergence;
 use numax_introspect::{
     Activation, Command, KeyPage, KeyQuery, ListedSnapshot, LogRecord, Problem, SnapshotFacts, Upload,
     UploadMode, Uploaded, ValueQuery,
 };
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -69,6 +71,17 @@ impl Client {
     /// Gets `node`, `config`, `modules` or `peers`, as JSON or as text for a terminal.
     pub async fn get(&self, resource: &str, json: bool) -> Result<String> {
         within(QUICK_TIMEOUT, self.text(Call::new(Method::GET, &[resource]).format(json))).await?
+    }
+
+    /// Gets and parses the resource at a path below `/api/v1`.
+    pub async fn fetch<T: DeserializeOwned>(&self, path: &[&str], query: impl Serialize) -> Result<T> {
+        let call = Call::new(Method::GET, path).query(query)?;
+        within(QUICK_TIMEOUT, self.parsed(call)).await?
+    }
+
+    /// Has the node compare its rows with its peers, and returns the findings.
+    pub async fn compare(&self) -> Result<Convergence> {
+        self.parsed(Call::new(Method::GET, &["convergence"]).query([("compare", true)])?).await
     }
 
     /// Posts `reload`, `stop` or `start`, and returns the module's status as JSON.

@@ -270,6 +270,7 @@ impl Cluster {
         state.requests += match &message {
             Message::Digest(_)
             | Message::Rows(_)
+            | Message::Inspect { .. }
             | Message::Members(swim::Message::Ping(_) | swim::Message::Digest { .. }) => 1,
             Message::Vector(origins)
             | Message::WantVector(origins)
@@ -286,6 +287,8 @@ impl Cluster {
             Message::Hello(hello) if state.hello.is_none() => self.hello(link, hello, fx),
             Message::Error(error) => self.peer_error(link, error, fx),
             Message::Skipped { .. } => {}
+            // The node handles these outside the protocol.
+            Message::Inspect { .. } | Message::Inspected { .. } => {}
             // These have streams of their own, so they may overtake the hello. Anti-entropy brings batches again.
             Message::Push(_) | Message::Piece { .. } if !state.ready() => {}
             Message::Fleeting(message) => self.fleeting(link, message, fx),

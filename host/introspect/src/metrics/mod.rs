@@ -119,6 +119,8 @@ fn replication(page: &mut Page, cluster: &ClusterMeters) {
     page.counter("numax_state_transfers_total", "State transfers received.").value(cluster.state_transfers);
     page.counter("numax_divergences_total", "Comparisons that found different rows on a peer.")
         .value(cluster.divergences);
+    page.gauge("numax_differing_values", "Values that differ on a peer and have not healed.")
+        .value(cluster.differing_values);
     page.gauge("numax_compared_timestamp_seconds", "Time of the last comparison with a peer, or 0.")
         .value(cluster.compared_ms / 1000);
 }

@@ -42,9 +42,13 @@ pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
     quotas(page, modules, |quota| Some(quota.exceeded));
 
     page.counter("numax_http_requests_total", "Responses, by status class.");
-    let responses = modules.iter().filter(|module| module.kind.contains(&"http")).flat_map(|module| {
-        ["1xx", "2xx", "3xx", "4xx", "5xx"].map(|class| (&module.name, class)).into_iter().zip(module.answers)
-    });
+    let responses =
+        modules.iter().filter(|module| module.kind.iter().any(|kind| kind == "http")).flat_map(|module| {
+            ["1xx", "2xx", "3xx", "4xx", "5xx"]
+                .map(|class| (&module.name, class))
+                .into_iter()
+                .zip(module.answers)
+        });
     for ((module, class), count) in summed(responses) {
         page.sample(&[("module", module), ("class", class)], count);
     }
@@ -78,7 +82,10 @@ pub(super) fn meters(page: &mut Page, modules: &BTreeMap<String, ModuleMeters>) 
 
 fn quotas(page: &mut Page, modules: &[ModuleFacts], read: fn(&QuotaFacts) -> Option<u64>) {
     let all = modules.iter().flat_map(|module| {
-        module.quotas.iter().filter_map(move |quota| Some(((&module.name, quota.name), read(quota)?)))
+        module
+            .quotas
+            .iter()
+            .filter_map(move |quota| Some(((&module.name, quota.name.as_str()), read(quota)?)))
     });
     for ((module, quota), value) in summed(all) {
         page.sample(&[("module", module), ("quota", quota)], value);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report, SlowestPeer};
-use numax_crdt::{Dot, Told};
+use numax_crdt::{Ask, Dot, NodeId, Told};
 use numax_net::{NetEvent, NetEvents, NetHandle, SendError};
 use numax_replica::{Applied, Replica, Seldom};
 use numax_runtime::{Bus, Message as Published};
@@ -20,6 +20,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::members::{Members, printable};
 use super::meters::Recorder;
 use super::net;
+use crate::inspector::{Inspector, Outgoing};
 
 /// What the datastore was asked, each with its number. The protocol limits how much. They are first polled in the order
 /// in which they were added, so batches reach the committer as they came; as tasks they would overtake each other.
@@ -63,6 +64,9 @@ pub(super) struct Driver {
     said: Said,
     meters: Recorder,
     measured: Instant,
+    inspector: Arc<Inspector>,
+    /// The peer whose rows were just reported to differ.
+    differing: Option<NodeId>,
 }
 
 /// What peers try again and again while its cause lasts.
@@ -82,6 +86,7 @@ impl Driver {
         net: NetHandle,
         caught_up: watch::Sender<bool>,
         meters: Recorder,
+        inspector: Arc<Inspector>,
     ) -> Self {
         let now = Instant::now();
         Self {
@@ -102,6 +107,8 @@ impl Driver {
             said: Said::default(),
             meters,
             measured: now,
+            inspector,
+            differing: None,
         }
     }
 
@@ -110,6 +117,7 @@ impl Driver {
         mut self,
         has_peers: bool,
         mut network: NetEvents,
+        mut inspections: Outgoing,
         mut stopped: oneshot::Receiver<()>,
     ) {
         let mut feed = self.replica.applied();
@@ -136,6 +144,10 @@ impl Driver {
                 Some(Published { module, topic, payload, .. }) = self.published.recv() => {
                     self.step(Event::Publish { module, topic, payload });
                 }
+                Some((peer, message)) = inspections.recv() => match self.members.link_with(peer) {
+                    Some(link) => self.carry_out(Effect::Send { link, message }),
+                    None => self.inspector.disconnected(|other| other == peer),
+                },
                 Ok(()) = awaited.changed() => {
                     let batch = *awaited.borrow_and_update();
                     batch.into_iter().for_each(|batch| self.step(Event::WantAck(batch)));
@@ -169,6 +181,8 @@ impl Driver {
                 () = &mut timer => {}
             }
         };
+        drop(inspections);
+        self.inspector.disconnected(|_| true);
         self.bus.set_lagging(false);
         self.bus.set_backed_up(Default::default());
         self.bus.flow().without_peers();
@@ -198,10 +212,12 @@ impl Driver {
             return;
         }
         self.measured = Instant::now();
-        if self.meters.measures_lag {
+        self.inspector.tick();
+        let with_lag = self.meters.measures_lag || self.inspector.is_watched();
+        if with_lag {
             self.step(Event::MeasureLag);
         }
-        self.meters.publish(&self.cluster);
+        self.meters.publish(&self.cluster, with_lag);
     }
 
     fn now(&self) -> Millis {
@@ -276,9 +292,18 @@ impl Driver {
             Event::Frame { link, message: Message::Members(message) } => {
                 self.members.received(*link, message)
             }
+            Event::Frame {
+                link,
+                message: message @ (Message::Inspect { .. } | Message::Inspected { .. }),
+            } => {
+                if let Some(peer) = self.members.peer(*link) {
+                    self.inspector.received(peer, message.clone());
+                }
+            }
             Event::LinkDown { link } | Event::LinkRefused { link } => {
                 if let Some(peer) = self.members.peer(*link) {
                     self.meters.peer(peer).disconnects += 1;
+                    self.inspector.disconnected(|other| other == peer);
                 }
                 self.members.unlinked(*link);
             }
@@ -295,8 +320,14 @@ impl Driver {
         match effect {
             Effect::Ask { request, ask } => {
                 let replica = self.replica.clone();
-                let asked =
-                    async move { (request, replica.ask(ask).await.map_err(|error| error.to_string())) };
+                let differing = self.differing.take_if(|_| matches!(ask, Ask::Unite));
+                let explained = differing.map(|peer| Box::pin(self.inspector.clone().explain(peer)));
+                let asked = async move {
+                    if let Some(explained) = explained {
+                        explained.await;
+                    }
+                    (request, replica.ask(ask).await.map_err(|error| error.to_string()))
+                };
                 // Once this task has used up tokio's budget, a request would not take its place in the queue, and each wake would poll
                 // thousands in vain.
                 self.requests.push(Box::pin(tokio::task::unconstrained(asked)));
@@ -339,6 +370,9 @@ impl Driver {
             Effect::MemberChanged(node) => {
                 let swim = self.cluster.membership();
                 self.members.changed(node, swim);
+                if swim.member(node).is_none() {
+                    self.inspector.forget_member(node);
+                }
                 if swim.member(node).is_some_and(|member| member.state() == numax_swim::State::Suspect) {
                     self.net.doubt(node);
                 }
@@ -358,6 +392,11 @@ impl Driver {
 
     fn report(&mut self, report: &Report) {
         self.meters.count(report);
+        match report {
+            Report::RowsDiffer { peer } => self.differing = Some(*peer),
+            Report::TransferEnds => self.inspector.recheck_soon(),
+            _ => {}
+        }
         match report {
             Report::Members(numax_swim::Report::Twin) => tracing::warn!(
                 "another process runs with this node's key, because its datastore was copied: stop one of them, and give it \
@@ -394,7 +433,7 @@ impl Driver {
             Report::RowsDiffer { peer } => tracing::error!(
                 %peer,
                 "a peer has the same batches and other rows: the memory of a running node was copied (a machine was cloned \
-                 or put back while it ran). Both now keep what either has; check the values written at that time, and stop \
+                 or put back while it ran). Both now keep what either has; check the values that `numax compare` lists, and stop \
                  nodes before copying them"
             ),
             Report::TransferBegins => tracing::info!(

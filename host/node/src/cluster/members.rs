@@ -33,6 +33,11 @@ impl Members {
         self.links.get(&link).map(|link| link.peer)
     }
 
+    /// The newest link with a peer.
+    pub(super) fn link_with(&self, peer: NodeId) -> Option<LinkId> {
+        self.links.iter().rev().find(|(_, link)| link.peer == peer).map(|(id, _)| *id)
+    }
+
     pub(super) fn unlinked(&mut self, link: LinkId) {
         if let Some(Link { peer, .. }) = self.links.remove(&link) {
             self.bus.set_round_trip(peer, None);

@@ -19,7 +19,7 @@ pub(crate) fn zero() -> ClusterMeters {
 }
 
 pub(super) struct Recorder {
-    /// Measuring lag costs two small frames a second on a busy link. A node without a listener for metrics skips it.
+    /// Measuring lag costs two small frames a second on a busy link. Without a listener for metrics, it needs a viewer.
     pub(super) measures_lag: bool,
     totals: ClusterMeters,
     peers: BTreeMap<NodeId, PeerMeters>,
@@ -49,7 +49,7 @@ impl Recorder {
         }
     }
 
-    pub(super) fn publish(&mut self, cluster: &Cluster) {
+    pub(super) fn publish(&mut self, cluster: &Cluster, with_lag: bool) {
         let totals = cluster.totals();
         self.totals.messages_dropped = totals.messages_dropped;
         if std::mem::replace(&mut self.comparisons, totals.comparisons) < totals.comparisons {
@@ -59,7 +59,7 @@ impl Recorder {
             peer.connects > peer.disconnects || cluster.membership().member(*id).is_some()
         });
         let mut peers = self.peers.clone();
-        for (id, lag) in cluster.lags() {
+        for (id, lag) in cluster.lags().filter(|_| with_lag) {
             let peer = peers.entry(id).or_default();
             (peer.lag, peer.lacks) = (Some(Duration::from_millis(lag.ms)), Some(lag.batches));
         }

@@ -25,6 +25,8 @@ use tokio::task::JoinHandle;
 use crate::NodeError;
 use crate::config::NodeConfig;
 use crate::datastore::Datastore;
+use crate::history::History;
+use crate::inspector::{Inspector, Sources};
 use driver::Driver;
 
 /// Where other nodes reach this one.
@@ -41,6 +43,7 @@ pub(crate) struct ClusterHandle {
     address: ClusterAddress,
     pub(crate) net: NetHandle,
     pub(crate) meters: watch::Receiver<ClusterMeters>,
+    pub(crate) inspector: Arc<Inspector>,
     caught_up: watch::Receiver<bool>,
     stop: Mutex<Option<oneshot::Sender<()>>>,
     task: tokio::sync::Mutex<Option<JoinHandle<()>>>,
@@ -52,6 +55,7 @@ impl ClusterHandle {
         settings: watch::Receiver<NodeConfig>,
         datastore: &Arc<Datastore>,
         bus: &Bus,
+        history: Arc<History>,
     ) -> Result<Self, NodeError> {
         let config = settings.borrow().clone();
         // First: a start that fails must not leave a datastore which `numax join` takes for one in use.
@@ -64,7 +68,7 @@ impl ClusterHandle {
         let addresses = net.reached_at().iter().map(ToString::to_string).collect();
         let began = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let began = u64::try_from(began.as_millis()).unwrap_or_default();
-        let identity = Identity { node: open.node, cluster_id, name, addresses, began };
+        let identity = Identity { node: open.node, cluster_id, name: name.clone(), addresses, began };
         let cluster = Cluster::new(
             Config {
                 fanout: config.fanout.value,
@@ -78,12 +82,22 @@ impl ClusterHandle {
         let (joined, caught_up) = watch::channel(false);
         let is_monitored = config.observability_listen.value.or(config.api_listen.value).is_some();
         let (recorder, meters) = meters::Recorder::new(is_monitored);
-        let driver = Driver::new(cluster, bus.clone(), open.replica, net.clone(), joined, recorder);
-        let task = tokio::spawn(driver.run(has_peers, events, stopped));
+        let (inspector, inspections) = Inspector::new(Sources {
+            name,
+            replica: open.replica.clone(),
+            net: net.clone(),
+            bus: bus.clone(),
+            history,
+            meters: meters.clone(),
+        });
+        let driver =
+            Driver::new(cluster, bus.clone(), open.replica, net.clone(), joined, recorder, inspector.clone());
+        let task = tokio::spawn(driver.run(has_peers, events, inspections, stopped));
         Ok(Self {
             address: ClusterAddress { listen, node: open.node },
             net,
             meters,
+            inspector,
             caught_up,
             stop: Mutex::new(Some(stop)),
             task: tokio::sync::Mutex::new(Some(task)),

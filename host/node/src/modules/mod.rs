@@ -16,10 +16,11 @@ mod watch;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use numax_introspect::views::SAMPLE_SECONDS;
 use numax_runtime::{Module, ModuleOptions};
 use tokio::sync::mpsc::Sender;
 use tokio::sync::oneshot;
@@ -28,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::Node;
 use crate::config::{ModuleConfig, NodeConfig};
+use crate::history::Totals;
 use http::Http;
 use keeper::{First, Kept};
 use load::Loader;
@@ -57,10 +59,10 @@ struct Inner {
 }
 
 impl Modules {
-    /// None yet. Compiled code is kept in the folder `cache`, if there is one.
+    /// None yet. Compiled code is kept in the folder `cache`, if there is one. Needs a tokio runtime.
     #[must_use]
     pub fn new(node: &Node, config: &NodeConfig, cache: Option<PathBuf>) -> Self {
-        Self(Arc::new(Inner {
+        let inner = Arc::new(Inner {
             loader: Arc::new(Loader::new(node.clone(), config.clone(), cache)),
             http: Arc::new(Http::new(config)),
             kept: Mutex::default(),
@@ -70,7 +72,20 @@ impl Modules {
             started: SystemTime::now(),
             tasks: Mutex::default(),
             stop: CancellationToken::new(),
-        }))
+        });
+        tokio::spawn(Self::record_history(Arc::downgrade(&inner)));
+        Self(inner)
+    }
+
+    async fn record_history(modules: Weak<Inner>) {
+        loop {
+            tokio::time::sleep(Duration::from_secs(SAMPLE_SECONDS)).await;
+            let Some(modules) = modules.upgrade().map(Self) else { return };
+            let (node, all) = (modules.node(), modules.all());
+            let totals =
+                Totals::read(node.opened_replica(), all.values().filter_map(|status| status.module.clone()));
+            node.history.record(totals, |name| all.contains_key(name));
+        }
     }
 
     /// Starts a module, at once, and answers what came of the first attempt. After one that failed it is tried again,

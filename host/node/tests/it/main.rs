@@ -15,4 +15,5 @@ mod metrics;
 mod modules;
 mod snapshot;
 mod told;
+mod views;
 mod world;

@@ -38,6 +38,14 @@ impl Replica {
         }
     }
 
+    /// A view of the rows that the engine has. It forces no flush, so it lacks up to a flush interval of commits. Blocks.
+    ///
+    /// # Errors
+    /// When the engine cannot be read.
+    pub fn flushed_view(&self) -> Result<StateView, numax_store::KvError> {
+        StateView::new(self.inner.reader.shared.engine().view()?)
+    }
+
     /// See [`Core::transfer_state`](crate::Core::transfer_state). Blocks for a moment.
     pub fn transfer_state(&self) -> Option<TransferState> {
         self.inner.machine().core.transfer_state()

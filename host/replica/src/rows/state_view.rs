@@ -72,6 +72,20 @@ impl StateView {
         Ok(())
     }
 
+    /// Like [`verify`](Self::verify) for [`Table::Rows`], but passes each row's family, key and subkey.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn verify_rows<E: From<KvError>>(
+        &self,
+        mut visit: impl FnMut(Kind, &Key, &[u8], &Bytes) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.verify(&[Table::Rows], |(table, key, row)| {
+            let name = [&[table as u8], &key[..]].concat();
+            name::parse(&name).map_or(Ok(()), |(kind, key, sub)| visit(kind, &key, sub, &row))
+        })
+    }
+
     /// Whether they replaced a datastore's rows, and it was not opened since: then its log restarts.
     pub fn is_handed_over(&self) -> bool {
         self.notes.node.is_none() && self.notes.position > 0

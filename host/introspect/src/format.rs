@@ -1,0 +1,116 @@
+//! Numbers, times and untrusted text, formatted alike for the command line, the dashboard and `numax top`.
+
+use std::time::UNIX_EPOCH;
+
+/// The current time in Unix milliseconds.
+pub fn now_ms() -> u64 {
+    u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
+}
+
+/// `1,204`.
+pub fn count(number: u64) -> String {
+    if number < 1000 { number.to_string() } else { format!("{},{:03}", count(number / 1000), number % 1000) }
+}
+
+/// `1 row` or `1,204 rows`.
+pub fn counted(number: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", count(number), if number == 1 { singular } else { plural })
+}
+
+/// `0`, `0.4` or `1,184`, without a unit.
+pub fn rate(rate: f64) -> String {
+    if rate > 0.0 && rate < 9.95 { format!("{rate:.1}") } else { count(rate.round() as u64) }
+}
+
+/// A share from 0 to 1, as `0.4%` or `62%`.
+pub fn percent(share: f64) -> String {
+    format!("{}%", rate(share * 100.0))
+}
+
+/// Microseconds, as `0.42 ms`, `12 ms` or `1.5 s`.
+pub fn latency(us: u64) -> String {
+    match us {
+        ..1_000 => format!("{:.2} ms", us as f64 / 1e3),
+        1_000..1_000_000 => format!("{} ms", rate(us as f64 / 1e3)),
+        _ => format!("{} s", rate(us as f64 / 1e6)),
+    }
+}
+
+/// Milliseconds, in the largest unit of which there are two: `90 s` or `3 h`.
+pub fn span(ms: u64) -> String {
+    let (seconds, units) = (ms / 1000, [(86_400, "d"), (3_600, "h"), (60, "min")]);
+    let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
+    format!("{} {name}", seconds / unit)
+}
+
+/// The [`span`] since a Unix time in milliseconds.
+pub fn ago(ms: u64) -> String {
+    span(now_ms().saturating_sub(ms))
+}
+
+/// The time of day in UTC, as `14:03:12.084`.
+pub fn clock(ms: u64) -> String {
+    format!("{:02}:{:02}:{:02}.{:03}", ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1000 % 60, ms % 1000)
+}
+
+/// `212 MiB`.
+pub fn size(bytes: u64) -> String {
+    let units = [(30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
+        Some((shift, name)) => format!("{} {name}", bytes >> shift),
+        None => format!("{bytes} B"),
+    }
+}
+
+/// Cuts a text to at most `limit` characters, of which the last is then `…`.
+pub fn clip(text: &str, limit: usize) -> String {
+    match text.chars().nth(limit) {
+        Some(_) => text.chars().take(limit.saturating_sub(1)).chain(['…']).collect(),
+        None => text.to_owned(),
+    }
+}
+
+/// Writes control characters as `\xNN`, so that a terminal does not interpret them.
+pub fn printable(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for letter in text.chars() {
+        match letter.is_control() {
+            true => out += &format!("\\x{:02x}", u32::from(letter)),
+            false => out.push(letter),
+        }
+    }
+    out
+}
+
+/// Breaks a text into lines at spaces.
+pub fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < width => line.extend([" ", word]),
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_short_and_have_units() {
+        assert_eq!([0, 999, 1_002_030].map(count), ["0", "999", "1,002,030"]);
+        assert_eq!([0.0, 0.42, 9.99, 1184.4].map(rate), ["0", "0.4", "10", "1,184"]);
+        assert_eq!([420, 1_900, 12_300, 1_500_000].map(latency), ["0.42 ms", "1.9 ms", "12 ms", "1.5 s"]);
+        assert_eq!([999, 119_000, 7_200_000].map(span), ["0 s", "119 s", "2 h"]);
+        assert_eq!(clock(1_700_000_000_123), "22:13:20.123");
+    }
+
+    #[test]
+    fn text_is_cut_by_characters_and_loses_its_escapes() {
+        assert_eq!([clip("größe", 5), clip("größe", 4)], ["größe", "grö…"]);
+        assert_eq!(printable("a\x1b[2J\u{9b}\n"), r"a\x1b[2J\x9b\x0a");
+        assert_eq!(wrap("one two three", 7), ["one two", "three"]);
+    }
+}

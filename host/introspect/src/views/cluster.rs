@@ -1,0 +1,109 @@
+//! The nodes of a cluster, their links and their progress.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Severity;
+use crate::format;
+
+/// Lag is measured once a second, so a shorter one is normal under load.
+const BEHIND_MS: u64 = 3_000;
+
+/// The cluster as one node sees it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct ClusterFacts {
+    /// All known nodes, including this one. Nodes with a problem come first, then by name.
+    pub nodes: Vec<ClusterNode>,
+    /// The links of this node and of the nodes that report to it. Each pair appears once.
+    pub links: Vec<LinkFacts>,
+}
+
+/// One node. A node that runs an older version, or has no link with this one, reports nothing about itself.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct ClusterNode {
+    /// The node id.
+    pub id: String,
+    /// The node name, or the start of its id.
+    pub name: String,
+    /// Whether this is the node that was asked.
+    pub is_self: bool,
+    /// `alive`, `suspect`, `dead` or `left`.
+    pub state: String,
+    /// The cluster address, or empty.
+    pub address: String,
+    /// `quic` or `tcp`, if the node has a link with this one.
+    pub transport: Option<String>,
+    /// The round-trip time from this node, in microseconds.
+    pub rtt_us: Option<u64>,
+    /// The numax version, if reported.
+    pub version: Option<String>,
+    /// The start time in Unix milliseconds, if reported.
+    pub started_ms: Option<u64>,
+    /// Operations written on that node per second, if reported.
+    pub ops_per_s: Option<f64>,
+    /// The number of batches that the node has not confirmed, if measured.
+    pub lacks: Option<u64>,
+    /// The age of the oldest such batch, in milliseconds.
+    pub lag_ms: Option<u64>,
+    /// The version vector, if reported: the number of applied batches by the id of the node that wrote them.
+    pub vector: Option<BTreeMap<String, u64>>,
+}
+
+/// A connection between two nodes.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct LinkFacts {
+    /// The id of the node that reported the link.
+    pub from: String,
+    /// The id of the other node.
+    pub to: String,
+    /// The round-trip time in microseconds, if measured.
+    pub rtt_us: Option<u64>,
+}
+
+impl ClusterFacts {
+    /// The name of a node, or the start of its id if it is not a member.
+    pub fn name_of<'a>(&'a self, id: &'a str) -> &'a str {
+        self.nodes.iter().find(|node| node.id == id).map_or(id.get(..8).unwrap_or(id), |node| &node.name)
+    }
+
+    /// The id of each node that has written, with the most batches that any node has of it. Ordered by name.
+    pub fn writers(&self) -> Vec<(&str, u64)> {
+        let mut most = BTreeMap::<&str, u64>::new();
+        for (writer, batches) in self.nodes.iter().flat_map(|node| node.vector.iter().flatten()) {
+            let entry = most.entry(writer).or_default();
+            *entry = (*entry).max(*batches);
+        }
+        let mut writers = Vec::from_iter(most);
+        writers.sort_by_cached_key(|(id, _)| self.name_of(id));
+        writers
+    }
+}
+
+impl ClusterNode {
+    /// Whether the node lags by more than replication normally takes.
+    pub fn is_behind(&self) -> bool {
+        self.lag_ms.is_some_and(|lag| lag >= BEHIND_MS)
+    }
+
+    /// How much attention the node needs.
+    pub fn severity(&self) -> Severity {
+        match self.state.as_str() {
+            "dead" => Severity::Error,
+            "alive" if !self.is_behind() => Severity::Ok,
+            _ => Severity::Warning,
+        }
+    }
+
+    /// `in sync`, `lacks 312 batches, 4 s` or `unknown`.
+    pub fn progress(&self) -> String {
+        match self.lacks.zip(self.lag_ms) {
+            Some((lacks, lag)) if self.is_behind() => {
+                format!("lacks {}, {}", format::counted(lacks, "batch", "batches"), format::span(lag))
+            }
+            Some(_) if self.vector.is_some() => "in sync".to_owned(),
+            _ => "unknown".to_owned(),
+        }
+    }
+}

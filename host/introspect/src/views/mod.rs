@@ -1,0 +1,22 @@
+//! The facts behind the views of the dashboard and of `numax top`, with the wording that both share with the command line.
+//!
+//! Fields that end in `_ms` and name a moment are Unix milliseconds. A node's `name` is its configured name, or else the
+//! first eight digits of its id.
+
+mod cluster;
+mod convergence;
+mod modules;
+mod operations;
+mod overview;
+mod throughput;
+mod values;
+
+pub use cluster::{ClusterFacts, ClusterNode, LinkFacts};
+pub use convergence::{Cause, Comparison, Convergence, Finding, NotCompared, Side};
+pub use operations::{Operation, OperationPage, OperationQuery};
+pub use overview::{Overview, Severity};
+pub use throughput::{Percentiles, SAMPLE_SECONDS, Sample};
+pub use values::{RowSummary, SummaryPage, SummaryQuery, ValueDetail, ValueSummary};
+
+/// The names of the replicated families.
+pub const FAMILIES: [&str; 7] = ["counters", "pn-counters", "registers", "maps", "sets", "lists", "docs"];

@@ -1,0 +1,183 @@
+//! An hour of throughput and latency, derived from the meters every five seconds.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use numax_introspect::format::now_ms;
+use numax_introspect::views::{Percentiles, SAMPLE_SECONDS, Sample};
+use numax_metrics::Histogram;
+use numax_replica::{AppliedMeters, Replica};
+use numax_runtime::Module;
+
+use crate::lock::lock;
+
+const MAX_SAMPLES: usize = (3600 / SAMPLE_SECONDS) as usize;
+
+pub(crate) struct History {
+    pub started_ms: u64,
+    state: Mutex<State>,
+}
+
+struct State {
+    samples: VecDeque<Sample>,
+    rates: BTreeMap<String, ModuleRates>,
+    sampled: Instant,
+    totals: Totals,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ModuleRates {
+    pub requests_per_s: f64,
+    pub cpu_share: f64,
+}
+
+/// The meters at one moment.
+#[derive(Default)]
+pub(crate) struct Totals {
+    local_ops: u64,
+    remote_ops: u64,
+    commit: Histogram,
+    replication: Histogram,
+    modules: BTreeMap<String, ModuleTotals>,
+}
+
+#[derive(Default)]
+struct ModuleTotals {
+    requests: u64,
+    errors: u64,
+    cpu: Duration,
+    latency: Histogram,
+}
+
+impl Totals {
+    pub(crate) fn read(replica: Option<&Replica>, modules: impl Iterator<Item = Module>) -> Self {
+        let of_module = |module: Module| {
+            let (counters, latency) = (module.grant().counters(), module.grant().latency().clone());
+            let (requests, errors) = (counters.answers.iter().sum(), counters.answers[4]);
+            (module.name().to_owned(), ModuleTotals { requests, errors, cpu: counters.cpu, latency })
+        };
+        let modules = modules.map(of_module).collect();
+        let Some(meters) = replica.map(Replica::meters) else { return Self { modules, ..Self::default() } };
+        let ops = |source: &AppliedMeters| source.changes.iter().map(|family| family.get()).sum();
+        Self {
+            local_ops: ops(&meters.local),
+            remote_ops: ops(&meters.remote),
+            commit: meters.commit.clone(),
+            replication: meters.replication_delay.clone(),
+            modules,
+        }
+    }
+}
+
+impl Default for History {
+    fn default() -> Self {
+        let state = State {
+            samples: VecDeque::new(),
+            rates: BTreeMap::new(),
+            sampled: Instant::now(),
+            totals: Totals::default(),
+        };
+        Self { started_ms: now_ms(), state: Mutex::new(state) }
+    }
+}
+
+impl History {
+    /// Adds the sample for the time since the last call. `is_listed` says whether a module still exists.
+    pub(crate) fn record(&self, mut now: Totals, is_listed: impl Fn(&str) -> bool) {
+        let State { samples, rates, sampled, totals: before } = &mut *lock(&self.state);
+        let seconds = std::mem::replace(sampled, Instant::now()).elapsed().as_secs_f64().max(1e-3);
+        let rate = |now: u64, before: u64| now.saturating_sub(before) as f64 / seconds;
+        let mut sample = Sample {
+            time_ms: now_ms(),
+            local_ops_per_s: rate(now.local_ops, before.local_ops),
+            remote_ops_per_s: rate(now.remote_ops, before.remote_ops),
+            commit: percentiles(&[(&now.commit, &before.commit)]),
+            replication: percentiles(&[(&now.replication, &before.replication)]),
+            ..Sample::default()
+        };
+        let (zero, mut latencies) = (ModuleTotals::default(), Vec::new());
+        rates.clear();
+        for (name, now) in &now.modules {
+            let before = before.modules.get(name).unwrap_or(&zero);
+            let requests_per_s = rate(now.requests, before.requests);
+            let cpu_share = now.cpu.saturating_sub(before.cpu).as_secs_f64() / seconds;
+            rates.insert(name.clone(), ModuleRates { requests_per_s, cpu_share });
+            sample.requests_per_s += requests_per_s;
+            sample.errors_per_s += rate(now.errors, before.errors);
+            latencies.push((&now.latency, &before.latency));
+        }
+        sample.http = percentiles(&latencies);
+        if samples.len() == MAX_SAMPLES {
+            samples.pop_front();
+        }
+        samples.push_back(sample);
+        // A module that is restarting continues its counters afterwards.
+        for (name, totals) in
+            std::mem::take(&mut before.modules).into_iter().filter(|(name, _)| is_listed(name))
+        {
+            now.modules.entry(name).or_insert(totals);
+        }
+        *before = now;
+    }
+
+    /// The newest samples, oldest first.
+    pub(crate) fn last(&self, limit: usize) -> Vec<Sample> {
+        let samples = &lock(&self.state).samples;
+        samples.range(samples.len().saturating_sub(limit)..).copied().collect()
+    }
+
+    pub(crate) fn rates_of(&self, module: &str) -> ModuleRates {
+        lock(&self.state).rates.get(module).copied().unwrap_or_default()
+    }
+}
+
+/// The percentiles of what histograms have gained since their earlier copies.
+fn percentiles(histograms: &[(&Histogram, &Histogram)]) -> Option<Percentiles> {
+    let (mut cumulative, mut total) = (BTreeMap::<Duration, u64>::new(), 0);
+    for (now, before) in histograms {
+        total += now.count().saturating_sub(before.count());
+        for ((bound, now), (_, before)) in now.cumulative().zip(before.cumulative()) {
+            *cumulative.entry(bound).or_default() += now.saturating_sub(before);
+        }
+    }
+    let quantile = |share: f64| {
+        let (rank, mut lower, mut below) = (share * total as f64, 0.0, 0.0);
+        for (bound, count) in &cumulative {
+            let (upper, count) = (bound.as_micros() as f64, *count as f64);
+            if count >= rank {
+                return (lower + (upper - lower) * (rank - below) / (count - below)) as u64;
+            }
+            (lower, below) = (upper, count);
+        }
+        lower as u64
+    };
+    (total > 0).then(|| Percentiles { p50_us: quantile(0.5), p95_us: quantile(0.95), p99_us: quantile(0.99) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentiles_cover_only_the_interval() {
+        let before = Histogram::default();
+        before.record_many(Duration::from_secs(1), 1000);
+        let now = before.clone();
+        assert_eq!(percentiles(&[(&now, &before)]), None);
+        for (ms, count) in [(1, 90), (10, 8), (60_000, 2)] {
+            now.record_many(Duration::from_millis(ms), count);
+        }
+        let expected = Percentiles { p50_us: 815, p95_us: 13_631, p99_us: 8_589_934 };
+        assert_eq!(percentiles(&[(&now, &before)]), Some(expected));
+    }
+
+    #[test]
+    fn only_an_hour_is_kept() {
+        let history = History::default();
+        (0..800).for_each(|_| history.record(Totals::default(), |_| true));
+        history.record(Totals { local_ops: 5, ..Totals::default() }, |_| true);
+        assert_eq!(history.last(usize::MAX).len(), 720);
+        assert!(history.last(1)[0].local_ops_per_s > 0.0);
+    }
+}

@@ -1,0 +1,91 @@
+//! Requests to linked peers and their replies. Both are JSON, inside optional messages that older nodes skip.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use bytes::Bytes;
+use numax_crdt::NodeId;
+use numax_wire::Message;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::sync::{mpsc, oneshot};
+
+use super::snapshot::Step;
+use crate::lock::lock;
+
+/// Messages that may wait for the cluster's task.
+const QUEUE: usize = 64;
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Request {
+    /// Returns the peer's report on itself.
+    Report,
+    /// One step of the comparison with this number.
+    Compare(u64, Step),
+    /// Ends that comparison.
+    Close(u64),
+}
+
+/// The messages that the cluster's task has to send.
+pub(crate) type Outgoing = mpsc::Receiver<(NodeId, Message)>;
+
+pub(super) struct Calls {
+    outgoing: mpsc::Sender<(NodeId, Message)>,
+    pending: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<Bytes>>>,
+}
+
+impl Calls {
+    pub(super) fn new() -> (Self, Outgoing) {
+        let (outgoing, receiver) = mpsc::channel(QUEUE);
+        (Self { outgoing, pending: Mutex::default() }, receiver)
+    }
+
+    pub(super) async fn call<T: DeserializeOwned>(
+        &self,
+        peer: NodeId,
+        request: Request,
+        timeout: Duration,
+    ) -> Result<T, String> {
+        let (id, (sender, reply)) = (rand::random(), oneshot::channel());
+        {
+            let mut pending = lock(&self.pending);
+            pending.retain(|_, caller| !caller.is_closed());
+            pending.insert((peer, id), sender);
+        }
+        self.send(peer, Message::Inspect { id, body: json!(request).to_string().into() }).await;
+        let reply = tokio::time::timeout(timeout, reply).await;
+        let reply = reply.map_err(|_| "it did not reply; it may run an older numax")?;
+        let body = reply.map_err(|_| "it has no link with this node")?;
+        serde_json::from_slice(&body).map_err(|error| format!("its reply is not valid: {error}"))?
+    }
+
+    /// Sends a request and ignores the reply.
+    pub(super) async fn notify(&self, peer: NodeId, request: Request) {
+        self.send(peer, Message::Inspect { id: 0, body: json!(request).to_string().into() }).await;
+    }
+
+    pub(super) async fn reply(&self, peer: NodeId, id: u64, result: Result<Value, String>) {
+        self.send(peer, Message::Inspected { id, body: json!(result).to_string().into() }).await;
+    }
+
+    async fn send(&self, peer: NodeId, message: Message) {
+        if self.outgoing.send((peer, message)).await.is_err() {
+            self.fail(|_| true);
+        }
+    }
+
+    pub(super) fn complete(&self, peer: NodeId, id: u64, body: Bytes) {
+        if let Some(caller) = lock(&self.pending).remove(&(peer, id)) {
+            // The caller may have given up.
+            let _ = caller.send(body);
+        }
+    }
+
+    /// Fails the calls to the selected peers.
+    pub(super) fn fail(&self, selected: impl Fn(NodeId) -> bool) {
+        lock(&self.pending).retain(|(peer, _), _| !selected(*peer));
+    }
+}

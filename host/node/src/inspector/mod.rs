@@ -1,0 +1,309 @@
+//! Asks linked peers for what only they know: their reports, and their rows in a comparison.
+//!
+//! Replication does not depend on any of this. Nothing is sent unless somebody watches, or rows are known to differ.
+
+mod calls;
+mod findings;
+mod pair;
+mod report;
+mod sessions;
+mod snapshot;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use numax_crdt::NodeId;
+use numax_introspect::format::now_ms;
+use numax_introspect::meters::ClusterMeters;
+use numax_introspect::views::{Comparison, Convergence, NotCompared};
+use numax_net::NetHandle;
+use numax_replica::Replica;
+use numax_runtime::{Bus, PeerState};
+use numax_wire::Message;
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use crate::history::History;
+use crate::lock::lock;
+use crate::names::Names;
+pub(crate) use calls::Outgoing;
+use calls::{Calls, Request};
+use findings::Findings;
+use pair::Outcome;
+pub(crate) use report::Report;
+use sessions::Sessions;
+
+/// A little under the second at which viewers poll.
+const REPORT_INTERVAL: Duration = Duration::from_millis(900);
+/// How long a report is awaited, how long it stays valid, and how long a viewer counts as present.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a new viewer waits for the first reports.
+const FIRST_REPORTS: Duration = Duration::from_millis(500);
+/// How long healing waits for the comparison that records what differed.
+const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(20);
+/// Open findings are checked again after a pause of this many times the last check, which uses about 2 % of a core.
+const RECHECK_FACTOR: u32 = 50;
+const MIN_RECHECK_PAUSE: Duration = Duration::from_secs(3);
+
+/// The parts of a node that the inspector reads.
+pub(crate) struct Sources {
+    pub name: String,
+    pub replica: Replica,
+    pub net: NetHandle,
+    pub bus: Bus,
+    pub history: Arc<History>,
+    pub meters: watch::Receiver<ClusterMeters>,
+}
+
+pub(crate) struct Inspector {
+    node: Sources,
+    calls: Calls,
+    comparing: watch::Sender<bool>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// When reports were last requested by this node, and from it.
+    polled: Option<Instant>,
+    reported: Option<Instant>,
+    reports: BTreeMap<NodeId, (Instant, Arc<Report>)>,
+    sessions: Sessions,
+    findings: Findings,
+    last: Option<Comparison>,
+    is_rechecking: bool,
+    next_recheck: Option<Instant>,
+}
+
+fn is_within(time: Option<Instant>, limit: Duration) -> bool {
+    time.is_some_and(|time| time.elapsed() < limit)
+}
+
+/// For viewers.
+impl Inspector {
+    /// The recent reports of peers. Requests new ones if they are due.
+    pub(crate) async fn reports(self: &Arc<Self>) -> BTreeMap<NodeId, Arc<Report>> {
+        let (is_due, is_first) = {
+            let polled = &mut lock(&self.state).polled;
+            let (is_due, is_first) =
+                (!is_within(*polled, REPORT_INTERVAL), !is_within(*polled, REPORT_TIMEOUT / 2));
+            if is_due {
+                *polled = Some(Instant::now());
+            }
+            (is_due, is_first)
+        };
+        if is_due {
+            let this = self.clone();
+            let poll =
+                tokio::spawn(
+                    async move { join_all(this.linked().into_iter().map(|peer| this.poll(peer))).await },
+                );
+            if is_first {
+                // Peers that are slower show as unknown until the next call.
+                let _ = tokio::time::timeout(FIRST_REPORTS, poll).await;
+            }
+        }
+        lock(&self.state).reports.iter().map(|(peer, (_, report))| (*peer, report.clone())).collect()
+    }
+
+    pub(crate) fn own_report(&self) -> Report {
+        let (linked, meters) = (self.linked(), self.node.meters.borrow().peers.clone());
+        let links = self.node.bus.peers().into_iter().filter(|peer| linked.contains(&peer.id));
+        let findings = lock(&self.state).findings.merged(Vec::new());
+        Report {
+            links: links
+                .map(|peer| (peer.id.to_string(), peer.rtt.map(|rtt| rtt.as_micros() as u64)))
+                .collect(),
+            lags: meters
+                .into_iter()
+                .filter_map(|(id, peer)| Some((id, (peer.lag?.as_millis() as u64, peer.lacks?))))
+                .collect(),
+            findings,
+            ..Report::local(Some(&self.node.replica), &self.node.history)
+        }
+    }
+
+    pub(crate) async fn convergence(self: &Arc<Self>) -> Convergence {
+        let of_peers = self.reports().await.values().flat_map(|report| report.findings.clone()).collect();
+        let comparing = *self.comparing.borrow();
+        let state = lock(&self.state);
+        Convergence { comparing, last: state.last.clone(), findings: state.findings.merged(of_peers) }
+    }
+
+    /// Counts only this node's own findings, so it asks no peer.
+    pub(crate) fn differing_values(&self) -> u64 {
+        Convergence { findings: lock(&self.state).findings.merged(Vec::new()), ..Convergence::default() }
+            .differing_values()
+    }
+
+    /// Starts a comparison with all peers unless one is running, and waits for its end.
+    pub(crate) async fn compare(self: &Arc<Self>) {
+        let mut ended = self.comparing.subscribe();
+        let mut is_running = false;
+        // Only the end of a comparison notifies.
+        self.comparing.send_if_modified(|comparing| {
+            is_running = std::mem::replace(comparing, true);
+            false
+        });
+        if !is_running {
+            let this = self.clone();
+            tokio::spawn(async move {
+                let comparison = this.compare_with_all().await;
+                lock(&this.state).last = Some(comparison);
+                this.comparing.send_replace(false);
+            });
+        }
+        // `self` keeps the sender alive.
+        let _ = ended.changed().await;
+    }
+
+    async fn compare_with_all(&self) -> Comparison {
+        let (began, names) = (Instant::now(), self.names());
+        let members = self.node.bus.peers().into_iter().filter(|peer| peer.state != PeerState::Left);
+        let polls = join_all(members.map(|peer| async move { (peer.id, self.poll(peer.id).await) })).await;
+        let (mut total, mut outcomes) = (Comparison::default(), Vec::new());
+        for (peer, polled) in polls {
+            let outcome = match polled {
+                Ok(()) => self.compare_with(peer).await,
+                Err(reason) => Err(reason),
+            };
+            match outcome {
+                Ok(outcome) => outcomes.push((peer, outcome)),
+                Err(reason) => total.not_compared.push(NotCompared { name: names.of(peer), reason }),
+            }
+        }
+        for (peer, outcome) in outcomes {
+            lock(&self.state).findings.add_witness(peer, &names.of(peer), &outcome);
+            total.rows = total.rows.max(outcome.rows);
+            total.skipped_rows = total.skipped_rows.max(outcome.skipped.len() as u64);
+            total.truncated |= outcome.is_truncated();
+            total.compared.push(names.of(peer));
+        }
+        total.compared.sort();
+        Comparison { ended_ms: now_ms(), took_ms: began.elapsed().as_millis() as u64, ..total }
+    }
+
+    async fn compare_with(&self, peer: NodeId) -> Result<Outcome, String> {
+        let outcome = pair::compare(&self.calls, &self.node.replica, &self.names(), peer).await?;
+        lock(&self.state).findings.record(peer, &outcome);
+        Ok(outcome)
+    }
+
+    /// Fetches a report. It also shows quickly whether the peer understands these requests at all.
+    async fn poll(&self, peer: NodeId) -> Result<(), String> {
+        let report = self.calls.call(peer, Request::Report, REPORT_TIMEOUT).await?;
+        lock(&self.state).reports.insert(peer, (Instant::now(), Arc::new(report)));
+        Ok(())
+    }
+
+    fn linked(&self) -> BTreeSet<NodeId> {
+        self.node.net.links().iter().map(|link| link.peer).collect()
+    }
+
+    fn names(&self) -> Names {
+        Names::new(self.node.replica.node(), &self.node.name, &self.node.bus)
+    }
+}
+
+/// For the cluster's task.
+impl Inspector {
+    pub(crate) fn new(node: Sources) -> (Arc<Self>, Outgoing) {
+        let (calls, outgoing) = Calls::new();
+        (
+            Arc::new(Self { node, calls, comparing: watch::Sender::new(false), state: Mutex::default() }),
+            outgoing,
+        )
+    }
+
+    /// Whether somebody watches this node or a linked one.
+    pub(crate) fn is_watched(&self) -> bool {
+        let state = lock(&self.state);
+        is_within(state.polled.max(state.reported), REPORT_TIMEOUT)
+    }
+
+    pub(crate) fn received(self: &Arc<Self>, peer: NodeId, message: Message) {
+        match message {
+            Message::Inspected { id, body } => self.calls.complete(peer, id, body),
+            Message::Inspect { id, body } => {
+                let this = self.clone();
+                tokio::spawn(async move { this.calls.reply(peer, id, this.serve(peer, body).await).await });
+            }
+            _ => {}
+        }
+    }
+
+    async fn serve(&self, peer: NodeId, body: Bytes) -> Result<Value, String> {
+        match serde_json::from_slice(&body).map_err(|_| "its numax does not know this request")? {
+            Request::Report => {
+                lock(&self.state).reported = Some(Instant::now());
+                Ok(json!(self.own_report()))
+            }
+            Request::Compare(number, step) => {
+                let session = lock(&self.state).sessions.open(peer, number)?;
+                session.run(&self.node.replica, step).await
+            }
+            Request::Close(number) => {
+                lock(&self.state).sessions.close(|owner, other| (owner, other) == (peer, number));
+                Ok(Value::Null)
+            }
+        }
+    }
+
+    /// Ends everything that needs a link with one of the selected peers.
+    pub(crate) fn disconnected(&self, selected: impl Fn(NodeId) -> bool) {
+        self.calls.fail(&selected);
+        let mut state = lock(&self.state);
+        state.sessions.close(|peer, _| selected(peer));
+        state.reports.retain(|peer, _| !selected(*peer));
+    }
+
+    pub(crate) fn forget_member(&self, peer: NodeId) {
+        lock(&self.state).findings.forget(peer);
+    }
+
+    /// Records which rows differ on a peer. Healing destroys that evidence, so it waits for this.
+    pub(crate) async fn explain(self: Arc<Self>, peer: NodeId) {
+        // A slow comparison continues on its snapshots.
+        let _ =
+            tokio::time::timeout(EXPLAIN_TIMEOUT, tokio::spawn(async move { self.check(peer).await })).await;
+    }
+
+    async fn check(&self, peer: NodeId) {
+        let compared = async {
+            self.poll(peer).await?;
+            self.compare_with(peer).await
+        };
+        if let Err(reason) = compared.await {
+            tracing::debug!(peer = %peer.short(), reason, "rows were not compared");
+        }
+    }
+
+    /// Called about once a second. Expires old state, and checks whether open findings have healed.
+    pub(crate) fn tick(self: &Arc<Self>) {
+        let mut state = lock(&self.state);
+        state.sessions.close(|_, _| false);
+        state.reports.retain(|_, (received, _)| received.elapsed() < REPORT_TIMEOUT);
+        let (peers, began) = (state.findings.differing_peers(), Instant::now());
+        if peers.is_empty() || state.is_rechecking || state.next_recheck.is_some_and(|next| began < next) {
+            return;
+        }
+        state.is_rechecking = true;
+        let this = self.clone();
+        tokio::spawn(async move {
+            for peer in peers {
+                this.check(peer).await;
+            }
+            let pause = (began.elapsed() * RECHECK_FACTOR).clamp(MIN_RECHECK_PAUSE, sessions::STEP_TIMEOUT);
+            let mut state = lock(&this.state);
+            (state.is_rechecking, state.next_recheck) = (false, Some(Instant::now() + pause));
+        });
+    }
+
+    /// Ends the pause before the next check, because rows may just have healed.
+    pub(crate) fn recheck_soon(&self) {
+        lock(&self.state).next_recheck = None;
+    }
+}

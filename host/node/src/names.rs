@@ -1,0 +1,21 @@
+//! The names under which views show nodes.
+
+use std::collections::BTreeMap;
+
+use numax_crdt::NodeId;
+use numax_runtime::Bus;
+
+/// The configured names of this node and of the other members.
+pub(crate) struct Names(BTreeMap<NodeId, String>);
+
+impl Names {
+    pub(crate) fn new(own: NodeId, own_name: &str, bus: &Bus) -> Self {
+        let members = bus.peers().into_iter().map(|peer| (peer.id, peer.name));
+        Self(members.chain([(own, own_name.to_owned())]).filter(|(_, name)| !name.is_empty()).collect())
+    }
+
+    /// A node's name, or else the start of its id.
+    pub(crate) fn of(&self, node: NodeId) -> String {
+        self.0.get(&node).cloned().unwrap_or_else(|| node.short())
+    }
+}

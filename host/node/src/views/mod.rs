@@ -1,0 +1,15 @@
+//! Gathers the facts for the views of the dashboard and of `numax top`.
+
+pub(crate) mod cluster;
+pub(crate) mod operations;
+pub(crate) mod values;
+
+use numax_crdt::Kind;
+use numax_introspect::Problem;
+use numax_introspect::views::FAMILIES;
+
+/// The family with this name; `None` for an empty name.
+fn family(name: &str) -> Result<Option<Kind>, Problem> {
+    let unknown = || Problem::usage(format!("{name:?} is not a family; use one of: {}", FAMILIES.join(", ")));
+    (!name.is_empty()).then(|| Kind::from_config_name(name).ok_or_else(unknown)).transpose()
+}
