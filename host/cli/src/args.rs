@@ -23,6 +23,7 @@ use crate::commands::tools::args::{
     SetArgs,
 };
 use crate::commands::trust::JoinArgs;
+use crate::target::TargetArgs;
 
 /// Run WebAssembly components that share state.
 #[derive(Debug, Parser)]
@@ -187,6 +188,19 @@ pub(crate) enum Command {
     /// List the other members of a running node's cluster
     #[command(after_help = "Example:\n  numax peers --data ./data")]
     Peers(NodeArgs),
+    /// Compare a running node's rows with its peers, and explain differences
+    ///
+    /// Writes can continue, and no data is changed. Recent differences that have healed are listed too. Exits with 0 if no
+    /// row differs, with 1 if one does, and with 2 if a member could not be compared or there is none.
+    #[command(after_help = "Example:\n  numax compare --data ./data")]
+    Compare(NodeArgs),
+    /// Watch a running node and its cluster in the terminal
+    ///
+    /// Shows the cluster, values, operations, convergence, throughput and modules. Press ? for the keys, and q to quit.
+    #[command(after_help = "Examples:\n  \
+        numax top --data ./data\n  \
+        numax top --node https://shop-1:9102 --token-file api.token")]
+    Top(TargetArgs),
     /// Show what a node reports if you enable telemetry
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Telemetry(TelemetryArgs),

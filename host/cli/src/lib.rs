@@ -57,6 +57,8 @@ pub fn main() -> ExitCode {
         Command::Undeploy(args) => commands::node::apply(&args, Action::Remove),
         Command::Logs(args) => commands::logs::run(&args),
         Command::Peers(args) => commands::node::show(&args, "peers"),
+        Command::Compare(args) => commands::node::compare(&args),
+        Command::Top(target) => commands::top::run(&target),
         Command::Telemetry(args) => commands::telemetry::run(&args),
         Command::Inspect(args) => commands::tools::inspect(&args),
         Command::Keys(args) => commands::tools::keys(&args),

@@ -65,6 +65,13 @@ pub(crate) struct TargetArgs {
 }
 
 impl TargetArgs {
+    pub(crate) async fn client(&self) -> Result<Client, Failure> {
+        match &self.remote.node {
+            Some(node) => self.remote.auth.client(node).await,
+            None => local_client(&self.data.dir()?).await,
+        }
+    }
+
     pub(crate) fn connect(&self) -> Result<Running, Failure> {
         self.remote.connect()?.map_or_else(|| Running::at(&self.data.dir()?), Ok)
     }
@@ -143,7 +150,7 @@ fn not_running(datastore: &Path) -> Failure {
     ))
 }
 
-fn failure(error: ClientError) -> Failure {
+pub(crate) fn failure(error: ClientError) -> Failure {
     Failure::new(exit_code(&error), reason(&error))
 }
 

@@ -19,6 +19,7 @@ pub(crate) mod run;
 pub(crate) mod snapshot;
 pub(crate) mod telemetry;
 pub(crate) mod tools;
+pub(crate) mod top;
 pub(crate) mod trust;
 
 use serde_json::Value;

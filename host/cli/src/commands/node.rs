@@ -1,12 +1,13 @@
-//! `numax status`, `modules`, `peers`, `reload`, `stop`, `start` and `undeploy`.
+//! `numax status`, `modules`, `peers`, `compare`, `reload`, `stop`, `start` and `undeploy`.
 
 use std::path::Path;
 
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::print;
-use crate::exit::Failure;
+use super::top::view_failure;
+use super::{print, print_json};
+use crate::exit::{FAILED, Failure, USAGE};
 use crate::progress::with_ticks;
 use crate::target::{TargetArgs, TargetsArgs, exit_code, guest_exit_code, reason};
 
@@ -43,6 +44,23 @@ pub(crate) enum Action {
 pub(crate) fn show(args: &NodeArgs, resource: &str) -> Result<(), Failure> {
     print(args.target.connect()?.call(async |node| node.get(resource, args.json).await)?.trim_end());
     Ok(())
+}
+
+/// Exits as `numax diff` does, so that a failure is never taken for a result.
+pub(crate) fn compare(args: &NodeArgs) -> Result<(), Failure> {
+    let found = args.target.connect().and_then(|node| {
+        node.block_on(async |client| with_ticks("comparing", client.compare()).await).map_err(view_failure)
+    });
+    let found = found.map_err(|failure| failure.with_code(USAGE))?;
+    match args.json {
+        true => print_json(&json!(found)),
+        false => print(found.to_string().trim_end()),
+    }
+    match &found.last {
+        _ if found.differing_values() > 0 => Err(Failure::said(FAILED)),
+        Some(last) if last.not_compared.is_empty() && !last.compared.is_empty() => Ok(()),
+        _ => Err(Failure::said(USAGE)),
+    }
 }
 
 /// Applies an action on one node after another, and stops at the first failure.

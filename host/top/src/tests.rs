@@ -1,0 +1,111 @@
+//! Screens drawn from made-up facts. `xtask/browser/tests` drives the program in tmux against real nodes.
+
+use numax_introspect::views::*;
+use numax_introspect::{Level, LogRecord, ModuleFacts, Trouble};
+use ratatui::Terminal;
+use ratatui::backend::TestBackend;
+use ratatui::crossterm::event::KeyCode;
+use ratatui::style::Color;
+
+use crate::app::App;
+use crate::data::{Action, Data};
+
+fn hostile() -> String {
+    format!("\x1b[2J\u{9b}\n<script>{}", "漢".repeat(300))
+}
+
+fn receive(app: &mut App, data: Data) {
+    let problems = vec![Trouble { what: hostile(), next: hostile() }];
+    let (name, summary) = ("shop".to_owned(), "in sync".to_owned());
+    app.update(Ok((
+        Overview { name, severity: Severity::Ok, summary, nodes: 50, alive: 49, ops_per_s: 1.0, problems },
+        data,
+    )));
+}
+
+fn press(app: &mut App, keys: &str) {
+    keys.chars()
+        .for_each(|key| app.press(if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) }.into()));
+}
+
+fn lines(app: &mut App, width: u16, height: u16) -> Vec<String> {
+    let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
+    let cells = &terminal.draw(|frame| crate::screen::draw(frame, app, false)).unwrap().buffer.content;
+    assert!(cells.iter().all(|cell| cell.fg == Color::Reset && cell.bg == Color::Reset));
+    cells.chunks(width.into()).map(|row| row.iter().map(|cell| cell.symbol()).collect()).collect()
+}
+
+fn fifty_nodes(name: impl Fn(u64) -> String) -> ClusterFacts {
+    let vector = Some((0..50).map(|writer| (format!("{writer}"), u64::MAX)).collect());
+    let template = ClusterNode { vector, ..ClusterNode::default() };
+    let node = |number: u64| ClusterNode { id: number.to_string(), name: name(number), ..template.clone() };
+    ClusterFacts { nodes: (0..50).map(node).collect(), links: Vec::new() }
+}
+
+fn modules(names: &[&str]) -> Data {
+    Data::Modules(
+        names.iter().map(|name| ModuleFacts { name: name.to_string(), ..ModuleFacts::default() }).collect(),
+    )
+}
+
+#[test]
+fn escapes_stay_text_at_every_size() {
+    let value = ValueSummary { key: hostile(), preview: hostile(), ..ValueSummary::default() };
+    for data in [
+        Data::Cluster(fifty_nodes(|_| "\x1b[2J".to_owned())),
+        Data::Convergence(Convergence::default(), fifty_nodes(|_| "\x1b[2J".to_owned())),
+        Data::Values(SummaryPage { values: vec![value], next: None }, None),
+        Data::Logs(vec![LogRecord {
+            seq: 1,
+            time_ms: 0,
+            level: Level::Info,
+            module: None,
+            message: hostile(),
+        }]),
+        Data::Refused(hostile()),
+        modules(&[&hostile()]),
+    ] {
+        let mut app = App::default();
+        receive(&mut app, data);
+        for keys in ["", "\n", "!"] {
+            press(&mut app, keys);
+            for (width, height) in [(1, 1), (20, 5), (72, 16), (200, 60)] {
+                assert!(!lines(&mut app, width, height).concat().contains(char::is_control));
+            }
+            assert!(lines(&mut app, 80, 24)[3..].concat().contains(r"\x1b[2J"));
+        }
+    }
+}
+
+#[test]
+fn the_last_of_fifty_members_can_be_reached_and_outlasts_a_lost_node() {
+    let mut app = App::default();
+    receive(&mut app, Data::Cluster(fifty_nodes(|number| format!("node-{number}"))));
+    press(&mut app, "Gj");
+    app.update(Err("connection refused".to_owned()));
+    let screen = lines(&mut app, 80, 24).join("\n");
+    for expected in ["│ node-49", " 50 of 50 ", "no response for", "Reconnecting: connection refused"] {
+        assert!(screen.contains(expected), "{screen}");
+    }
+}
+
+#[test]
+fn a_spike_an_hour_ago_is_still_drawn() {
+    let (mut app, mut samples) = (App::default(), vec![Sample::default(); 720]);
+    samples[1].local_ops_per_s = 1234.0;
+    receive(&mut app, Data::Throughput(samples));
+    let screen = lines(&mut app, 80, 24).join("\n");
+    assert!(screen.contains("last 60 min, peak 1,234") && screen.contains("│ █ "), "{screen}");
+}
+
+#[test]
+fn an_action_needs_confirmation_and_follows_a_module_that_moves() {
+    let mut app = App::default();
+    press(&mut app, ":mod\n");
+    receive(&mut app, modules(&["cart", "shop"]));
+    press(&mut app, "jsn");
+    assert_eq!(app.action, None);
+    receive(&mut app, modules(&["shop", "cart"]));
+    press(&mut app, "sy");
+    assert_eq!(app.action, Some(Action::Module("stop", "shop".to_owned())));
+}
