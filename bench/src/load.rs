@@ -3,10 +3,11 @@
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
+use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper::header::HeaderValue;
 use hyper::http::response::Parts;
-use hyper::{Request, StatusCode};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -92,9 +93,14 @@ impl Client {
         self.send(request).await
     }
 
-    async fn send(&mut self, request: hyper::http::request::Builder) -> Result<(Parts, Bytes)> {
+    /// Sends a request without reading the body of the response.
+    pub async fn open(&mut self, request: hyper::http::request::Builder) -> Result<Response<Incoming>> {
         self.0.ready().await?;
-        let (head, body) = self.0.send_request(request.body(Empty::new())?).await?.into_parts();
+        Ok(self.0.send_request(request.body(Empty::new())?).await?)
+    }
+
+    async fn send(&mut self, request: hyper::http::request::Builder) -> Result<(Parts, Bytes)> {
+        let (head, body) = self.open(request).await?.into_parts();
         Ok((head, body.collect().await?.to_bytes()))
     }
 }

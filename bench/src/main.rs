@@ -14,6 +14,7 @@ mod quic;
 mod report;
 mod runtime;
 mod start;
+mod views;
 
 use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
@@ -57,6 +58,7 @@ enum Group {
     Nodes,
     Runtime,
     Start,
+    Views,
 }
 
 fn main() -> Result<()> {
@@ -92,6 +94,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Nodes) {
         figures.extend(nodes::run(&product, cli.rounds, cli.seconds).context("group nodes")?);
+    }
+    if wanted(Group::Views) {
+        figures.extend(views::run(&product, cli.rounds, cli.seconds).context("group views")?);
     }
     if cli.groups.contains(&Group::Cluster) {
         figures.extend(cluster::run(&product).context("group cluster")?);
