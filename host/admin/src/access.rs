@@ -16,6 +16,15 @@ use numax_introspect::Problem;
 use crate::api::{ApiError, Caller};
 use crate::token::Token;
 
+pub(crate) const READ_ONLY: &str = "this token is read-only; a change needs the admin token";
+
+/// What a token allows.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Role {
+    Reader,
+    Admin,
+}
+
 /// Who may use a listener.
 pub(crate) struct Access {
     admin: Credential,
@@ -54,7 +63,7 @@ impl Access {
     }
 
     /// Defends against DNS rebinding, which needs a name that the attacker controls. IP addresses are therefore accepted.
-    fn check_host(&self, caller: &Caller, headers: &HeaderMap) -> Result<(), Problem> {
+    pub(crate) fn check_host(&self, caller: &Caller, headers: &HeaderMap) -> Result<(), Problem> {
         let Caller::Tcp { certificate, .. } = caller else { return Ok(()) };
         let authority = headers.get(HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
         let host = authority.as_ref().map_or("", Authority::host);
@@ -81,23 +90,24 @@ impl Access {
         let Some((_, presented)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) else {
             return refuse(401, "the token is missing; send the header `Authorization: Bearer TOKEN`");
         };
-        // Checked first, so that a token that is in both files has the lesser rights.
-        if let Some(read_only) = &self.read_only
-            && read_only.matches(presented.trim()).await
-        {
-            return if method.is_safe() {
-                Ok(())
-            } else {
-                refuse(403, "this token is read-only; a change needs the admin token")
-            };
-        }
-        match self.admin.matches(presented.trim()).await {
-            true => Ok(()),
-            false => refuse(
+        match self.role(presented).await {
+            Some(Role::Reader) if !method.is_safe() => refuse(403, READ_ONLY),
+            Some(_) => Ok(()),
+            None => refuse(
                 401,
                 "the token is not valid for this node; check the node's token file or NX_API_TOKEN",
             ),
         }
+    }
+
+    pub(crate) async fn role(&self, presented: &str) -> Option<Role> {
+        // Checked first, so that a token that is in both files has the lesser rights.
+        if let Some(read_only) = &self.read_only
+            && read_only.matches(presented.trim()).await
+        {
+            return Some(Role::Reader);
+        }
+        self.admin.matches(presented.trim()).await.then_some(Role::Admin)
     }
 }
 
@@ -109,13 +119,18 @@ pub(crate) async fn guard(
 ) -> Result<Response, ApiError> {
     access.check_host(&caller, request.headers())?;
     access.check_token(request.method(), request.headers()).await?;
+    Ok(run_logged(caller, request, next).await)
+}
+
+/// Runs an authorised request, and logs it if it is a change.
+pub(crate) async fn run_logged(caller: Caller, request: Request, next: Next) -> Response {
     if request.method().is_safe() {
-        return Ok(next.run(request).await);
+        return next.run(request).await;
     }
     let client = if let Caller::Tcp { address, .. } = caller { Some(address) } else { None };
     let mut entry =
         ChangeEntry { request: format!("{} {}", request.method(), request.uri()), client, status: None };
-    Ok(entry.note(next.run(request).await))
+    entry.note(next.run(request).await)
 }
 
 /// Logs a change when it is dropped, so also when the client disconnects before the response.

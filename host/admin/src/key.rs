@@ -4,9 +4,9 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use rand::TryRng;
-use rand::rngs::SysRng;
 use serde::{Deserialize, Serialize};
+
+use crate::token::random_token;
 
 /// Its name in the datastore's folder.
 const FILE: &str = "control.json";
@@ -23,9 +23,7 @@ pub(crate) struct Key {
 
 impl Key {
     pub(crate) fn new(datastore: PathBuf, socket: PathBuf) -> io::Result<Self> {
-        let mut token = [0; 32];
-        SysRng.try_fill_bytes(&mut token).map_err(io::Error::other)?;
-        Ok(Self { datastore, socket, token: token.iter().map(|byte| format!("{byte:02x}")).collect() })
+        Ok(Self { datastore, socket, token: random_token()? })
     }
 
     /// What a node has left there; none if there is nothing, or nothing that makes sense.

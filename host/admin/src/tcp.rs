@@ -15,9 +15,9 @@ use tokio::time::timeout;
 
 use crate::access::{self, Access};
 use crate::api::{self, Caller};
-use crate::serve;
 use crate::tls::{Reloading, TlsFiles};
 use crate::token::Token;
+use crate::{browser, serve};
 
 /// Clients connect before they authenticate, and must not use up the file descriptors that storage needs.
 const MAX_CONNECTIONS: usize = 128;
@@ -48,7 +48,7 @@ impl ApiConfig {
     pub fn validate(&self) -> Result<(), String> {
         if !self.listen.ip().is_loopback() && self.tls.is_none() && !self.behind_proxy {
             return Err(format!(
-                "the API on {} would receive tokens unencrypted; set `tls_cert` and `tls_key` under [api], \
+                "the listener on {} would receive tokens unencrypted; set `tls_cert` and `tls_key` under [api], \
                  or `behind_proxy = true` if a proxy terminates TLS",
                 self.listen
             ));
@@ -81,13 +81,30 @@ impl ApiListener {
     /// # Errors
     /// The settings are invalid, or the address is not available.
     pub async fn start(config: ApiConfig, node: Arc<dyn RuntimeControl>) -> io::Result<Self> {
+        let guarded = |access| api::router(node).layer(from_fn_with_state(access, access::guard));
+        Self::listen(config, "/api/v1", guarded).await
+    }
+
+    /// Serves `pages` to browsers, which send a token as the password of Basic authentication. Each request has a
+    /// [`Viewer`](crate::Viewer) extension. Methods that change something need the admin token.
+    ///
+    /// # Errors
+    /// As for [`start`](Self::start).
+    pub async fn for_browsers(config: ApiConfig, pages: Router) -> io::Result<Self> {
+        Self::listen(config, "", |access| pages.layer(from_fn_with_state(access, browser::guard))).await
+    }
+
+    async fn listen(
+        config: ApiConfig,
+        path: &str,
+        guarded: impl FnOnce(Arc<Access>) -> Router,
+    ) -> io::Result<Self> {
         config.validate().map_err(io::Error::other)?;
         let tls = config.tls.map(Reloading::load).transpose().map_err(io::Error::other)?.map(Arc::new);
         let listener = TcpListener::bind(config.listen).await?;
         let address = listener.local_addr()?;
-        let url = format!("{}://{address}/api/v1", if tls.is_some() { "https" } else { "http" });
-        let access = Access::new(config.token, config.read_token, config.hosts);
-        let router = api::router(node).layer(from_fn_with_state(access, access::guard));
+        let url = format!("{}://{address}{path}", if tls.is_some() { "https" } else { "http" });
+        let router = guarded(Access::new(config.token, config.read_token, config.hosts));
         let serve = move |stream| connection(stream, tls.clone(), router.clone());
         let task = tokio::spawn(serve::all(listener, MAX_CONNECTIONS, serve)).abort_handle();
         Ok(Self { url, _port: OwnPort::new(Protocol::Tcp, address), task })

@@ -1,11 +1,25 @@
 //! API tokens.
 
+use std::io;
 use std::path::PathBuf;
+
+use rand::TryRng;
+use rand::rngs::SysRng;
 
 /// There is no limit on attempts, so a token must be too long to guess.
 const MIN_LENGTH: usize = 16;
 
 const MAX_FILE: u64 = 4096;
+
+/// Makes a token of 128 random bits, in hexadecimal.
+///
+/// # Errors
+/// The system's random number generator failed.
+pub fn random_token() -> io::Result<String> {
+    let mut bytes = [0; 16];
+    SysRng.try_fill_bytes(&mut bytes).map_err(io::Error::other)?;
+    Ok(format!("{:032x}", u128::from_le_bytes(bytes)))
+}
 
 /// The source of a token. It has no `Debug`, so that it cannot end up in a log.
 #[derive(Clone)]
