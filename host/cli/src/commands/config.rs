@@ -94,6 +94,7 @@ fn validate(settings: &SettingsArgs) -> Result<(), Failure> {
     super::run::warn_of_unknown(&inputs, &[]);
     super::run::modules::distinct(&config.modules)?;
     super::run::api::settings(&config)?;
+    super::run::dashboard::settings(&config)?;
     numax_node::Telemetry::from_config(&config).map_err(settings::failure)?;
     let (mut wrong, mut owners) = (false, BTreeMap::new());
     for module in &config.modules {

@@ -1,5 +1,6 @@
 //! `numax dev`: builds and runs a module, and again after each save.
 
+mod dashboard;
 mod front;
 mod node;
 mod offer;
@@ -160,6 +161,9 @@ impl<'a> Session<'a> {
             screen.say(&format!("  http://{at}"));
             at.set_port(if config.http.value.port() == 0 { 0 } else { at.port().wrapping_add(1) });
             tokio::spawn(front::serve(listener, site.state.subscribe(), config.http.explicit()));
+        }
+        if let Err(error) = dashboard::start_all(&mut session.sites, &config, screen).await {
+            tracing::warn!("the dashboard is not available: {error}");
         }
         for number in 0..session.sites.len() {
             session.start(number, number).await?;

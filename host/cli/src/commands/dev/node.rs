@@ -1,8 +1,10 @@
 //! The nodes that a module runs on while it is developed.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use numax_dashboard::Dashboard;
 use numax_node::config::{Address, DiscoveryMode, ModuleConfig, NodeConfig};
 use numax_node::{ModuleError, Modules, Node};
 use numax_runtime::Module;
@@ -25,6 +27,7 @@ pub(super) struct Site {
     running: Option<(Node, Modules, JoinHandle<()>)>,
     /// The module as a command, while that runs.
     command: JoinSet<()>,
+    pub dashboard: Option<Dashboard>,
     pub joined: bool,
     pub state: watch::Sender<State>,
 }
@@ -46,6 +49,7 @@ pub(super) fn sites(config: &NodeConfig, threads: &[Runtime]) -> Vec<Site> {
             several: threads.len() > 1,
             running: None,
             command: JoinSet::new(),
+            dashboard: None,
             joined: true,
             state: watch::channel(State::default()).0,
         }
@@ -80,7 +84,10 @@ impl Site {
             let door = tokio::spawn(door(node.clone(), modules.clone()));
             Ok::<_, Failure>((node, modules, door))
         });
-        self.running = Some(started.await.map_err(Failure::failed)??);
+        let (_, modules, _) = self.running.insert(started.await.map_err(Failure::failed)??);
+        if let Some(dashboard) = &self.dashboard {
+            dashboard.attach(Arc::new(modules.clone()));
+        }
         Ok(())
     }
 
@@ -127,6 +134,9 @@ impl Site {
 
     pub(super) async fn stop(&mut self) {
         self.state.send_modify(|state| state.node = None);
+        if let Some(dashboard) = &self.dashboard {
+            dashboard.detach();
+        }
         if let Some((node, modules, door)) = self.running.take() {
             modules.shutdown(self.config.shutdown_timeout.value).await;
             door.abort();

@@ -3,18 +3,27 @@
 use std::path::PathBuf;
 
 use numax_admin::{ApiConfig, TlsFiles, Token};
-use numax_node::config::{API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, NodeConfig, Setting};
+use numax_node::config::{API_READ_TOKEN_VARIABLE, API_TOKEN_VARIABLE, Address, NodeConfig, Setting};
 
 use crate::exit::Failure;
 
 /// Returns the validated settings, or `None` if no address is configured.
 pub(crate) fn settings(config: &NodeConfig) -> Result<Option<ApiConfig>, Failure> {
-    let Some(listen) = config.api_listen.value else { return Ok(None) };
+    listener_settings(config, "the API", &config.api_listen)
+}
+
+/// The same for any listener that the API's tokens protect. `name` is for error messages.
+pub(super) fn listener_settings(
+    config: &NodeConfig,
+    name: &str,
+    address: &Setting<Option<Address>>,
+) -> Result<Option<ApiConfig>, Failure> {
+    let Some(listen) = address.value else { return Ok(None) };
     let missing = || {
         Failure::usage(format!(
-            "{}: the API needs a token; create one with `openssl rand -hex 32 > api.token` and pass \
+            "{}: {name} needs a token; create one with `openssl rand -hex 32 > api.token` and pass \
              --api-token-file api.token, or set {API_TOKEN_VARIABLE}",
-            config.api_listen.source
+            address.source
         ))
     };
     let (cert, key) = (config.api_tls_cert.value.as_ref(), config.api_tls_key.value.as_ref());

@@ -2,6 +2,7 @@
 
 pub(crate) mod api;
 mod args;
+pub(crate) mod dashboard;
 mod deterministic;
 mod handed;
 mod input;
@@ -21,7 +22,8 @@ use session::{Lifetime, Plan};
 
 pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
     let (inputs, mut config, modules) = prepare(&args.common, args.seed.is_none())?;
-    let is_managed = config.api_listen.value.is_some() || has_uploads(&config.datastore.value);
+    let has_listener = config.api_listen.value.or(config.dashboard_listen.value).is_some();
+    let is_managed = has_listener || has_uploads(&config.datastore.value);
     if modules.is_empty() && !config.clustered() && !is_managed && args.print.is_empty() {
         return Err(Failure::usage(
             "nothing to run: name a component, or list [[module]] in numax.toml; \

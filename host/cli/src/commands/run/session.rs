@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use numax_admin::{ApiConfig, ApiListener, Door, Observed};
+use numax_dashboard::Dashboard;
 use numax_node::config::{LogFormat, ModuleConfig, NodeConfig, Transport};
 use numax_node::{ModuleError, Modules, Node, NodeError, State, Status, Telemetry, has_uploads};
 use numax_os::process::raise_open_files;
@@ -29,15 +30,27 @@ pub(super) struct Plan {
 pub(super) enum Lifetime {
     /// Runs only the given modules, and exits when none is left. A one-off command must not start a server.
     Plain,
-    /// Also starts the API listener and the uploaded modules.
+    /// Also starts the API listener, the dashboard and the uploaded modules.
     Managed,
     /// Like `Managed`, but keeps running without modules.
     UntilSignal,
 }
 
+/// The validated settings of the listeners for operators.
+#[derive(Default)]
+struct Management {
+    api: Option<ApiConfig>,
+    dashboard: Option<ApiConfig>,
+}
+
 /// Starts the node, runs the modules, ends the node, whatever happened between.
 pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArgs) -> Result<(), Failure> {
-    let api = if plan.lifetime == Lifetime::Plain { None } else { super::api::settings(config)? };
+    let management = match plan.lifetime {
+        Lifetime::Plain => Management::default(),
+        _ => {
+            Management { api: super::api::settings(config)?, dashboard: super::dashboard::settings(config)? }
+        }
+    };
     let telemetry = Telemetry::from_config(config).map_err(Failure::usage)?;
     let signals = Signals::take(config.log_format.value)?;
     raise_open_files();
@@ -71,7 +84,7 @@ pub(super) async fn run(config: &NodeConfig, plan: Plan, wanted_values: PrintArg
     let _observed = observed(config, &modules).await?;
     let _telemetry = telemetry.map(|telemetry| modules.start_telemetry(telemetry));
     let values = Arc::new(wanted_values);
-    let result = with_node(config, &node, &modules, plan, api, &values, &signals).await;
+    let result = with_node(config, &node, &modules, plan, management, &values, &signals).await;
     // Its files go before another node can have the datastore.
     door.abort();
     let _ = door.await;
@@ -137,12 +150,27 @@ async fn listen_for_api(
     Ok(Some(listener))
 }
 
+async fn start_dashboard(
+    config: &NodeConfig,
+    settings: Option<ApiConfig>,
+    modules: &Modules,
+) -> Result<Option<Dashboard>, Failure> {
+    let Some(settings) = settings else { return Ok(None) };
+    let (address, source) = (settings.listen, &config.dashboard_listen.source);
+    let dashboard = super::dashboard::start(settings).await.map_err(|error| {
+        Failure::failed(format!("{source}: the dashboard cannot listen on {address}: {error}"))
+    })?;
+    dashboard.attach(Arc::new(modules.clone()));
+    announce(config.log_format.value, &format!("dashboard on {}", dashboard.url()));
+    Ok(Some(dashboard))
+}
+
 async fn with_node(
     config: &NodeConfig,
     node: &Node,
     modules: &Modules,
     plan: Plan,
-    api: Option<ApiConfig>,
+    management: Management,
     values: &Arc<PrintArgs>,
     signals: &Signals,
 ) -> Result<(), Failure> {
@@ -150,7 +178,8 @@ async fn with_node(
         // The datastore is needed later, so report at once if it cannot be opened.
         node.open().await.map_err(Failure::failed)?;
     }
-    let _api = listen_for_api(config, api, modules).await?;
+    let _api = listen_for_api(config, management.api, modules).await?;
+    let _dashboard = start_dashboard(config, management.dashboard, modules).await?;
     if !plan.modules.is_empty() || has_uploads(node.datastore()) {
         pause(config.wait_before_run.value, signals).await;
     }

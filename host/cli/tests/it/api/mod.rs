@@ -2,10 +2,22 @@
 
 mod access;
 mod curl;
+#[cfg(feature = "dashboard")]
+mod dashboard;
 mod deploy;
 mod keys;
 mod modules;
 mod support;
+
+#[cfg(not(feature = "dashboard"))]
+#[test]
+fn a_program_without_the_dashboard_says_how_to_get_it() {
+    let site = support::Site::new();
+    site.write("numax.toml", "[dashboard]\nlisten = '127.0.0.1:0'\n");
+    for command in ["serve", "run", "config validate"] {
+        site.numax(command).expect(2, &["numax.toml", "--features dashboard"]);
+    }
+}
 
 #[test]
 fn the_openapi_document_matches_the_handlers() {

@@ -1,0 +1,81 @@
+//! The URL of a page: a view and its query parameters.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum View {
+    Cluster,
+    Values,
+    Operations,
+    Convergence,
+    Throughput,
+    Modules,
+}
+
+impl View {
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Cluster, Self::Values, Self::Operations, Self::Convergence, Self::Throughput, Self::Modules];
+
+    pub(crate) fn title(self) -> &'static str {
+        match self {
+            Self::Cluster => "Cluster",
+            Self::Values => "Values",
+            Self::Operations => "Operations",
+            Self::Convergence => "Convergence",
+            Self::Throughput => "Throughput",
+            Self::Modules => "Modules",
+        }
+    }
+
+    pub(crate) fn path(self) -> String {
+        self.title().to_lowercase()
+    }
+
+    pub(crate) fn url(self, params: &Params) -> String {
+        self.path() + &params.query()
+    }
+}
+
+/// The query parameters of all views. Each view ignores those that it does not use.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Params {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub prefix: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub family: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub peer: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub cursor: String,
+    /// The value whose rows are shown, as `FAMILY/KEY`.
+    pub value: Option<String>,
+    pub module: Option<String>,
+    /// The time range of the charts.
+    pub minutes: Option<u64>,
+}
+
+impl Params {
+    pub(crate) fn for_key(family: &str, key: &str) -> Self {
+        Self { prefix: key.to_owned(), family: family.to_owned(), ..Self::default() }
+    }
+
+    pub(crate) fn for_module(name: &str) -> Self {
+        Self { module: Some(name.to_owned()), ..Self::default() }
+    }
+
+    pub(crate) fn with_value(&self, family: &str, key: &str) -> Self {
+        Self { value: Some(format!("{family}/{key}")), ..self.clone() }
+    }
+
+    pub(crate) fn is_filtered(&self) -> bool {
+        [&self.prefix, &self.family, &self.peer, &self.cursor].iter().any(|filter| !filter.is_empty())
+    }
+
+    /// The query string with its `?`, or nothing.
+    pub(crate) fn query(&self) -> String {
+        let query = serde_urlencoded::to_string(self).unwrap_or_default();
+        if query.is_empty() { query } else { format!("?{query}") }
+    }
+}

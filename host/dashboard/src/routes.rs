@@ -1,0 +1,163 @@
+//! The routes, with their response headers and compression.
+
+use std::io::Write;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, Query, State};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::middleware::map_response;
+use axum::response::{Html, IntoResponse, Redirect, Response, Result};
+use axum::routing::{get, post};
+use axum::{Extension, Router};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use numax_admin::Viewer;
+use numax_introspect::{Problem, RuntimeControl};
+
+use crate::actions::Action;
+use crate::assets::{ICON, Libraries};
+use crate::live::{self, Attached};
+use crate::location::{Params, View};
+use crate::{layout, views, widgets};
+
+/// How long the convergence page waits for a comparison. The stream delivers a later result.
+const COMPARE_TIMEOUT: Duration = Duration::from_secs(1);
+
+const DEFAULT_HEADERS: [(HeaderName, &str); 4] = [
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    ),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (header::REFERRER_POLICY, "same-origin"),
+    (header::CACHE_CONTROL, "no-store"),
+];
+
+const NOT_FOUND: (StatusCode, &str) =
+    (StatusCode::NOT_FOUND, "There is no such page. The dashboard starts at /cluster.\n");
+
+#[derive(Clone)]
+struct App {
+    attached: Attached,
+    asset_version: u64,
+}
+
+impl App {
+    fn node(&self) -> Result<Arc<dyn RuntimeControl>, (StatusCode, &'static str)> {
+        self.attached
+            .borrow()
+            .clone()
+            .ok_or((StatusCode::SERVICE_UNAVAILABLE, "The node is not running. Try again.\n"))
+    }
+}
+
+pub(crate) fn router(attached: Attached, libraries: Libraries) -> Router {
+    Router::new()
+        .route("/", get(async || Redirect::to("cluster")))
+        .route("/app.css", get(move |headers| asset(headers, "text/css", libraries.style())))
+        .route("/app.js", get(move |headers| asset(headers, "text/javascript", libraries.script())))
+        .route("/icon.svg", get(|headers| asset(headers, "image/svg+xml", ICON.to_owned())))
+        .route("/{view}", get(page))
+        .route("/live/{view}", get(stream))
+        // A comparison changes no data, so the read-only token may start one.
+        .route("/compare", get(compare))
+        .route("/actions/{action}", post(act))
+        .fallback(async || NOT_FOUND)
+        .layer(map_response(add_default_headers))
+        .with_state(App { attached, asset_version: libraries.version() })
+}
+
+async fn page(
+    State(app): State<App>,
+    Extension(viewer): Extension<Viewer>,
+    view: Result<Path<View>, PathRejection>,
+    Query(params): Query<Params>,
+    headers: HeaderMap,
+) -> Result<Response> {
+    let Path(view) = view.map_err(|_| NOT_FOUND)?;
+    let node = app.node()?;
+    if view == View::Convergence && node.convergence().await.is_stale() {
+        let _ = tokio::time::timeout(COMPARE_TIMEOUT, node.compare()).await;
+    }
+    let content = views::content(&*node, view, &params, viewer.is_admin()).await;
+    let status = status_of(&content);
+    let page = layout::Page {
+        view,
+        content: content.unwrap_or_else(widgets::failure),
+        controls: views::controls(&*node, view, &params).await,
+        overview: node.overview().await,
+        params,
+        is_admin: viewer.is_admin(),
+        asset_version: app.asset_version,
+    };
+    Ok((status, compressed(headers, "text/html", page.render().into_string()).await).into_response())
+}
+
+async fn stream(
+    State(app): State<App>,
+    Extension(viewer): Extension<Viewer>,
+    Path(view): Path<View>,
+    Query(params): Query<Params>,
+) -> Result<Response> {
+    app.node()?;
+    Ok(live::respond(app.attached, viewer, view, params))
+}
+
+async fn compare(State(app): State<App>) -> Result<Html<String>> {
+    let node = app.node()?;
+    let (severity, headline) = node.compare().await.headline();
+    Ok(Html(widgets::alert(severity, &format!("Result: {headline}"), None).into_string()))
+}
+
+async fn act(
+    State(app): State<App>,
+    Path(action): Path<Action>,
+    Query(params): Query<Params>,
+) -> Result<Response> {
+    let node = app.node()?;
+    let result = action.run(&*node, params.module).await;
+    Ok((status_of(&result), Html(result.unwrap_or_else(widgets::failure).into_string())).into_response())
+}
+
+fn status_of<T>(result: &Result<T, Problem>) -> StatusCode {
+    match result {
+        Ok(_) => StatusCode::OK,
+        Err(problem) => StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+    }
+}
+
+async fn asset(headers: HeaderMap, media_type: &'static str, body: String) -> Response {
+    let cached = [(header::CACHE_CONTROL, "private, max-age=31536000, immutable")];
+    (cached, compressed(headers, media_type, body).await).into_response()
+}
+
+async fn compressed(request: HeaderMap, media_type: &str, body: String) -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, format!("{media_type}; charset=utf-8")),
+        (header::VARY, "accept-encoding".to_owned()),
+    ];
+    let accepted =
+        request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if !accepted.split(',').any(|encoding| encoding.trim() == "gzip") {
+        return (headers, body).into_response();
+    }
+    let gzip = move || {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        encoder.write_all(body.as_bytes())?;
+        encoder.finish()
+    };
+    match tokio::task::spawn_blocking(gzip).await {
+        Ok(Ok(bytes)) => (headers, [(header::CONTENT_ENCODING, "gzip")], bytes).into_response(),
+        _ => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}
+
+async fn add_default_headers(mut response: Response) -> Response {
+    for (name, value) in DEFAULT_HEADERS {
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    response
+}

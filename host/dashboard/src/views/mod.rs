@@ -1,0 +1,74 @@
+//! The six views, one file each. A view only reads the node.
+
+mod cluster;
+mod convergence;
+mod modules;
+mod operations;
+mod throughput;
+mod values;
+
+use maud::{Markup, html};
+use numax_introspect::views::FAMILIES;
+use numax_introspect::{Problem, RuntimeIntrospection};
+
+use crate::location::{Params, View};
+use crate::widgets::text;
+
+/// The part of a view that is updated.
+pub(crate) async fn content(
+    node: &dyn RuntimeIntrospection,
+    view: View,
+    params: &Params,
+    is_admin: bool,
+) -> Result<Markup, Problem> {
+    Ok(match view {
+        View::Cluster => cluster::render(&node.cluster().await, &node.node(), is_admin),
+        View::Values => values::render(node, params).await?,
+        View::Operations => operations::render(node, params)?,
+        View::Convergence => convergence::render(&node.convergence().await, &node.cluster().await),
+        View::Throughput => throughput::render(node, params),
+        View::Modules => modules::render(node, params, is_admin),
+    })
+}
+
+/// The filters and buttons beside a view's title.
+pub(crate) async fn controls(node: &dyn RuntimeIntrospection, view: View, params: &Params) -> Markup {
+    match view {
+        View::Cluster | View::Modules => html! {},
+        View::Values => filter(view, params, None),
+        View::Operations => {
+            let cluster = node.cluster().await;
+            let names = Vec::from_iter(cluster.nodes.iter().map(|node| node.name.as_str()));
+            filter(view, params, Some(select("peer", "All nodes", &names, &params.peer)))
+        }
+        View::Convergence => {
+            html! { button hx-get="compare" hx-target="#notice" data-key="c" { "Compare now" } }
+        }
+        View::Throughput => throughput::ranges(params),
+    }
+}
+
+/// A change of the filter replaces both the content and its stream.
+fn filter(view: View, params: &Params, extra: Option<Markup>) -> Markup {
+    html! {
+        form id="filter" hx-get=(view.path()) hx-trigger="input delay:250ms, submit" hx-sync="this:replace"
+            hx-target="#live" hx-select="#live > *" {
+            input name="prefix" value=(params.prefix) placeholder="Key prefix" aria-label="Key prefix"
+                autocomplete="off" autocapitalize="off" spellcheck="false" data-key="/";
+            @if let Some(extra) = extra { (extra) }
+            (select("family", "All families", &FAMILIES, &params.family))
+        }
+    }
+}
+
+fn select(name: &str, all: &str, options: &[&str], chosen: &str) -> Markup {
+    let unlisted = Some(chosen).filter(|chosen| !chosen.is_empty() && !options.contains(chosen));
+    html! {
+        select name=(name) aria-label=(name) {
+            option value="" { (all) }
+            @for option in options.iter().copied().chain(unlisted) {
+                option value=(option) selected[option == chosen] { (text(option)) }
+            }
+        }
+    }
+}

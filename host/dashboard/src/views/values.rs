@@ -1,0 +1,98 @@
+//! The CRDT explorer: a page of values, and the rows of one of them.
+
+use std::path::Path;
+
+use maud::{Markup, html};
+use numax_introspect::format::counted;
+use numax_introspect::views::{SummaryPage, SummaryQuery, ValueDetail};
+use numax_introspect::{Problem, RuntimeIntrospection};
+
+use crate::location::{Params, View};
+use crate::widgets::{command, empty, failure, or_dash, stable_id, text, time_ago};
+
+pub(super) async fn render(node: &dyn RuntimeIntrospection, params: &Params) -> Result<Markup, Problem> {
+    let Params { prefix, family, cursor, .. } = params.clone();
+    let page = node.summaries(SummaryQuery { prefix, family, cursor }).await?;
+    let opened = match params.value.as_deref().and_then(|value| value.split_once('/')) {
+        Some((family, key)) => Some(node.value_detail(family.to_owned(), key.to_owned()).await),
+        None => None,
+    };
+    Ok(html! {
+        div.split.with-details[opened.is_some()] {
+            @if !page.values.is_empty() {
+                (list(&page, params))
+            } @else if params.is_filtered() {
+                (empty("No values match", "The filter matches the start of a key. Shorten it, or choose all families.", None))
+            } @else {
+                @let example = command("set", &node.node().datastore, &["greeting", "hello"]);
+                (empty("No values yet", "Values appear when a module writes them. You can also write one yourself:", Some(example)))
+            }
+            @if let Some(opened) = opened {
+                (opened.map_or_else(failure, |value| details(&value, params, &node.node().datastore)))
+            }
+        }
+    })
+}
+
+fn list(page: &SummaryPage, params: &Params) -> Markup {
+    let page_at =
+        |cursor: &str| View::Values.url(&Params { cursor: cursor.to_owned(), value: None, ..params.clone() });
+    html! {
+        article {
+            div.scroll { table id="values" class="fixed" aria-label="Values" {
+                thead { tr {
+                    th.key { "Key" } th.short { "Family" } th { "Value" } th.short.number { "Changed" } th.short { "Author" }
+                } }
+                tbody {
+                    @for value in &page.values {
+                        @let opened = params.with_value(&value.family, &value.key);
+                        tr id=(stable_id(&opened.value)) aria-current=[(opened.value == params.value).then_some("true")] {
+                            td.mono { a href=(View::Values.url(&opened)) {
+                                @if value.key.is_empty() { i { "(empty key)" } } @else { (text(&value.key)) }
+                            } }
+                            td { span.tag { (value.family) } }
+                            td.mono { (text(&value.preview)) }
+                            td.number { (time_ago(value.changed_ms)) }
+                            td { (or_dash(Some(value.author.clone()))) }
+                        }
+                    }
+                }
+            } }
+            footer {
+                p { (counted(page.values.len() as u64, "value", "values")) " on this page" }
+                @if !params.cursor.is_empty() { a href=(page_at("")) { "First page" } }
+                @if let Some(next) = &page.next { a rel="next" href=(page_at(next)) { "Next page" } }
+            }
+        }
+    }
+}
+
+fn details(ValueDetail { summary, rows, more }: &ValueDetail, params: &Params, datastore: &Path) -> Markup {
+    html! {
+        article id="details" {
+            header {
+                h2.mono { (text(&summary.key)) }
+                a href=(View::Operations.url(&Params::for_key(&summary.family, &summary.key))) { "Watch" }
+                a href=(View::Values.url(&Params { value: None, ..params.clone() })) data-key="Escape" { "Close" }
+            }
+            p.preview.mono { (text(&summary.preview)) }
+            div.scroll { table aria-label="Rows" {
+                thead { tr { th { "Row" } th { "Content" } th.number { "Changed" } th { "Author" } } }
+                tbody {
+                    @for row in rows {
+                        tr {
+                            td.clipped title=(text(&row.row)) { (text(&row.row)) }
+                            td.wrap.mono { (text(&row.content)) }
+                            td.number { (time_ago(row.changed_ms)) }
+                            td { (or_dash(Some(row.author.clone()))) }
+                        }
+                    }
+                }
+            } }
+            footer {
+                @if *more { p { "These are the first " (rows.len()) " rows. To print the whole value:" } }
+                (command("get", datastore, &[&summary.key]))
+            }
+        }
+    }
+}

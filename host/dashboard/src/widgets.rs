@@ -1,0 +1,133 @@
+//! Small pieces that the views share. maud escapes every text and attribute; this crate never bypasses that.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::Path;
+
+use maud::{Markup, html};
+use numax_introspect::Problem;
+use numax_introspect::format::{ago, clip, printable};
+use numax_introspect::views::Severity;
+
+/// Characters of one text from a user, a guest or a peer.
+const MAX_TEXT: usize = 1000;
+
+/// Limits the length of untrusted text and makes its control characters visible.
+pub(crate) fn text(untrusted: &str) -> String {
+    printable(&clip(untrusted, MAX_TEXT))
+}
+
+/// A message that may have several lines, and code between backticks.
+pub(crate) fn prose(message: &str) -> Markup {
+    html! {
+        @for (number, line) in clip(message, MAX_TEXT).lines().enumerate() {
+            @if number > 0 { br; }
+            @for (index, part) in printable(line).split('`').enumerate() {
+                @if index % 2 == 1 { code { (part) } } @else { (part) }
+            }
+        }
+    }
+}
+
+/// An element id that stays the same between updates, so that the focus follows a row when rows move.
+pub(crate) fn stable_id(identity: impl Hash) -> String {
+    let mut hasher = DefaultHasher::new();
+    identity.hash(&mut hasher);
+    format!("r{:x}", hasher.finish())
+}
+
+pub(crate) fn class_of(severity: Severity) -> &'static str {
+    match severity {
+        Severity::Error => "error",
+        Severity::Warning => "warning",
+        Severity::Ok => "ok",
+    }
+}
+
+/// A word with the colour and the symbol of its severity.
+pub(crate) fn state(severity: Severity, label: &str) -> Markup {
+    html! { span class={ "state " (class_of(severity)) } { (text(label)) } }
+}
+
+pub(crate) fn alert(severity: Severity, message: &str, detail: Option<&str>) -> Markup {
+    html! {
+        div class={ "alert " (class_of(severity)) } {
+            strong { (prose(message)) }
+            @if let Some(detail) = detail { p { (prose(detail)) } }
+        }
+    }
+}
+
+pub(crate) fn failure(problem: Problem) -> Markup {
+    alert(Severity::Error, &problem.detail, None)
+}
+
+pub(crate) fn or_dash(value: Option<String>) -> Markup {
+    html! {
+        @match value.filter(|value| !value.is_empty()) {
+            Some(value) => { (text(&value)) }
+            None => { span.muted { "–" } }
+        }
+    }
+}
+
+pub(crate) fn time_ago(ms: Option<u64>) -> Markup {
+    or_dash(ms.map(|ms| format!("{} ago", ago(ms))))
+}
+
+/// What a view shows instead of an empty table.
+pub(crate) fn empty(title: &str, advice: &str, command: Option<Markup>) -> Markup {
+    html! {
+        article.empty {
+            h2 { (title) }
+            p { (prose(advice)) }
+            @if let Some(command) = command { (command) }
+        }
+    }
+}
+
+/// A `numax` command for this node, ready to copy. `subcommand` is trusted; the operands are quoted.
+pub(crate) fn command(subcommand: &str, datastore: &Path, operands: &[&str]) -> Markup {
+    html! {
+        div.command {
+            code { (command_line(subcommand, datastore, operands)) }
+            button.copy data-key="y" { "Copy" }
+        }
+    }
+}
+
+fn command_line(subcommand: &str, datastore: &Path, operands: &[&str]) -> String {
+    let data = format!("--data {}", quote(&datastore.to_string_lossy()));
+    let quoted: String = operands.iter().map(|operand| format!(" {}", quote(operand))).collect();
+    if operands.iter().any(|operand| operand.starts_with('-')) {
+        format!("numax {subcommand} {data} --{quoted}")
+    } else {
+        format!("numax {subcommand}{quoted} {data}")
+    }
+}
+
+/// Quotes a word for a POSIX shell.
+fn quote(word: &str) -> String {
+    let is_plain = !word.is_empty()
+        && word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.:/".contains(letter));
+    if is_plain { word.to_owned() } else { format!("'{}'", printable(word).replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_one_operand_of_a_copied_command() {
+        let line = |key| command_line("get", Path::new("my data"), &[key]);
+        assert_eq!(line("cart:7"), "numax get cart:7 --data 'my data'");
+        assert_eq!(line(""), "numax get '' --data 'my data'");
+        assert_eq!(line("it's $HOME"), r"numax get 'it'\''s $HOME' --data 'my data'");
+        assert_eq!(line("--help"), "numax get --data 'my data' -- --help");
+    }
+
+    #[test]
+    fn messages_stay_text() {
+        assert_eq!(prose("<b> `<i>`\n\x1b[2J").0, r"&lt;b&gt; <code>&lt;i&gt;</code><br>\x1b[2J");
+        assert_eq!(prose(&"x".repeat(1 << 20)).0.chars().count(), MAX_TEXT);
+    }
+}
