@@ -124,6 +124,6 @@ fn bench(rest: &[String]) -> anyhow::Result<()> {
         return shell::run(shell::program(shell::target_dir().join("release/numax-bench-data")).args(rest));
     }
     let programs = ["--package=numax-cli", "--bin=numax", "--package=numax-bench", "--bin=numax-bench"];
-    shell::run(shell::cargo().args(["build", "--release"]).args(programs))?;
+    shell::run(shell::cargo().args(["build", "--release"]).args(programs).args(setup::dashboard()))?;
     shell::run(shell::program(shell::target_dir().join("release/numax-bench")).args(rest))
 }

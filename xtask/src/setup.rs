@@ -110,6 +110,18 @@ pub fn toolchain() -> Result<()> {
     )
 }
 
+/// The cargo flag that builds the dashboard into the program.
+pub const DASHBOARD: &str = "--features=numax-cli/dashboard";
+
+/// Returns [`DASHBOARD`], unless this machine lacks npm, which installs the dashboard's libraries.
+pub fn dashboard() -> Option<&'static str> {
+    let has_npm = Language::JavaScript.present();
+    if !has_npm {
+        eprintln!("   skipped: the dashboard (it needs Node.js and npm)");
+    }
+    has_npm.then_some(DASHBOARD)
+}
+
 /// Builds the program and gives its path.
 pub fn numax() -> Result<PathBuf> {
     program(&[])
@@ -121,7 +133,7 @@ pub fn small_numax() -> Result<PathBuf> {
 }
 
 fn program(flags: &[&str]) -> Result<PathBuf> {
-    shell::run(shell::cargo().args(["build", "--package", "numax-cli"]).args(flags))?;
+    shell::run(shell::cargo().args(["build", "--package", "numax-cli"]).args(dashboard()).args(flags))?;
     let path = shell::target_dir().join("debug").join(format!("numax{}", std::env::consts::EXE_SUFFIX));
     if !path.is_file() {
         bail!("cargo built numax-cli, but {} is not there", path.display());

@@ -21,16 +21,17 @@ pub fn run(options: &Options) -> Result<()> {
     }
     shell::step("toolchain", setup::toolchain)?;
     shell::step("format", || shell::run(shell::cargo().args(["fmt", "--all", "--check"])))?;
+    let dashboard = setup::dashboard();
     shell::step("clippy", || {
-        let all = ["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
-        shell::run(shell::cargo().args(all))
+        let all = ["clippy", "--workspace", "--all-targets"];
+        shell::run(shell::cargo().args(all).args(dashboard).args(["--", "-D", "warnings"]))
     })?;
     shell::step("lint", lint::run)?;
     shell::step("dependencies", dependencies::check)?;
     // The simulator switches a feature of the replica on; apart, it does not make everything above the replica
     // compile twice.
     shell::step("cargo test, all but the simulator", || {
-        shell::run(shell::cargo().args(["test", "--workspace", "--exclude", "numax-sim"]))
+        shell::run(shell::cargo().args(["test", "--workspace", "--exclude", "numax-sim"]).args(dashboard))
     })?;
     shell::step("cargo test, the simulator", || {
         shell::run(shell::cargo().args(["test", "--package", "numax-sim"]))

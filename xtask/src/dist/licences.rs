@@ -29,6 +29,7 @@ pub fn of_dependencies(target: &str) -> Result<String> {
             }
         }
     }
+    all += "\nThe dashboard contains htmx (0BSD) and Pico.css (MIT). The program serves Pico's licence at the top of app.css.\n";
     for (text, crates) in texts {
         all += &format!("\n{}\n{}\n\n{text}\n", "=".repeat(80), Vec::from_iter(crates).join("\n"));
     }

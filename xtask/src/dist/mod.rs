@@ -3,7 +3,7 @@
 mod licences;
 pub mod mirror;
 
-use crate::shell;
+use crate::{setup, shell};
 use anyhow::{Context, Result};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -46,6 +46,7 @@ pub fn program(named: Option<&Path>) -> Result<PathBuf> {
     // Naming the target keeps the flag from macros and build scripts, which cannot be static.
     let mut build = shell::cargo();
     build.args(["build", "--profile", "dist", "--target", TARGET, "-p", "numax-cli", "--bin", "numax"]);
+    build.arg(setup::DASHBOARD);
     // In the usual folder, cargo would put this profile's build scripts into target/dist, beside the archive.
     let folder = shell::target_dir().join("dist-build");
     build.arg("--target-dir").arg(&folder);

@@ -1,4 +1,5 @@
-//! Headless Chromium uses the example apps on real nodes. The tests are in `xtask/browser/tests`.
+//! Headless Chromium uses the example apps and the dashboard on real nodes, and tmux runs `numax top`.
+//! The tests are in `xtask/browser/tests`.
 
 use crate::lan::network::Tool;
 use crate::setup::Language;
@@ -6,7 +7,7 @@ use crate::shell;
 use anyhow::Result;
 use std::path::Path;
 
-pub const TOOLS: &[Tool] = &[("chromium", "chromium")];
+pub const TOOLS: &[Tool] = &[("chromium", "chromium"), ("tmux", "tmux")];
 
 pub fn example_apps(numax: &Path) -> Result<()> {
     if !(Language::JavaScript.present() && Language::Python.present()) {

@@ -1,5 +1,7 @@
 //! `cargo xtask demo`: the product's main job, from a fresh clone to nodes that agree.
 
+mod stay;
+
 use crate::cluster::{Node, State, agree};
 use crate::setup::{self, Language};
 use crate::shell::{step, taken};
@@ -14,6 +16,12 @@ pub struct Options {
     /// Keep the nodes' folders (datastores, logs) for a look afterwards.
     #[arg(long)]
     keep: bool,
+    /// Keep the nodes running under a light load, and print a link to the dashboard.
+    #[arg(long)]
+    stay: bool,
+    /// The program to run, instead of building it.
+    #[arg(long, value_name = "PATH")]
+    program: Option<PathBuf>,
 }
 
 /// A line of the table that is printed last.
@@ -26,8 +34,14 @@ struct Row {
 
 /// Builds everything and shows it.
 pub fn run(options: &Options) -> Result<()> {
+    if options.stay && options.program.is_none() && setup::dashboard().is_none() {
+        bail!("--stay shows the dashboard, and building that needs npm; install Node.js");
+    }
     setup::toolchain()?;
-    let numax = step("build numax (the first time this compiles every dependency)", setup::small_numax)?;
+    let numax = match &options.program {
+        Some(program) => std::path::absolute(program)?,
+        None => step("build numax (the first time this compiles every dependency)", setup::small_numax)?,
+    };
     let mut guests = Vec::new();
     for language in Language::available() {
         let wasm = step(&format!("build the {} guest", language.name()), || setup::guest(&numax, language))?;
@@ -37,7 +51,7 @@ pub fn run(options: &Options) -> Result<()> {
         bail!("the demo needs guests of at least two languages; install Go, Node or Python");
     }
     let home = tempfile::Builder::new().prefix("numax-demo-").tempdir()?;
-    let shown = show(&numax, home.path(), &guests);
+    let shown = show(&numax, home.path(), &guests, options.stay);
     if options.keep {
         eprintln!("   kept: {}", home.keep().display());
     }
@@ -53,7 +67,12 @@ pub fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-fn show(numax: &std::path::Path, home: &std::path::Path, guests: &[(Language, PathBuf)]) -> Result<Vec<Row>> {
+fn show(
+    numax: &std::path::Path,
+    home: &std::path::Path,
+    guests: &[(Language, PathBuf)],
+    stays: bool,
+) -> Result<Vec<Row>> {
     let mut nodes = Vec::new();
     for (language, wasm) in guests {
         nodes.push(Node::new(numax, home, language.name(), wasm)?);
@@ -63,6 +82,7 @@ fn show(numax: &std::path::Path, home: &std::path::Path, guests: &[(Language, Pa
         let others: Vec<_> = addresses.iter().copied().filter(|address| *address != node.cluster).collect();
         node.join(&others);
     }
+    let link = stays.then(|| stay::add_dashboard(&mut nodes[0])).transpose()?;
     step(&format!("start {} nodes (the first time this compiles the guests)", nodes.len()), || {
         nodes.iter_mut().try_for_each(Node::start)?;
         nodes.iter_mut().try_for_each(Node::ready)
@@ -115,6 +135,9 @@ fn show(numax: &std::path::Path, home: &std::path::Path, guests: &[(Language, Pa
     }
     wanted.visits += 100_000;
     rows.push(row("the late node writes", &nodes, &wanted)?);
+    if let Some(link) = link {
+        stay::run(&mut nodes, &link)?;
+    }
     stop(&mut nodes)?;
     Ok(rows)
 }
