@@ -15,7 +15,7 @@ import { promisify } from 'node:util';
 import { eventually } from './wait.js';
 
 assert.ok(process.env.NUMAX, 'set NUMAX to the path of the program, or run `cargo xtask test --others browser`');
-const NUMAX = resolve(process.env.NUMAX);
+export const NUMAX = resolve(process.env.NUMAX);
 /** With an empty cache, the first start compiles a language's engine. */
 const START_TIMEOUT = 900_000;
 
@@ -44,7 +44,7 @@ export const withLogs = (body) => (t) => body(t).catch((error) => {
   throw error;
 });
 
-class Process {
+export class Process {
   constructor(args) {
     this.args = args;
     processes.push(this);
@@ -72,7 +72,7 @@ class Process {
 let nextPort = randomInt(10_000, 30_000);
 
 /** Finds a port below the ephemeral range, so that no outgoing connection takes it while its node is down. */
-async function freePort() {
+export async function freePort() {
   for (;;) {
     const port = nextPort++;
     const server = createServer().listen(port, '127.0.0.1');
@@ -91,7 +91,8 @@ export async function dev(project, ...flags) {
   const { log, child } = await new Process(['dev', project, '--nodes', '3', '--http', '127.0.0.1:0', ...flags]).start();
   const urls = log.match(/(?<= {2})http:\/\/[\d.:]+/g);
   assert.equal(urls.length, 3, log);
-  return { urls, press: (key) => child.stdin.write(key) };
+  const dashboards = log.match(/(?<=dashboard \d: )\S+/g);
+  return { urls, dashboards, press: (key) => child.stdin.write(key) };
 }
 
 /** Three processes that reach each other through TCP proxies, which the test can block. */

@@ -27,6 +27,13 @@ export async function openPages(t, urls) {
   }));
 }
 
+/** Opens the operator's dashboard with a link that contains the token, as `numax dev` prints it. */
+export async function signIn(page, address, token) {
+  await page.goto(`http://anyone:${token}@${address}/`, { waitUntil: 'commit' });
+  const loaded = [`http://${address}/cluster`, 'complete'];
+  await eventually(async () => assert.deepEqual(await page.evaluate('[document.baseURI, document.readyState]'), loaded));
+}
+
 export const status = (page) => page.textContent('#status');
 
 /** Prints the time from a DOM event in the sender until the receiver's DOM has the text that `edit` entered. */
