@@ -5,7 +5,7 @@ mod upstream;
 
 use super::Bench;
 use crate::cluster::Node;
-use crate::setup::{self, Language};
+use crate::setup::Language;
 use crate::shell;
 use anyhow::{Context, Result, bail, ensure};
 use client::Client;
@@ -91,7 +91,9 @@ fn build_fails(bench: &Bench, app: &Path, expected: &str) -> Result<()> {
 
 /// Builds an app and starts its node. The ports stay out of the component, so that its compiled code can be cached.
 fn start(bench: &Bench, app: &Path, upstream: &Upstream) -> Result<Node> {
-    let wasm = setup::component(&bench.numax, &app.to_string_lossy())?;
+    // A node compiles at low priority, which takes too long on a loaded machine.
+    let built = shell::output(shell::program(&bench.numax).args(["build", "--precompile"]).arg(app))?;
+    let wasm = PathBuf::from(built.trim());
     let policy = upstream.substitute(&fs::read_to_string(app.join("policy.toml")).context("policy.toml")?);
     let policy_file = bench.home.join("policy.toml");
     fs::write(&policy_file, &policy)?;
