@@ -111,7 +111,7 @@ function respond(response, incoming, out) {
     prepared = prepare(errorResponse(error), incoming.method);
   }
   const writer = new BodyWriter(prepared.outgoing);
-  ResponseOutparam.set(out, { tag: 'ok', val: prepared.outgoing }); // the head goes out before the body: answers can stream
+  ResponseOutparam.set(out, { tag: 'ok', val: prepared.outgoing }); // the head goes out before the body: responses can stream
   try {
     const sending = writer.send(prepared.payload);
     if (sending) return sending.catch((error) => breakOff(writer, error)).then(() => incoming.close());
@@ -125,7 +125,7 @@ function respond(response, incoming, out) {
 function breakOff(writer, error) {
   turn.rollback();
   // A client that has gone away, or asked for the head alone, is no fault of the module.
-  if (tagOf(error) !== 'closed') console.error(`the answer broke off: ${tagOf(error) ?? describe(error)}`);
+  if (tagOf(error) !== 'closed') console.error(`the response broke off: ${tagOf(error) ?? describe(error)}`);
   writer.abort(error);
 }
 
@@ -145,7 +145,7 @@ function serve(app, incoming, out) {
 }
 
 /**
- * `wasi:http/incoming-handler` of a default export with `fetch`. An exception before the head was sent becomes an answer.
+ * `wasi:http/incoming-handler` of a default export with `fetch`. An exception before the head was sent becomes a response.
  * @param {{ default: App }} module
  * @returns {{ handle(request: Resource, out: Resource): Promise<void> | void }}
  */

@@ -1,6 +1,8 @@
 // Tells a module's code from the test that calls it, so that tests can withhold from the module what a real node lacks.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { argv } from 'node:process';
+import { pathToFileURL } from 'node:url';
 
 /** @type {AsyncLocalStorage<boolean>} */
 const guest = new AsyncLocalStorage();
@@ -23,6 +25,9 @@ const MISSING = [
   [performance, ['mark', 'measure', 'getEntries', 'getEntriesByName', 'getEntriesByType', 'clearMarks', 'clearMeasures']],
 ];
 
+/** The SDK's folder, and the test file. */
+const OTHER_CALLERS = [new URL('.', import.meta.url), ...argv.slice(1, 2).map((file) => pathToFileURL(file))].map((url) => url.pathname);
+
 /**
  * Whether the module's own source has called `getter`. Node.js needs its globals, and packages load other files here than in a build.
  * @param {Function} getter
@@ -31,7 +36,7 @@ function isModuleCaller(getter) {
   const trace = { stack: '' };
   Error.captureStackTrace(trace, getter);
   const caller = trace.stack.split('\n')[1] ?? '';
-  return /[\\/]/.test(caller) && !/\bnode:|node_modules|\.test\.\w+:/.test(caller) && !caller.includes(new URL('.', import.meta.url).pathname);
+  return /[\\/]/.test(caller) && !/\bnode:|node_modules|\.test\.\w+:/.test(caller) && !OTHER_CALLERS.some((path) => caller.includes(path));
 }
 
 /** Makes the missing APIs undefined in the module's handlers. */

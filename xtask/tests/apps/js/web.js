@@ -87,6 +87,7 @@ export const streams = {
       const packed = new Blob(['tea'.repeat(50_000)]).stream().pipeThrough(new CompressionStream(format));
       return (await text(packed.pipeThrough(new DecompressionStream(format)))).length;
     })),
+  'empty-gzip': async () => [await text(streamOf().pipeThrough(new DecompressionStream('gzip')))],
   'bad-gzip': () => text(streamOf(bytes('no gzip')).pipeThrough(new DecompressionStream('gzip'))).catch(() => 'failed'),
   'byte-stream': () => text(new ReadableStream({ type: 'bytes', pull: (controller) => (controller.enqueue(bytes('tea')), controller.close()) })),
   async 'pipe-to'() {
