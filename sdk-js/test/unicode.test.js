@@ -39,7 +39,7 @@ test('normalize', () => {
 
 const ALPHABETS = [
   'aAäÄåÅæÆeEéè', 'oOöøØœŒeő', 'sSßẞšşzZ', 'cChHčszdy', 'iIıİlLłñnđdðþ', '0019 a-._$²½', 'fiﬁＦ™tm', 'еЕёийЙґгі', 'αάΑσςΣ', 'かがカガーあぁ中文東',
-  '한글가각', 'اأآبةت', 'เกแขา่', '😀👍🏽\u200d\ufe0f\ue000a',
+  '한글가각', '𠮷吉𓆏𐐀𐐨𝐚a', 'اأآبةت', 'เกแขา่', '😀👍🏽\u200d\ufe0f\ue000a',
 ].map((letters) => [...letters]);
 
 for (const locale of chosen ?? ['en', 'sv']) {

@@ -6,12 +6,13 @@
 //   work           where the results go: `memory`, the engine's memory, and `report.json`: what the module imports and
 //                  exports, and its source files
 //
-// It answers each with a line of JSON: `built`, and `said`, the messages for people.
+// It answers each with a line of JSON: `built`, and `said`, the messages for people. A space before that line says that the top
+// level starts, and with it the time limit: deriving the tables of many locales can take longer.
 
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { SourceMap, builtinModules } from 'node:module';
 import { basename, dirname, join, parse, resolve } from 'node:path';
-import { stdin } from 'node:process';
+import { stdin, stdout } from 'node:process';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
 import { build, formatMessages } from 'esbuild';
@@ -251,6 +252,7 @@ async function make(said) {
   const bundled = await bundle(config, made.exports);
   said.push(...(await shown('warning', bundled.warnings)), ...late(bundled));
   writeFileSync(join(work, 'bundle.js'), bundled.code);
+  await new Promise((written) => stdout.write(' ', written));
   const { memory, printed } = await run(made, work, 'bundle.js').catch((e) => {
     const why = 'Code outside of functions runs while the module is built; what it throws ends the build.';
     throw new Wrong(`${placed(e.message, bundled.map)}\n\n${why}`);

@@ -1,6 +1,6 @@
 // `Intl.Collator`: the comparison by levels of Unicode Technical Standard 10, with weights that the build derives from Node.js.
 
-import { checkCollatable, checkCollatorOptions, choice, define, withLocales } from './locales.js';
+import { checkCollatorOptions, choice, define, withLocales } from './locales.js';
 
 /** @import { CollationTable, Options, Weights } from './types.js' */
 /** @typedef {CollationTable & { weights: Map<string, Weights[]> }} Table */
@@ -21,7 +21,6 @@ const tables = new Map();
 function weightsOf({ order, others, weights }, unit) {
   let found = weights.get(unit);
   if (found) return found;
-  if (unit.length > 1) checkCollatable(unit);
   const line = others.indexOf(`\n${unit}\t`);
   const start = line + unit.length + 2;
   const position = line < 0 && unit.isWellFormed() ? order.indexOf(unit, 1) : -1;

@@ -90,12 +90,6 @@ export function checkCollatorOptions({ usage = 'sort', collation = 'default' }) 
   if (collation !== 'default') throw unsupported(`the collation ${collation}`);
 }
 
-/** @param {string} text */
-export function checkCollatable(text) {
-  const [character] = /[^\0-\uffff\u{1d400}-\u{1d7ff}\u{1f000}-\u{1faff}\u{e0020}-\u{e01ef}]/u.exec(text) ?? [];
-  if (character) throw unsupported(`collating U+${character.codePointAt(0)?.toString(16).toUpperCase()}`);
-}
-
 /** @param {Options} options */
 export function checkSegmenterOptions({ granularity = 'grapheme' }) {
   if (granularity !== 'grapheme') throw unsupported(`a segmenter with the granularity ${granularity}`);

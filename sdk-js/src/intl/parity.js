@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { argv, cwd } from 'node:process';
 import { inGuest } from '../parity.js';
-import { checkCollatable, checkCollatorOptions, checkDateOptions, checkSegmenterOptions, define, unsupported, withLocales } from './locales.js';
+import { checkCollatorOptions, checkDateOptions, checkSegmenterOptions, define, unsupported, withLocales } from './locales.js';
 import { METHODS } from './methods.js';
 import { isScript, packageFolder, projectLocales } from './project.js';
 
@@ -82,13 +82,3 @@ for (const name of ['formatRange', 'formatRangeToParts']) {
 for (const [prototype, methods] of METHODS) {
   for (const [name, method] of Object.entries(methods)) override(prototype, name, () => method);
 }
-
-const compare = Object.getOwnPropertyDescriptor(Collator.prototype, 'compare')?.get;
-Object.defineProperty(Collator.prototype, 'compare', {
-  get() {
-    return (/** @type {unknown} */ a, /** @type {unknown} */ b) => {
-      if (inGuest()) checkCollatable(`${a} ${b}`.normalize('NFD'));
-      return compare?.call(this)(a, b);
-    };
-  },
-});

@@ -9,8 +9,8 @@ import { characters, isHangulSyllable } from './characters.mjs';
 /** @typedef {(a: string, b: string) => number} Compare */
 /** @typedef {{ parts: string[], choices: string[][], weights: Weights[] }} Spelling Letters and accents, with the variants of each. */
 
-/** The ranges that `checkCollatable` of the SDK admits. */
-const RANGES = [[0, 0xfffd], [0x1d400, 0x1d7ff], [0x1f000, 0x1faff], [0xe0020, 0xe01ef]];
+/** The ranges in which Unicode assigns characters. */
+const RANGES = [[0, 0x3ffff], [0xe0000, 0xe01ef]];
 
 /** Sorts after every character. */
 const LAST = '\uffff';
@@ -36,7 +36,7 @@ function findContractions(all, compare) {
   /** @type {(start: string, next: string) => boolean} */
   const contracts = (start, next) => compare(start + next, start + JOINER + next) !== 0;
   const found = ['l·', 'L·', ...all.map((c) => c.normalize('NFD')), 'dz\u030c', 'Dz\u030c', 'DZ\u030c'].filter(
-    (text) => text.length > 1 && compare(text, [...text].join(JOINER)) !== 0,
+    (text) => [...text].length > 1 && compare(text, [...text].join(JOINER)) !== 0,
   );
   for (const [first, last] of ALPHABETS) {
     const letters = characters(first, last).map((c) => c.normalize('NFD'));

@@ -17,6 +17,9 @@ export const OPTIONAL_WORDS = [
 /** Its day, minute and second have one digit, which shows whether a pattern pads them. */
 const SAMPLE = Date.UTC(2023, 0, 1, 3, 4, 5, 678);
 
+/** The time that shows where a date pattern puts its time. */
+const CLOCK = { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' };
+
 const HOURS = Array.from({ length: 24 }, (_, hour) => new Date(SAMPLE).setUTCHours(hour));
 
 /**
@@ -66,6 +69,8 @@ class Sampler {
   /** @param {string} locale */
   constructor(locale) {
     this.locale = locale;
+    /** @type {DatePart[]} */
+    this.time = this.pattern(CLOCK).parts;
   }
 
   /** @param {Options} options */
@@ -95,16 +100,14 @@ class Sampler {
    * @param {Options} date
    */
   withTime(date) {
-    const time = { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' };
-    this.time ??= this.pattern(time).parts;
-    const { parts, resolved } = this.pattern({ ...date, ...time });
+    const { parts, resolved } = this.pattern({ ...date, ...CLOCK });
     const [first, last] = ['hour', 'second'].map((field) => parts.findIndex(([type]) => type === field));
     // Literals at the ends of the time have merged with their neighbours.
     const [before, after] = [this.time[0], this.time[this.time.length - 1]].map(([type, text]) => (type === 'literal' ? text.length : 0));
     if (before) parts[first - 1][1] = parts[first - 1][1].slice(0, -before);
     if (after) parts[last + 1][1] = parts[last + 1][1].slice(after);
     parts.splice(first, last - first + 1, ['time', 0]);
-    for (const name of [...Object.keys(time), 'hour12']) delete resolved[name];
+    for (const name of [...Object.keys(CLOCK), 'hour12']) delete resolved[name];
     return { parts: parts.filter(([, detail]) => detail !== ''), resolved };
   }
 }

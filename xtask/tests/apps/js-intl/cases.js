@@ -39,6 +39,7 @@ export const cases = {
   sort: () => ['Zoo', 'äpfel', 'bar'].sort((a, b) => a.localeCompare(b, 'de')),
   'sort-configured': () => ['Zoo', 'äpfel', 'bar'].sort(new Intl.Collator(late('sv')).compare),
   'sort-options': () => ['a'.localeCompare('B'), 'a10'.localeCompare('a9', undefined, { numeric: true }), 'ß'.localeCompare('SS', 'de', { sensitivity: 'base' })],
+  'sort-scripts': () => ['𠮷', '𓆏', 'я', 'a', '😀', '_'].sort(new Intl.Collator().compare),
   tags: () => [new Intl.Locale('de').maximize(), Intl.getCanonicalLocales(late('en-gb')), (0.5).toLocaleString(new Intl.Locale('de'))],
   negotiation: () => [Intl.NumberFormat.supportedLocalesOf(['fi', 'de'].map(late)), (0.5).toLocaleString(Array.of('fi', 'en'))],
   'no-locale': () => (1).toLocaleString(late('fi')),
@@ -48,7 +49,6 @@ export const cases = {
   'no-extension': () => 'a'.localeCompare('b', 'de-u-co-phonebk'),
   'no-range': () => new Intl.DateTimeFormat().formatRange(0, NOON),
   'no-words': () => new Intl.Segmenter('en', { granularity: 'word' }),
-  'no-hieroglyphs': () => 'a'.localeCompare('\u{13000}'),
   'no-display-names': () => typeof Intl.DisplayNames,
 };
 

@@ -29,7 +29,7 @@ struct Answer {
     said: String,
 }
 
-/// Has a module built; `build.mjs` says what `config` holds. Node is ended if it takes longer than `limit`.
+/// Has a module built; `build.mjs` says what `config` holds. Node is ended if the top level takes longer than `limit`.
 pub(super) fn build(
     project: &Project,
     tools: &Tools,
@@ -39,12 +39,13 @@ pub(super) fn build(
 ) -> Result<(), BuildError> {
     let idle = lock(&IDLE).take().filter(|driver| matches!(lock(&driver.child).try_wait(), Ok(None)));
     let mut driver = idle.map_or_else(|| Driver::start(tools), Ok)?;
+    driver.bundle(config).map_err(BuildError::io("run", &tools.driver))?;
     let ((answered, waits), child) = (mpsc::channel::<()>(), driver.child.clone());
     let late = thread::spawn(move || {
         let late = limit.filter(|limit| waits.recv_timeout(*limit) == Err(RecvTimeoutError::Timeout));
         late.inspect(|_| drop(lock(&child).kill()))
     });
-    let answer = driver.ask(config);
+    let answer = driver.answer();
     drop(answered);
     let Answer { built, said } = match late.join().ok().flatten() {
         Some(limit) => Answer {
@@ -85,11 +86,17 @@ impl Driver {
         started.map_err(BuildError::io("start", &node))
     }
 
-    fn ask(&mut self, config: &Value) -> io::Result<Answer> {
+    /// Starts a build, and waits until its top level starts or the build fails.
+    fn bundle(&mut self, config: &Value) -> io::Result<()> {
         self.input.write_all(format!("{config}\n").as_bytes())?;
+        self.output.fill_buf().map(|_| ())
+    }
+
+    fn answer(&mut self) -> io::Result<Answer> {
         let mut line = String::new();
-        match self.output.read_line(&mut line)? {
-            0 => Err(io::Error::other("Node ended without an answer; build again")),
+        self.output.read_line(&mut line)?;
+        match line.trim() {
+            "" => Err(io::Error::other("Node ended without an answer; build again")),
             _ => Ok(serde_json::from_str(&line)?),
         }
     }
