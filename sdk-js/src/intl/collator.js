@@ -30,11 +30,18 @@ function weightsOf({ order, others, weights }, unit) {
   return found;
 }
 
+/** @type {(text: string, at: number, candidates: string[]) => string | undefined} */
+const contractionAt = (text, at, candidates) => candidates.find((unit) => text.startsWith(unit, at));
+
 /** @type {(text: string, contractions: CollationTable['contractions']) => string[]} */
 function split(text, contractions) {
   const units = [];
-  for (let i = 0; i < text.length; i += units[units.length - 1].length) {
-    units.push(contractions[text[i]]?.find((unit) => text.startsWith(unit, i)) ?? String.fromCodePoint(text.codePointAt(i) ?? 0));
+  for (let i = 0; i < text.length; ) {
+    let unit = text[i];
+    if (unit >= '\ud800') unit = String.fromCodePoint(text.codePointAt(i) ?? 0);
+    if (text[i] in contractions) unit = contractionAt(text, i, contractions[text[i]]) ?? unit;
+    units.push(unit);
+    i += unit.length;
   }
   return units;
 }
@@ -68,6 +75,8 @@ class Collator {
   /** @type {Map<string, string>} */
   #keys = new Map();
   #cached = 0;
+  /** The encoded levels of each character or contraction seen. @type {Record<string, string[]>} */
+  #levels = Object.create(null);
 
   /**
    * @param {string} locale
@@ -103,16 +112,42 @@ class Collator {
     let key = this.#keys.get(text);
     if (key !== undefined) return key;
     if (this.#cached > MAX_CACHED) [this.#keys, this.#cached] = [new Map(), 0];
-    key = this.#encode(this.#weigh(text));
+    key = this.#makeKey(text);
     this.#keys.set(text, key);
     this.#cached += key.length + text.length;
     return key;
   }
 
-  /** @param {string} text */
-  #weigh(text) {
+  /**
+   * A string that compares as the weights do: level by level, with a zero between the levels.
+   * @param {string} text
+   */
+  #makeKey(text) {
+    const { sensitivity, numeric, ignorePunctuation } = this.#options;
+    const units = split(text.normalize('NFD'), this.#table.contractions);
+    const levels = numeric || ignorePunctuation ? this.#encode(this.#weigh(units)) : this.#concatenate(units);
+    const { 0: letters, 2: cases, 3: variants } = levels;
+    const accents = this.#table.backwards ? levels[1].split('').reverse().join('') : levels[1];
+    if (sensitivity === 'variant') return `${letters}\0${accents}\0${variants}`;
+    return sensitivity === 'base' ? letters : `${letters}\0${sensitivity === 'accent' ? accents : cases}`;
+  }
+
+  /**
+   * The levels of units whose weights do not depend on their neighbours.
+   * @param {string[]} units
+   */
+  #concatenate(units) {
+    const all = ['', '', '', ''];
+    for (let i = 0; i < units.length; i++) {
+      const levels = (this.#levels[units[i]] ??= this.#encode(weightsOf(this.#table, units[i])));
+      for (let level = 0; level < all.length; level++) all[level] += levels[level];
+    }
+    return all;
+  }
+
+  /** @param {string[]} units */
+  #weigh(units) {
     const table = this.#table;
-    const units = split(text.normalize('NFD'), table.contractions);
     const all = this.#options.numeric ? numericWeights(table, units) : units.flatMap((unit) => weightsOf(table, unit));
     if (!this.#options.ignorePunctuation) return all;
     let isKept = true;
@@ -121,11 +156,11 @@ class Collator {
   }
 
   /**
-   * A string that compares as the weights do: level by level, with a zero between the levels.
+   * One string for each level.
    * @param {Weights[]} all
    */
   #encode(all) {
-    const { sensitivity, caseFirst } = this.#options;
+    const { caseFirst } = this.#options;
     const unit = String.fromCharCode;
     let [letters, accents, cases, variants] = ['', '', '', ''];
     for (const { 0: primary, 1: secondary, 2: tertiary, 3: letterCase } of all) {
@@ -134,12 +169,10 @@ class Collator {
         letters += unit(1 + (primary >> 16), primary & 0xffff);
         cases += caseWeight;
       }
-      const accent = unit(BIAS + secondary);
-      accents = this.#table.backwards ? accent + accents : accents + accent;
+      accents += unit(BIAS + secondary);
       variants += (caseFirst === 'false' ? '' : caseWeight) + unit(BIAS + tertiary);
     }
-    if (sensitivity === 'variant') return `${letters}\0${accents}\0${variants}`;
-    return sensitivity === 'base' ? letters : `${letters}\0${sensitivity === 'accent' ? accents : cases}`;
+    return [letters, accents, cases, variants];
   }
 }
 

@@ -51,9 +51,17 @@ function formatElements(locales, options) {
   return Array.from(this, (element) => element?.toLocaleString(locales, options) ?? '').join();
 }
 
+/**
+ * The last comparison without options. A sort calls it too often to build a key for `recent` each time.
+ * @type {{ locales: unknown, compare: (a: unknown, b: unknown) => number } | undefined}
+ */
+let plain;
+
 /** @type {(this: string, other: unknown, locales?: unknown, options?: Options) => number} */
 function localeCompare(other, locales, options) {
-  return formatter('Collator', locales, options).compare(this, other);
+  if (options !== undefined || typeof locales === 'object') return formatter('Collator', locales, options).compare(this, other);
+  if (!plain || plain.locales !== locales) plain = { locales, compare: formatter('Collator', locales).compare };
+  return plain.compare(this, other);
 }
 
 /** @param {unknown} locales */

@@ -191,6 +191,16 @@ class Alphabet {
 }
 
 /**
+ * The locale whose table also serves `tag`. A region changes the default order only in two cases.
+ * @param {string} tag
+ */
+export function collationLocale(tag) {
+  const { language, script, region } = new Intl.Locale(tag).maximize();
+  if (['fr-CA', 'fa-AF'].includes(`${language}-${region}`)) return `${language}-${region}`;
+  return new Intl.Locale(`${language}-${script}`).minimize().baseName;
+}
+
+/**
  * @param {string} locale
  * @returns {CollationTable}
  */

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { pid, versions } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { casingTable, normalizationTable, propertyTable } from './characters.mjs';
-import { collationTable } from './collation.mjs';
+import { collationLocale, collationTable } from './collation.mjs';
 import { OPTIONAL_WORDS, dateTable } from './dates.mjs';
 import { zoneTable } from './zones.mjs';
 
@@ -125,7 +125,10 @@ function* statements({ parts, locales, dateWords, properties }, sdk, cache) {
   // The engine compiles a function at its first call. A call during the build saves each instance that work.
   if (has('NumberFormat')) yield `(1234.5).toLocaleString('en-US', { style: 'currency', currency: 'USD' })`;
   if (has('Segmenter')) yield `${file('install')}.installSegmenter(require('@formatjs/intl-segmenter').Segmenter)`;
-  if (has('Collator')) yield `${file('collator')}.installCollator(${perLocale(locales, (tag) => parsed(cache.json(collationTable, tag)))})`;
+  if (has('Collator')) {
+    const tables = perLocale(locales, (tag) => parsed(cache.json(collationTable, collationLocale(tag))));
+    yield `${file('collator')}.installCollator(${tables})`;
+  }
   if (has('DateTimeFormat')) {
     const zones = cache.json(zoneTable, dateWords.includes('timeZone'));
     const tables = perLocale(locales, (tag) => parsed(cache.json(dateTable, tag, dateWords, JSON.parse(zones))));
