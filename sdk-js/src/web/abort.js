@@ -1,8 +1,12 @@
-// Completes the engine's AbortSignal. Its `any` never fires, its `abort` needs a reason, and its pipes refuse a signal.
+// Completes the engine's AbortSignal. Its `any` and `throwIfAborted` do nothing, its `abort` needs a reason, and pipes refuse a signal.
 
 import { define } from './idl.js';
 
 const { pipeTo, pipeThrough } = ReadableStream.prototype;
+const nativeAbort = AbortController.prototype.abort;
+
+/** The controllers that `any` has made for each signal. @type {WeakMap<AbortSignal, Set<AbortController>>} */
+const followers = new WeakMap();
 
 /** @param {unknown} [reason] */
 function abort(reason) {
@@ -14,16 +18,23 @@ function abort(reason) {
 /** @param {Iterable<AbortSignal>} given */
 function any(given) {
   const signals = [...given];
+  const first = signals.find((signal) => signal.aborted);
+  if (first) return abort(first.reason);
   const controller = new AbortController();
-  const check = () => {
-    const first = signals.find((signal) => signal.aborted);
-    if (!first) return;
-    for (const signal of signals) signal.removeEventListener('abort', check);
-    controller.abort(first.reason);
-  };
-  for (const signal of signals) signal.addEventListener('abort', check);
-  check();
+  for (const signal of signals) followers.set(signal, (followers.get(signal) ?? new Set()).add(controller));
+  controller.signal.addEventListener('abort', () => signals.forEach((signal) => followers.get(signal)?.delete(controller)));
   return controller.signal;
+}
+
+/** @type {(this: AbortController, reason?: unknown) => void} */
+function abortWithFollowers(reason = new DOMException('This operation was aborted', 'AbortError')) {
+  nativeAbort.call(this, reason);
+  followers.get(this.signal)?.forEach((follower) => follower.abort(this.signal.reason));
+}
+
+/** @this {AbortSignal} */
+function throwIfAborted() {
+  if (this.aborted) throw this.reason;
 }
 
 /**
@@ -53,5 +64,7 @@ function withSignal(pipe) {
 
 export function installAbort() {
   define(AbortSignal, { abort, any });
+  define(AbortSignal.prototype, { throwIfAborted });
+  define(AbortController.prototype, { abort: abortWithFollowers });
   define(ReadableStream.prototype, { pipeTo: withSignal(pipeTo), pipeThrough: withSignal(pipeThrough) });
 }
