@@ -47,6 +47,25 @@ async fn existing(session: &mut Session, list: &Key, id: &str) -> Answer<Positio
     Ok(position)
 }
 
+/// The cursor for the page after an element.
+///
+/// The migration stores some elements as moved, and a list forgets a move when the element is removed. So the cursor of a moved
+/// element is `ID@PLACE`. Otherwise a guest that removes elements while it pages would skip some.
+async fn cursor_after(session: &mut Session, list: &Key, id: String) -> Answer<String> {
+    let position = parse_id(&id)?;
+    let place = session.step(|draft| draft.list_position(list, &position)).await?;
+    Ok(if place == position { guest_id(id) } else { format!("{}@{place}", guest_id(id)) })
+}
+
+/// The position after which a cursor continues.
+async fn resume_at(session: &mut Session, list: &Key, cursor: &str) -> Answer<Position> {
+    let Some((id, place)) = cursor.split_once('@') else { return Ok(parse_id(cursor)?) };
+    match existing(session, list, id).await {
+        Err(Failure::NotFound) => Ok(parse_id(place)?),
+        found => found,
+    }
+}
+
 impl crdt::HostRga for Data {
     async fn open(&mut self, key: String) -> Answer<Handle> {
         open(self, Kind::List, key)
@@ -83,11 +102,19 @@ impl crdt::HostRga for Data {
 
     async fn entries(&mut self, this: Handle, after: Option<String>, limit: u32) -> Answer<crdt::RgaPage> {
         let (session, key) = resolve(self, this)?;
-        let after = after.map(|id| parse_id(&id)).transpose()?;
-        let range = page::range(String::new(), after.map(|id| id.to_string()), limit)?;
+        let list = session.readable(Kind::List, &key)?;
+        let after = match after {
+            Some(cursor) => Some(resume_at(session, &list, &cursor).await?.to_string()),
+            None => None,
+        };
+        let range = page::range(String::new(), after, limit)?;
         let page = lists::Host::entries(session, key, range).await?;
         let entries = page.entries.into_iter().map(|(id, value)| (guest_id(id), value)).collect();
-        Ok(crdt::RgaPage { entries, next: page.next.map(guest_id) })
+        let next = match page.next {
+            Some(id) => Some(cursor_after(session, &list, id).await?),
+            None => None,
+        };
+        Ok(crdt::RgaPage { entries, next })
     }
 
     async fn size(&mut self, this: Handle) -> Answer<u64> {

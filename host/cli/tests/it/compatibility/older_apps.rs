@@ -44,6 +44,23 @@ fn a_command_gets_the_same_results_and_shares_its_data() {
 }
 
 #[test]
+fn a_migrated_list_keeps_its_ids_and_can_be_drained_page_by_page() {
+    let folder = unpack(APPS, &["components", "list"]);
+    let at = folder.path();
+    fs::rename(at.join("list"), at.join("data")).unwrap();
+    ok(at, "migrate --data data");
+    replay(at, "command", &fs::read_to_string(at.join("list.txt")).unwrap());
+
+    let page = play(at, "command", "list.entries a - 1").out;
+    let quoted = Vec::from_iter(page.split('"').skip(1).step_by(2));
+    let [id, "v5", cursor] = quoted[..] else { panic!("{page}") };
+    let next_page = format!("list.entries a {cursor} 1");
+    let pages = play(at, "command", &format!("{next_page};list.remove a {id};sleep 1;{next_page}")).out;
+    assert_eq!(pages.matches(r#""v4""#).count(), 2, "{pages}");
+    replay(at, "command", &format!("list.remove a {id} => Error::NotFound"));
+}
+
+#[test]
 fn policies_and_quotas_apply() {
     let folder = unpack(APPS, &["components"]);
     let at = folder.path();

@@ -58,8 +58,7 @@ fn enumerated_values_ignore_case() {
     let flags = "--storage FJALL --durability Fsync --transport TCP --flow-control False --log-format JSON";
     let line = format!("run --data data --print-gcounter k --debug-protocol {flags}");
     command(folder.path(), &line).expect(0, &[r#""message":"`--debug-protocol` has no effect"#]);
-    assert!(fs::read_to_string(folder.path().join("data/meta.json")).unwrap().contains("fjall"));
-    ok(folder.path(), "migrate --data data --to Redb");
+    assert!(ok(folder.path(), "migrate --data data --to Redb").contains("from fjall to redb"));
 }
 
 #[test]
@@ -129,7 +128,7 @@ fn prerelease_policy_keys_grant_nothing_extra() {
     let folder = unpack(APPS, &["components"]);
     let at = folder.path();
     command(at, "policy validate inventory.policy.toml")
-        .expect(0, &["`capabilities.config` has no", "`events.cron` has no", "`events.subscribe` has no"]);
+        .expect(0, &["`capabilities.config` has no", "`events.subscribe` has no"]);
     let changed = ok(at, "policy diff web.policy.toml reactive.policy.toml");
     assert_eq!(changed, "~ events.every: [] -> [\"policy\" 20ms]\n~ events.watch: [] -> [docs \"ap*\"]\n");
     let validate = |text: &str| {
@@ -137,6 +136,7 @@ fn prerelease_policy_keys_grant_nothing_extra() {
         command(at, "policy validate policy.toml")
     };
     assert_eq!(validate("capabilities = { config = ['*'], crdt.text = ['a'] }").out, "docs = [\"a\"]\n");
+    validate("events.cron = [{ name = 'a', expression = '* * * * *' }]").expect(0, &["`events.cron` has no"]);
     validate("events.every = [{ name = 'a', period = '0s' }]").expect(1, &["time = true", "between 1ms"]);
     validate("events.watch = [{ kind = 'rga', prefix = 'a' }]").expect(1, &[r#"lists = { read = ["a*"] }"#]);
 }
