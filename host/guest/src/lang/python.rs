@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 
 mod archive;
 mod engine;
+mod link;
 mod manifest;
 mod prune;
 mod seal;

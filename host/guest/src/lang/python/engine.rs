@@ -4,8 +4,9 @@
 //! of the engine imports that, and the module's component is the engine with the memory of that instance.
 
 use super::archive::Archive;
+use super::link::link;
 use super::prune::{Side, prune};
-use super::seal::with_seal;
+use super::seal::{self, with_seal};
 use super::tools::{self, Tools};
 use crate::lang::embedded;
 use crate::snapshot::{component_with_memory, types};
@@ -59,7 +60,7 @@ impl Engine {
     pub(super) fn ready(tools: &Tools, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
         let (files, sdk) = (Wit.files().collect::<Vec<_>>(), sdk::files(Language::Python));
         let version = embedded::hash(&[&files, sdk, &[(env!("CARGO_PKG_VERSION"), &tools::hash())]]);
-        let (dir, _lock) = ctx.tools(&format!("py-engine-{version}"))?;
+        let (dir, _lock) = ctx.tools(&format!("py-engine-linked-{version}"))?;
         if dir.join(LOADER).is_file() {
             return Ok(Self(dir));
         }
@@ -73,7 +74,11 @@ impl Engine {
         componentize.args(["--quiet", "--world", "guest", "--import-interface-name", HTTP_TYPES]);
         componentize.args(["componentize", "_numax_engine", "--python-path"]).arg(&source);
         let hint = "Nothing of the project is involved. If the disk has room, please report it.";
-        ctx.run(componentize.arg("--output").arg(dir.join(ENGINE)), hint)?;
+        let file = dir.join(ENGINE);
+        ctx.run(componentize.arg("--output").arg(&file), hint)?;
+        let libraries = fs::read(&file).map_err(BuildError::io("read", &file))?;
+        let linked = link(&libraries, &seal::EXPORTS).map_err(internal)?;
+        fs::write(&file, linked).map_err(BuildError::io("write", &file))?;
 
         let engine = Self(dir);
         let loads = engine.pruned(&[], |_, name| name == "load")?;

@@ -14,6 +14,9 @@ use wasmparser::types::Types;
 const RESET_ADAPTER: &str = "wasi_snapshot_preview1:reset_adapter_state";
 const RESET_LIBC: &str = "__wasilibc_reset_preopens";
 
+/// The core exports that sealing needs.
+pub(super) const EXPORTS: [&str; 4] = ["memory", "__stack_pointer", RESET_ADAPTER, RESET_LIBC];
+
 /// The component, whose types these are, with the export `seal: func() -> list<u8>`. None if componentize-py did not make it.
 pub(super) fn with_seal(component: &[u8], types: &Types) -> Option<Vec<u8>> {
     let types = types.as_ref();
