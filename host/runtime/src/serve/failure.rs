@@ -79,10 +79,9 @@ fn excerpt(stderr: &str) -> String {
     if stderr.len() <= EXCERPT {
         return stderr.to_owned();
     }
-    let mut text: String = stderr
-        .split_inclusive('\n')
-        .filter(|line| !line.starts_with("  ") && !line.starts_with('\t'))
-        .collect();
+    // Python prints the members of an exception group behind a margin.
+    let lines = stderr.split_inclusive('\n').map(|line| line.trim_start().strip_prefix("| ").unwrap_or(line));
+    let mut text: String = lines.filter(|line| !line.starts_with("  ") && !line.starts_with('\t')).collect();
     if text.len() > EXCERPT {
         let middle =
             text.floor_char_boundary(EXCERPT / 2)..text.floor_char_boundary(text.len() - EXCERPT / 2);
@@ -115,6 +114,7 @@ mod tests {
             let text = excerpt(&format!("{before}Error: no tea\n{after}"));
             assert!(text.contains("Error: no tea") && text.len() < EXCERPT + 10, "{text}");
         }
+        assert_eq!(excerpt(&format!("{frames}  |   File x\n  | ValueError: tea")), "ValueError: tea");
         assert_eq!(excerpt("failed\n  left: 1"), "failed\n  left: 1");
     }
 }
