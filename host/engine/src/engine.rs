@@ -7,7 +7,7 @@ use crate::config::{Allocation, WasmConfig};
 use crate::profile::Profiles;
 use crate::source::Source;
 use crate::ticker::Ticker;
-use crate::{heap, pool, split};
+use crate::{heap, pool, split, startup};
 use std::collections::HashMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
@@ -138,7 +138,13 @@ impl WasmEngine {
                 cached: false,
             });
         };
-        if let Some(parts) = split::split(wasm) {
+        let snapshot = |code: &[u8], initial: &startup::Image| {
+            // A deterministic run must draw all its random numbers from its seed.
+            self.ticker.as_ref()?;
+            let taken = cache.get(engine, code).and_then(|(module, _)| startup::snapshot(&module, initial));
+            taken.inspect_err(|error| tracing::debug!(?error, "a module gets no start-up snapshot")).ok()
+        };
+        if let Some(parts) = split::split(wasm, snapshot) {
             match Self::parts(cache, engine, &hash, &parts) {
                 Ok(compiled) => return Ok(compiled),
                 Err(e) => {

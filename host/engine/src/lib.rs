@@ -18,6 +18,7 @@ mod preinit;
 mod profile;
 mod source;
 mod split;
+mod startup;
 mod ticker;
 mod unwinding;
 

@@ -8,9 +8,13 @@
 //! memory. ComponentizeJS makes one module of code, memory and data. In both, memory and data move into the module that is
 //! instantiated first, which has none, and the code imports them from there. So no number of anything changes.
 //!
+//! A module that asks for a [start-up snapshot](crate::startup) is divided in the same way. Its code is then compiled once, for
+//! the snapshot and for its instances.
+//!
 //! Components come from strangers. One is looked at only when it is valid, and what comes of it goes through wasmtime's own
 //! validation like any other. Whatever is unusual is left whole.
 
+use crate::startup::{self, Image};
 use std::collections::HashMap;
 use wasm_encoder::reencode::{Reencode, ReencodeComponent, RoundtripReencoder as Same};
 use wasm_encoder::{
@@ -75,9 +79,12 @@ pub(crate) fn engine_hash(import: &str) -> Option<blake3::Hash> {
 }
 
 /// Divides a component. None if it has no engine, or a shape that is not known here.
-pub(crate) fn split(wasm: &[u8]) -> Option<Parts> {
+/// `snapshot` gets the code and the memory of a module that asks for one.
+pub(crate) fn split(wasm: &[u8], snapshot: impl Fn(&[u8], &Image) -> Option<Image>) -> Option<Parts> {
     let whole = Whole::read(wasm)?;
-    let engine = |m: &&Defined| m.code >= ENGINE && (m.memory.is_none() || m.snapshot && !m.passive);
+    let engine = |m: &&Defined| {
+        m.code >= ENGINE && (m.memory.is_none() || (m.snapshot || m.wants_snapshot) && !m.passive)
+    };
     whole.modules.iter().find(engine)?;
     // The type of an engine is a core type, whose numbers would change.
     if whole.sections.iter().any(|(id, _)| *id == part::CORE_TYPES) {
@@ -100,7 +107,7 @@ pub(crate) fn split(wasm: &[u8]) -> Option<Parts> {
                 let module = modules.next()?;
                 let code = match program {
                     Some((program, _)) if program.number == module.number => {
-                        Some(without_memory(body, memory)?)
+                        Some(without_memory(program, memory)?)
                     }
                     Some((_, holder)) if holder == module.number => None,
                     _ if parts.engines.len() >= MAX_ENGINES => None,
@@ -130,7 +137,12 @@ pub(crate) fn split(wasm: &[u8]) -> Option<Parts> {
                 if let Some((program, holder)) = program
                     && holder == module.number
                 {
-                    out.section(&RawSection { id: *id, data: &with_memory(body, program)? });
+                    let mut image =
+                        Image { memories: program.memory?.to_vec(), data: program.data.map(<[u8]>::to_vec) };
+                    if program.wants_snapshot {
+                        image = snapshot(&without_memory(program, memory)?, &image).unwrap_or(image);
+                    }
+                    out.section(&RawSection { id: *id, data: &with_memory(body, &image)? });
                     continue;
                 }
             }
@@ -160,6 +172,8 @@ struct Whole<'a> {
 struct Defined<'a> {
     /// Among all core modules of the component.
     number: u32,
+    /// The whole module.
+    bytes: &'a [u8],
     /// Bytes of its code.
     code: usize,
     functions: u32,
@@ -168,6 +182,8 @@ struct Defined<'a> {
     data: Option<&'a [u8]>,
     /// Whether wizer stopped it.
     snapshot: bool,
+    /// Whether it exports [`startup::EXPORT`].
+    wants_snapshot: bool,
     /// Whether some of its data is not placed at the start. Its code may ask for that, so the two stay together.
     passive: bool,
 }
@@ -185,8 +201,11 @@ impl<'a> Whole<'a> {
             };
             match &payload {
                 Payload::ModuleSection { .. } if depth == 0 => {
-                    modules
-                        .push(Defined { number: validator.types(0)?.module_count(), ..Defined::default() });
+                    modules.push(Defined {
+                        number: validator.types(0)?.module_count(),
+                        bytes: section?.1,
+                        ..Defined::default()
+                    });
                 }
                 // Only modules have such sections, and at this depth it is the last that was found.
                 Payload::MemorySection(_) if depth == 1 => modules.last_mut()?.memory = Some(section?.1),
@@ -203,6 +222,8 @@ impl<'a> Whole<'a> {
                 Payload::ExportSection(exports) if depth == 1 => {
                     let mut names = exports.clone().into_iter().flatten().map(|export| export.name);
                     modules.last_mut()?.snapshot = names.any(|name| name.starts_with(SNAPSHOT));
+                    modules.last_mut()?.wants_snapshot =
+                        exports.clone().into_iter().flatten().any(|export| export.name == startup::EXPORT);
                 }
                 _ => {}
             }
@@ -268,11 +289,13 @@ fn sections(module: &[u8]) -> Option<Vec<(u8, &[u8])>> {
 const ANY_MEMORY: MemoryType =
     MemoryType { minimum: 0, maximum: None, memory64: false, shared: false, page_size_log2: None };
 
-/// The code of a program: it imports the memory that it defined, has no data, and no names.
-fn without_memory(module: &[u8], memory: MemoryType) -> Option<Vec<u8>> {
+/// The code of a program: it imports the memory that it defined, and has no data. Only a guest's own code keeps its names.
+fn without_memory(program: &Defined<'_>, memory: MemoryType) -> Option<Vec<u8>> {
     let (mut out, mut imports) = (Module::new(), Some(ImportSection::new()));
-    for (id, data) in sections(module)? {
-        if [core::CUSTOM, core::MEMORIES, core::DATA, core::DATA_COUNT].contains(&id) {
+    for (id, data) in sections(program.bytes)? {
+        if [core::MEMORIES, core::DATA, core::DATA_COUNT].contains(&id)
+            || id == core::CUSTOM && !program.wants_snapshot
+        {
             continue;
         }
         if id >= core::IMPORTS
@@ -293,10 +316,10 @@ fn without_memory(module: &[u8], memory: MemoryType) -> Option<Vec<u8>> {
     Some(out.finish())
 }
 
-/// `module`, which has no memory, with that of `program` and its data.
-fn with_memory(module: &[u8], program: &Defined<'_>) -> Option<Vec<u8>> {
+/// `module`, which has no memory, with this one.
+fn with_memory(module: &[u8], image: &Image) -> Option<Vec<u8>> {
     let mut out = Module::new();
-    let mut memory = Some(RawSection { id: core::MEMORIES, data: program.memory? });
+    let mut memory = Some(RawSection { id: core::MEMORIES, data: &image.memories });
     for (id, data) in sections(module)? {
         if id > core::MEMORIES
             && let Some(memory) = memory.take()
@@ -313,7 +336,7 @@ fn with_memory(module: &[u8], program: &Defined<'_>) -> Option<Vec<u8>> {
             out.section(&RawSection { id, data });
         }
     }
-    if let Some(data) = program.data {
+    if let Some(data) = &image.data {
         out.section(&RawSection { id: core::DATA, data });
     }
     Some(out.finish())
@@ -388,6 +411,10 @@ mod tests {
         ComponentExportKind, ComponentExportSection, ComponentTypeSection, ConstExpr, DataSection, Function,
         FunctionSection, MemArg, MemorySection, ModuleSection, PrimitiveValType, TypeSection, ValType,
     };
+
+    fn split(wasm: &[u8]) -> Option<Parts> {
+        super::split(wasm, |_, _| None)
+    }
 
     /// A core module with as much code as an engine, whose function `get` gives the word at 64. With `data` it defines its
     /// memory, else it imports that.
