@@ -503,12 +503,6 @@ func (self *Fields) Drop() {
 func FieldsFromOwnHandle(handleValue int32) *Fields {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &Fields{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropFields(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -553,12 +547,6 @@ func (self *IncomingRequest) Drop() {
 func IncomingRequestFromOwnHandle(handleValue int32) *IncomingRequest {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &IncomingRequest{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropIncomingRequest(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -597,12 +585,6 @@ func (self *OutgoingRequest) Drop() {
 func OutgoingRequestFromOwnHandle(handleValue int32) *OutgoingRequest {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &OutgoingRequest{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropOutgoingRequest(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -646,12 +628,6 @@ func (self *RequestOptions) Drop() {
 func RequestOptionsFromOwnHandle(handleValue int32) *RequestOptions {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &RequestOptions{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropRequestOptions(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -694,12 +670,6 @@ func (self *ResponseOutparam) Drop() {
 func ResponseOutparamFromOwnHandle(handleValue int32) *ResponseOutparam {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &ResponseOutparam{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropResponseOutparam(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -741,12 +711,6 @@ func (self *IncomingResponse) Drop() {
 func IncomingResponseFromOwnHandle(handleValue int32) *IncomingResponse {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &IncomingResponse{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropIncomingResponse(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -792,12 +756,6 @@ func (self *IncomingBody) Drop() {
 func IncomingBodyFromOwnHandle(handleValue int32) *IncomingBody {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &IncomingBody{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropIncomingBody(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -840,12 +798,6 @@ func (self *FutureTrailers) Drop() {
 func FutureTrailersFromOwnHandle(handleValue int32) *FutureTrailers {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &FutureTrailers{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropFutureTrailers(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -884,12 +836,6 @@ func (self *OutgoingResponse) Drop() {
 func OutgoingResponseFromOwnHandle(handleValue int32) *OutgoingResponse {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &OutgoingResponse{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropOutgoingResponse(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -943,12 +889,6 @@ func (self *OutgoingBody) Drop() {
 func OutgoingBodyFromOwnHandle(handleValue int32) *OutgoingBody {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &OutgoingBody{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropOutgoingBody(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -991,12 +931,6 @@ func (self *FutureIncomingResponse) Drop() {
 func FutureIncomingResponseFromOwnHandle(handleValue int32) *FutureIncomingResponse {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &FutureIncomingResponse{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropFutureIncomingResponse(handleValue)
-		}
-	}, 0)
 	return value
 }
 

@@ -65,12 +65,6 @@ func (self *Error) Drop() {
 func ErrorFromOwnHandle(handleValue int32) *Error {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &Error{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropError(handleValue)
-		}
-	}, 0)
 	return value
 }
 

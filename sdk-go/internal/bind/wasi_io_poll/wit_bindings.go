@@ -49,12 +49,6 @@ func (self *Pollable) Drop() {
 func PollableFromOwnHandle(handleValue int32) *Pollable {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &Pollable{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropPollable(handleValue)
-		}
-	}, 0)
 	return value
 }
 

@@ -100,12 +100,6 @@ func (self *InputStream) Drop() {
 func InputStreamFromOwnHandle(handleValue int32) *InputStream {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &InputStream{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropInputStream(handleValue)
-		}
-	}, 0)
 	return value
 }
 
@@ -155,12 +149,6 @@ func (self *OutputStream) Drop() {
 func OutputStreamFromOwnHandle(handleValue int32) *OutputStream {
 	handle := witRuntime.MakeHandle(handleValue)
 	value := &OutputStream{handle}
-	runtime.AddCleanup(value, func(_ int) {
-		handleValue := handle.TakeOrNil()
-		if handleValue != 0 {
-			resourceDropOutputStream(handleValue)
-		}
-	}, 0)
 	return value
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// open is what the generated bindings do with a handle that the host has given.
+// open is what the SDK does with the handle of a response body.
 func open(closed *atomic.Int64) {
 	h := MakeHandle(7)
 	value := &struct{ handle *Handle }{h}

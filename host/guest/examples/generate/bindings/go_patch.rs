@@ -10,6 +10,9 @@
 //!   say when the import itself runs (`Calling`, `Called`): memory asked for then belongs to that frame, and everything
 //!   else to the export that is being entered.
 //!
+//! The generator also registers a cleanup for every handle, which takes a quarter of a guest's time for a request. The SDK drops
+//! its handles itself, so those statements are removed.
+//!
 //! Code of a shape that is not known here is an error, so that another version of the generator cannot slip by.
 
 /// The import of the runtime package, as the generator would write it.
@@ -58,6 +61,10 @@ fn aliases(code: &str) -> bool {
 }
 
 fn patch_function(body: &str) -> Result<String, String> {
+    if let Some((before, cleanup)) = body.split_once("\truntime.AddCleanup(") {
+        let (_, after) = cleanup.split_once("\n\t}, 0)\n").ok_or("a cleanup has no end")?;
+        return patch_function(&format!("{before}{after}"));
+    }
     let lifts = aliases(body);
     let text = body
         .replace("unsafe.String(", "witRuntime.LiftString(")
