@@ -1,5 +1,5 @@
-// Package fetch sends requests to the origins under network.outbound in the policy. Each ends the turn, and other goroutines rest
-// while it waits. Errors are numax.ErrDenied, ErrInvalid and ErrUnavailable. Tests use http.DefaultTransport.
+// Package fetch sends requests to the origins under network.outbound in the policy. Each ends the turn.
+// Errors are numax.ErrDenied, ErrInvalid and ErrUnavailable. Tests use http.DefaultTransport.
 package fetch
 
 import (

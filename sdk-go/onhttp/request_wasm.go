@@ -26,15 +26,15 @@ func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *bodies.Reader
 		name = method.Other()
 	}
 	target := in.PathWithQuery().SomeOr("/")
-	request, err := http.NewRequest(name, "", body)
-	if err == nil {
-		request.URL, err = url.ParseRequestURI(target) // to NewRequest, //a/b is the path /b of the host a
-	}
+	address, err := url.ParseRequestURI(target)
 	if err != nil {
 		return nil, body, err
 	}
 	if err := body.Fill(smallRequest); err != nil {
 		return nil, body, err
+	}
+	request := &http.Request{
+		Method: name, URL: address, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: body,
 	}
 	fields := in.Headers()
 	for _, field := range fields.Entries() {
@@ -45,7 +45,9 @@ func receive(in *wasi_http_types.IncomingRequest) (*http.Request, *bodies.Reader
 	request.Header.Del("Host")
 	request.RequestURI = target
 	request.ContentLength = -1
-	if n, err := strconv.ParseInt(request.Header.Get("Content-Length"), 10, 64); err == nil && n >= 0 {
+	if body.IsEmpty() {
+		request.ContentLength, request.Body = 0, http.NoBody
+	} else if n, err := strconv.ParseInt(request.Header.Get("Content-Length"), 10, 64); err == nil && n >= 0 {
 		request.ContentLength = n
 	}
 	return request, body, nil

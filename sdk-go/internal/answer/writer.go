@@ -2,6 +2,7 @@
 package answer
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -45,7 +46,9 @@ type writer struct {
 func Serve(h http.Handler, r *http.Request, to Sink) {
 	r.RemoteAddr = "0.0.0.0:0" // wasi:http does not say who asks, and middleware fails on what is no address
 	w := newWriter(to, r.Method == http.MethodHead)
-	w.close(run(h, w, r))
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	w.close(run(h, w, r.WithContext(ctx)))
 }
 
 func newWriter(to Sink, isHead bool) *writer {

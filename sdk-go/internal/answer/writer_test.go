@@ -158,3 +158,12 @@ func TestALargeFirstWriteHasItsType(t *testing.T) {
 		t.Fatal(m.header, m.body.Len())
 	}
 }
+
+func TestTheContextEndsWithTheHandler(t *testing.T) {
+	var request *http.Request
+	var during error
+	answer("GET", &memory{}, func(_ http.ResponseWriter, r *http.Request) { request, during = r, r.Context().Err() })
+	if after := request.Context().Err(); during != nil || after == nil {
+		t.Fatal(during, after)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"numax.dev/sdk/internal/bind/wasi_http_types"
+	"numax.dev/sdk/internal/bind/wasi_io_poll"
 	"numax.dev/sdk/internal/bind/wasi_io_streams"
 	"numax.dev/sdk/internal/wit/types"
 )
@@ -13,8 +14,14 @@ import (
 // has its price.
 const readSize = 16 << 10
 
+// Pollable tells when a stream is ready.
+type Pollable = wasi_io_poll.Pollable
+
 // Reader reads a body as it comes.
 type Reader struct {
+	// Wait waits for a pollable and drops it. If it is nil, a read blocks the whole instance.
+	Wait func(*Pollable) error
+
 	body   *wasi_http_types.IncomingBody
 	stream *wasi_io_streams.InputStream
 	rest   []byte // read and not yet asked for
@@ -38,6 +45,9 @@ func (b *Reader) Fill(size int) error {
 	return nil
 }
 
+// IsEmpty reports whether the body has ended, and has nothing left to read.
+func (b *Reader) IsEmpty() bool { return b.stream == nil && len(b.rest) == 0 }
+
 func (b *Reader) Read(p []byte) (int, error) {
 	if len(b.rest) == 0 && len(p) > 0 {
 		var err error
@@ -54,6 +64,11 @@ func (b *Reader) Read(p []byte) (int, error) {
 func (b *Reader) next(size int) ([]byte, error) {
 	if b.stream == nil {
 		return nil, b.end
+	}
+	if b.Wait != nil {
+		if err := b.Wait(b.stream.Subscribe()); err != nil {
+			return nil, err
+		}
 	}
 	r := b.stream.BlockingRead(uint64(size))
 	if r.IsOk() {

@@ -10,16 +10,25 @@ import (
 
 // Writer writes a body.
 type Writer struct {
+	// Wait waits for a pollable and drops it. By default it blocks the whole instance.
+	Wait func(*Pollable) error
+
 	body   *wasi_http_types.OutgoingBody
 	stream *wasi_io_streams.OutputStream
 }
 
 // NewWriter writes what a message's Body has given, which fails only when it is asked twice.
 func NewWriter(body types.Result[*wasi_http_types.OutgoingBody, types.Unit]) Writer {
-	return Writer{body.Ok(), body.Ok().Write().Ok()}
+	return Writer{block, body.Ok(), body.Ok().Write().Ok()}
 }
 
-// Write sends as much at a time as the host has room for, and waits when it has none. Other goroutines rest meanwhile.
+func block(ready *Pollable) error {
+	ready.Block()
+	ready.Drop()
+	return nil
+}
+
+// Write sends as much at a time as the host has room for, and waits when it has none.
 func (o *Writer) Write(p []byte) error {
 	for len(p) > 0 {
 		room := o.stream.CheckWrite()
@@ -28,9 +37,9 @@ func (o *Writer) Write(p []byte) error {
 		}
 		n := int(min(room.Ok(), uint64(len(p))))
 		if n == 0 {
-			ready := o.stream.Subscribe()
-			ready.Block()
-			ready.Drop()
+			if err := o.Wait(o.stream.Subscribe()); err != nil {
+				return err
+			}
 			continue
 		}
 		if r := o.stream.Write(p[:n]); r.IsErr() {

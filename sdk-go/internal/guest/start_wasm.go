@@ -1,6 +1,10 @@
 package guest
 
-import _ "unsafe" // for linkname
+import (
+	_ "unsafe" // for linkname
+
+	_ "numax.dev/sdk/internal/startup"
+)
 
 // A module is a library to Go, whose main nobody calls. It registers the guest's handlers, so the first export does.
 //

@@ -2,6 +2,8 @@
 //! packages that the guest imports; the WIT worlds of these exports and an adapter to WASI 0.2 make it a component.
 
 mod idle_poll;
+mod rewrite;
+mod startup;
 
 use crate::cache::Inputs;
 use crate::lang::Toolchain;
@@ -24,6 +26,12 @@ const GODEBUG: &str = "gcstoptheworld=1";
 /// (a trap's backtrace shows them), data for debuggers goes.
 const LDFLAGS: &str = "-checklinkname=0 -w";
 
+/// The SDK's variable that lists the program's standard packages. Only those are initialised before a start-up snapshot.
+const STANDARD: &str = "numax.dev/sdk/internal/startup.standard";
+
+/// The build tag that links the SDK's transport for `net/http`. Programs without that package stay small.
+const HTTP_TAG: &str = "numax_nethttp";
+
 impl Toolchain for Go {
     fn inputs(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<Inputs, BuildError> {
         let mut inputs = Inputs::new();
@@ -33,7 +41,7 @@ impl Toolchain for Go {
         let version = ctx.ask(&mut version, "Check the installation of Go.")?;
         GO.fits(&version)?;
         inputs.fact("go", version);
-        inputs.fact("flags", format!("{GODEBUG} {LDFLAGS} idle-poll"));
+        inputs.fact("flags", format!("{GODEBUG} {LDFLAGS} idle-poll startup transport"));
         for name in ["GOFLAGS", "GOEXPERIMENT", "GODEBUG", "GOWORK"] {
             inputs.fact(name, std::env::var(name).unwrap_or_default());
         }
@@ -47,15 +55,18 @@ impl Toolchain for Go {
     fn build(&self, project: &Project, ctx: &mut BuildCtx<'_>) -> Result<PathBuf, BuildError> {
         refuse_own_server(project)?;
         let core = ctx.work_dir()?.join("core.wasm");
-        let godebug = match default_godebug(project, ctx)?.as_str() {
+        let program = Program::of(project, ctx)?;
+        let godebug = match program.godebug.as_str() {
             "" => GODEBUG.to_string(),
             // The flag below replaces the module's own settings: they are repeated.
             defaults => format!("{GODEBUG},{defaults}"),
         };
+        let standard = program.standard_packages.join(",");
         ctx.step("go build");
         let mut go = go(project)?;
         go.args(["build", "-buildmode=c-shared", "-trimpath"])
-            .arg(format!("-ldflags={LDFLAGS} -X=runtime.godebugDefault={godebug}"))
+            .arg(format!("-tags={}", program.tags.join(",")))
+            .arg(format!("-ldflags={LDFLAGS} -X=runtime.godebugDefault={godebug} -X={STANDARD}=,{standard},"))
             .arg("-o")
             .arg(&core)
             .arg(".");
@@ -63,7 +74,7 @@ impl Toolchain for Go {
         ctx.step("make the component");
         let bytes = fs::read(&core).map_err(BuildError::io("read", &core))?;
         let unfit = |error: Error| BuildError::Component { file: core.clone(), detail: error.to_string() };
-        let bytes = idle_poll::answer_inside(&bytes).map_err(unfit)?;
+        let bytes = rewrite::rewrite(&bytes).map_err(unfit)?;
         let bytes = component::encode_reactor(&bytes, &core)?;
         let out = core.with_file_name("component.wasm");
         fs::write(&out, bytes).map_err(BuildError::io("write", &out))?;
@@ -90,12 +101,38 @@ fn go(project: &Project) -> Result<Command, BuildError> {
     Ok(command)
 }
 
-/// The debug settings that Go would give the program by its go.mod and `//go:debug` lines.
-fn default_godebug(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<String, BuildError> {
-    let mut list = go(project)?;
-    list.args(["list", "-f", "{{.DefaultGODEBUG}}", "."]);
-    let text = ctx.ask(&mut list, "Repair the project's go.mod or its packages and build again.")?;
-    Ok(text.trim().to_string())
+/// What `go list` says about a program and its dependencies.
+#[derive(Default)]
+struct Program {
+    /// The debug settings from its go.mod and `//go:debug` lines.
+    godebug: String,
+    standard_packages: Vec<String>,
+    /// The build tags: those in GOFLAGS, which a flag would replace, and the SDK's.
+    tags: Vec<String>,
+}
+
+impl Program {
+    fn of(project: &Project, ctx: &mut BuildCtx<'_>) -> Result<Self, BuildError> {
+        let template = "{{if .Standard}}standard {{.ImportPath}}{{else if not .DepOnly}}godebug {{.DefaultGODEBUG}}\
+                        {{range context.BuildTags}}{{println}}tag {{.}}{{end}}{{end}}";
+        let mut list = go(project)?;
+        // With -e, it is the build that reports a missing package.
+        list.args(["list", "-e", "-deps", "-f", template, "."]);
+        let text = ctx.ask(&mut list, "Repair the project's go.mod or its packages and build again.")?;
+        let mut program = Program::default();
+        for line in text.lines() {
+            match line.split_once(' ') {
+                Some(("standard", path)) => program.standard_packages.push(path.into()),
+                Some(("godebug", settings)) => program.godebug = settings.into(),
+                Some(("tag", tag)) => program.tags.push(tag.into()),
+                _ => {}
+            }
+        }
+        if program.standard_packages.iter().any(|path| path == "net/http") {
+            program.tags.push(HTTP_TAG.into());
+        }
+        Ok(program)
+    }
 }
 
 /// The part of `go mod edit -json` that is used here.

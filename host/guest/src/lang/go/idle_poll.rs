@@ -1,94 +1,55 @@
-//! Keeps Go's collector from ending turns.
+//! Answers two kinds of `poll_oneoff` inside the module.
 //!
 //! Once a timer exists, Go's runtime polls for nothing and without waiting after each collection. To the host every poll is a commit
-//! point, so locks would be let go and writes kept wherever a handler happens to allocate. Such a poll is answered in the module.
+//! point, so locks would be let go and writes kept wherever a handler happens to allocate. Such a poll returns no events.
+//!
+//! WASI 0.1 cannot wait for an HTTP response. So the SDK's package `internal/wait` subscribes to a negative file descriptor, which
+//! is an address with the top bit set. When the runtime is about to sleep, that descriptor becomes ready, and the address gets the
+//! time until the next timer. The SDK then sleeps in the runtime's place.
 
-use std::convert::Infallible;
-use wasm_encoder::reencode::{Error, Reencode, utils};
-use wasm_encoder::{BlockType, CodeSection, Function, FunctionSection, Instruction, MemArg, Module};
-use wasmparser::{CodeSectionReader, FunctionSectionReader, Operator, Parser, Payload, TypeRef};
+use wasm_encoder::{BlockType, Function, MemArg, ValType};
 
-/// Where a subscription of WASI 0.1 has its kind, which is 0 for a clock, and a clock's time.
-const KIND: MemArg = MemArg { offset: 8, align: 0, memory_index: 0 };
-const TIMEOUT: MemArg = MemArg { offset: 24, align: 3, memory_index: 0 };
+/// The size of a subscription of WASI 0.1, and its fields. The kind is 0 for a clock.
+const SUBSCRIPTION: i32 = 48;
+const USER_DATA: MemArg = at(0);
+const KIND: MemArg = at(8);
+const DESCRIPTOR: MemArg = at(16);
+const TIMEOUT: MemArg = at(24);
 
-/// The core module with a function of its own in front of `poll_oneoff`.
-pub(super) fn answer_inside(core: &[u8]) -> Result<Vec<u8>, Error> {
-    let (mut poll, mut functions) = (None, 0);
-    for payload in Parser::new(0).parse_all(core) {
-        match payload? {
-            Payload::ImportSection(imports) => {
-                for import in imports.into_imports() {
-                    let import = import?;
-                    let TypeRef::Func(ty) = import.ty else { continue };
-                    if import.name == "poll_oneoff" {
-                        poll.get_or_insert((functions, ty));
-                    }
-                    functions += 1;
-                }
-            }
-            Payload::FunctionSection(section) => functions += section.count(),
-            _ => {}
-        }
-    }
-    let Some((import, ty)) = poll else { return Ok(core.to_vec()) };
-    let mut module = Module::new();
-    Redirect { import, ty, added: functions }.parse_core_module(&mut module, Parser::new(0), core)?;
-    Ok(module.finish())
+/// The kind of an event, and its value for a readable descriptor. Go zeroes the events before a poll.
+const EVENT_KIND: MemArg = at(10);
+const READABLE: i32 = 1;
+
+const fn at(offset: u64) -> MemArg {
+    MemArg { offset, align: 0, memory_index: 0 }
 }
 
-/// Adds that function behind all others, so that none changes its number.
-struct Redirect {
-    import: u32,
-    ty: u32,
-    added: u32,
-}
+/// The function that Go calls instead of the `import` of `poll_oneoff`.
+pub(super) fn function(import: u32) -> Function {
+    let [subscriptions, events, count, found, last, is_sdk, timeout] = [0, 1, 2, 3, 4, 5, 6];
+    let mut function = Function::new([(2, ValType::I32), (1, ValType::I64)]);
+    let mut body = function.instructions();
+    // Go puts its clock first. Without one, the timeout is -1.
+    body.i64_const(-1).local_get(subscriptions).i64_load(TIMEOUT);
+    body.local_get(subscriptions).i32_load8_u(KIND).select().local_set(timeout);
+    body.local_get(count).i32_const(1).i32_sub().i32_const(SUBSCRIPTION).i32_mul();
+    body.local_get(subscriptions).i32_add().local_set(last);
+    body.local_get(last).i32_load(DESCRIPTOR).i32_const(0).i32_lt_s().local_set(is_sdk);
 
-impl Reencode for Redirect {
-    type Error = Infallible;
+    // No waiting and no real descriptor: no events, and success.
+    body.local_get(count).local_get(is_sdk).i32_sub().i32_const(1).i32_eq();
+    body.local_get(timeout).i64_eqz().i32_and().if_(BlockType::Empty);
+    body.local_get(found).i32_const(0).i32_store(at(0));
+    body.i32_const(0).return_().end();
 
-    fn instruction<'a>(&mut self, operator: Operator<'a>) -> Result<Instruction<'a>, Error> {
-        match operator {
-            Operator::Call { function_index } if function_index == self.import => {
-                Ok(Instruction::Call(self.added))
-            }
-            other => utils::instruction(self, other),
-        }
-    }
+    body.local_get(is_sdk).if_(BlockType::Empty);
+    body.local_get(last).i32_load(DESCRIPTOR).i32_const(i32::MAX).i32_and();
+    body.local_get(timeout).i64_store(at(0));
+    body.local_get(events).local_get(last).i64_load(USER_DATA).i64_store(USER_DATA);
+    body.local_get(events).i32_const(READABLE).i32_store8(EVENT_KIND);
+    body.local_get(found).i32_const(1).i32_store(at(0));
+    body.i32_const(0).return_().end();
 
-    fn parse_function_section(
-        &mut self,
-        all: &mut FunctionSection,
-        section: FunctionSectionReader<'_>,
-    ) -> Result<(), Error> {
-        utils::parse_function_section(self, all, section)?;
-        all.function(self.ty);
-        Ok(())
-    }
-
-    fn parse_code_section(
-        &mut self,
-        code: &mut CodeSection,
-        section: CodeSectionReader<'_>,
-    ) -> Result<(), Error> {
-        utils::parse_code_section(self, code, section)?;
-        let [subscriptions, events, count, found] = [0, 1, 2, 3];
-        let mut function = Function::new([]);
-        let mut body = function.instructions();
-        body.local_get(count).i32_const(1).i32_eq();
-        body.local_get(subscriptions).i32_load8_u(KIND).i32_eqz().i32_and();
-        body.local_get(subscriptions).i64_load(TIMEOUT).i64_eqz().i32_and();
-        // No events, and success.
-        body.if_(BlockType::Empty);
-        body.local_get(found).i32_const(0).i32_store(MemArg { offset: 0, align: 2, memory_index: 0 });
-        body.i32_const(0).return_().end();
-        body.local_get(subscriptions)
-            .local_get(events)
-            .local_get(count)
-            .local_get(found)
-            .call(self.import)
-            .end();
-        code.function(&function);
-        Ok(())
-    }
+    body.local_get(subscriptions).local_get(events).local_get(count).local_get(found).call(import).end();
+    function
 }

@@ -1,0 +1,2 @@
+// Package outbound sends HTTP requests through the host, for package fetch and for every http.Transport.
+package outbound
