@@ -97,7 +97,7 @@ fn change_files(lan: &Lan) -> Result<()> {
     fs::write(lan.folder(1).join("override.tf.json"), changes.to_string())?;
     lan.run(
         1,
-        r#"mkdir -p site/css && printf 'env = ["GREETING"]\n[http]\nfiles = "site"\n' >> app.policy.toml"#,
+        r#"mkdir -p site/css && sed -i -e '/^\[http]/a files = "site"' -e '$a env = ["GREETING"]' app.policy.toml"#,
     )?;
     for content in ["first", "second"] {
         fs::write(lan.folder(1).join("site/css/a.css"), content)?;

@@ -51,7 +51,7 @@ fn one(bench: &Bench, name: &str, wasm: &Path) -> Result<()> {
 fn grant(line: &str) -> Option<&str> {
     let (key, _) = line.split_once('=')?;
     let key = key.trim();
-    (!key.starts_with('#') && key != "version").then_some(key)
+    (!key.starts_with('#') && key != "version" && key != "reuse").then_some(key)
 }
 
 fn example(language: &str) -> String {
