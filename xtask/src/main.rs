@@ -3,6 +3,7 @@
 //! This crate drives the product from outside, as processes and over sockets, and links none of it: what it shows is what
 //! a user gets. `demo` is the product's main job; `test` is the gate in front of every change.
 
+mod bench_apps;
 mod chaos;
 mod cluster;
 mod demo;
@@ -56,6 +57,7 @@ enum Command {
     Bench {
         /// Passed on: `cargo xtask bench --help` lists the groups; `data` as the first is the datastore's own
         /// benchmark, see `cargo xtask bench data --help`, and `guests` what the author of a module waits for.
+        /// `apps` compares the example apps with workerd.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
@@ -116,6 +118,11 @@ fn bench(rest: &[String]) -> anyhow::Result<()> {
         && first == "guests"
     {
         return guests::run(&guests::Options::parse_from(rest));
+    }
+    if let Some((first, rest)) = rest.split_first()
+        && first == "apps"
+    {
+        return bench_apps::run(&bench_apps::Options::parse_from(rest));
     }
     if let Some((first, rest)) = rest.split_first()
         && first == "data"
