@@ -170,8 +170,8 @@ impl IdleInstances for InstancePool {
 }
 
 impl Instance {
-    /// Returns whether the guest has set a response other than 500. SDKs and routers catch an exception and respond with 500, but
-    /// the exception may have left a lock held or a variable half updated.
+    /// Returns false if the guest has responded with 500 or not at all, or has left a body unfinished. That is how SDKs and
+    /// routers report an exception, which may have left a lock held or a variable half updated.
     async fn call(
         &mut self,
         request: Request<WasiBody>,
@@ -209,7 +209,7 @@ impl Instance {
         self.proxy.wasi_http_incoming_handler().call_handle(&mut *store, request, out).await?;
         // Returning is a commit point.
         store.data_mut().session.commit().await?;
-        Ok(has_succeeded.load(Relaxed))
+        Ok(has_succeeded.load(Relaxed) && store.data().outputs.bodies.is_empty())
     }
 }
 

@@ -296,7 +296,7 @@ async fn an_instance_that_failed_is_not_used_again() {
     let policy = with_http("reuse = { max = 100, idle = \"1h\" }");
     let server = serve(&node, load(Guest::Web, "http-reuse-trap", &policy)).await;
     assert_eq!(get(server.addr(), "/instance").await.text(), "1");
-    for failure in ["/trap", "/caught", "/forget"] {
+    for failure in ["/trap", "/caught", "/abandoned", "/forget"] {
         assert_eq!(get(server.addr(), "/instance").await.text(), "2");
         assert_eq!(get(server.addr(), failure).await.status(), 500);
         assert_eq!(get(server.addr(), "/instance").await.text(), "1", "after {failure}");
