@@ -41,7 +41,7 @@ test('all six views show the cluster, and one key explains the divergence', with
   const compared = await numax('compare', '--data', 'a', '--json').catch((error) => error);
   assert.equal(compared.code, 1);
   const [finding] = JSON.parse(compared.stdout).findings;
-  print(await top.shows(finding.explanation, finding.next, 'c compare'));
+  print(await top.shows(finding.explanation, finding.next, 'with 2 peers'));
   assert.ok((await numax('modules', '--data', 'a')).split('\n').every((line) => line.length <= 80));
 }));
 

@@ -188,14 +188,20 @@ impl Convergence {
 
     /// Whether a view that is opened should start a comparison.
     pub fn is_stale(&self) -> bool {
-        !self.comparing
-            && self.last.as_ref().is_none_or(|last| now_ms().saturating_sub(last.ended_ms) > STALE_MS)
+        let is_recent = |last: &Comparison| {
+            !last.compared.is_empty() && now_ms().saturating_sub(last.ended_ms) <= STALE_MS
+        };
+        !self.comparing && !self.last.as_ref().is_some_and(is_recent)
     }
 
     /// The result in a few words, such as `1 value differs`.
     pub fn headline(&self) -> (Severity, String) {
         let has_compared = self.last.as_ref().is_some_and(|last| !last.compared.is_empty());
+        let unknown = self.last.as_ref().map_or(0, |last| last.not_compared.len() as u64);
         match (self.differing_values(), count_values(self.findings.iter())) {
+            (0, 0) if unknown > 0 => {
+                (Severity::Warning, format!("{} not compared", counted(unknown, "member", "members")))
+            }
             (0, 0) if has_compared => (Severity::Ok, "no differences found".to_owned()),
             (0, 0) => (Severity::Warning, "not compared yet".to_owned()),
             (0, healed) => (Severity::Warning, counted(healed, "value healed", "values healed")),

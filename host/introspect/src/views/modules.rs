@@ -1,7 +1,7 @@
 //! The wording for modules and their quotas.
 
 use super::Severity;
-use crate::format::{count, size};
+use crate::format::count;
 use crate::{ModuleFacts, QuotaFacts};
 
 impl ModuleFacts {
@@ -52,10 +52,9 @@ impl QuotaFacts {
         Some((self.used? as f64 / self.limit?.max(1) as f64).min(1.0))
     }
 
-    /// Such as `20 of 64`.
+    /// Such as `20 of 64`. The name of the quota has the unit.
     pub fn usage(&self) -> String {
-        let amount = if self.name.contains("bytes") { size } else { count };
-        match (self.used.map(amount), self.limit.map(amount)) {
+        match (self.used.map(count), self.limit.map(count)) {
             (Some(used), Some(limit)) => format!("{used} of {limit}"),
             (Some(used), None) => format!("{used}, no limit"),
             (None, Some(limit)) => format!("limit {limit}"),

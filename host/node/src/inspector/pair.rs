@@ -104,10 +104,15 @@ impl Pair<'_> {
     }
 
     fn finding(&self, id: u64, [ours, theirs]: [Option<&Row>; 2], damaged: [bool; 2]) -> Option<Finding> {
+        let look_alike = ours.zip(theirs).is_some_and(|(ours, theirs)| ours.content == theirs.content);
         let side = |node: NodeId, row: Option<&Row>, damaged| Side {
             id: node.to_string(),
             name: self.names.of(node),
-            content: row.map_or("(no row)", |row| &row.content).to_owned(),
+            content: match row {
+                Some(row) if look_alike => format!("{} (hash {:016x})", row.content, row.hash),
+                Some(row) => row.content.clone(),
+                None => "(no row)".to_owned(),
+            },
             batch: row.and_then(|row| row.writes.first()).map(|(batch, _)| batch.clone()),
             damaged,
         };

@@ -55,6 +55,8 @@ pub(super) struct Row {
     pub key: String,
     pub name: String,
     pub content: String,
+    /// Tells rows apart whose shortened contents are equal.
+    pub hash: u64,
     /// The batch and a hash of each write, the visible one first.
     pub writes: Vec<(String, u64)>,
 }
@@ -173,7 +175,9 @@ impl Snapshot {
 
     fn describe(&self, kind: Kind, key: &Key, sub: &Bytes) -> Result<Row> {
         let value = self.view.value(kind, key);
-        let facts = describe(kind, &value, sub, &value.get(sub)?.unwrap_or_default())?;
+        let stored = value.get(sub)?.unwrap_or_default();
+        let facts = describe(kind, &value, sub, &stored)?;
+        let hash = self.hash(row_id(kind, key, sub), kind, key, &stored)?;
         let (name, mut content) = match summary::row(kind, sub, &facts) {
             Some(row) => (row.name, row.preview),
             None => (
@@ -187,7 +191,7 @@ impl Snapshot {
         }
         let writes = writes.iter().map(|write| (write.dot.to_string(), write_hash(write))).collect();
         let key = clip(&escape(key.as_bytes()), MAX_KEY);
-        Ok(Row { family: kind.config_name().to_owned(), key, name, content, writes })
+        Ok(Row { family: kind.config_name().to_owned(), key, name, content, hash, writes })
     }
 }
 

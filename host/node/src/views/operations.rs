@@ -166,7 +166,7 @@ fn describe(change: &Change, batch: &Batch) -> String {
         (Kind::Doc, _) => "edit".to_owned(),
         (Kind::Map | Kind::Set, None) => format!("remove {row}"),
         (_, None) => "remove".to_owned(),
-        (Kind::Counter | Kind::PnCounter, Some(share)) => format!("own {share}"),
+        (Kind::Counter | Kind::PnCounter, Some(share)) => format!("writer's {share}"),
         (Kind::Map, Some(value)) => format!("set {row}={value}"),
         (Kind::Set, _) => format!("add {row}"),
         (Kind::List, Some(value)) if change.op == OpKind::Insert => format!("insert {value}"),

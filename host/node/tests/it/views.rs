@@ -159,7 +159,7 @@ async fn a_peers_writes_show_in_every_view_with_bounded_size() {
     eventually("the operations arrive", async || poll().map(|page| page.matched) == [300, 1, 0, 0]).await;
     let [all, rare, ..] = poll();
     assert_eq!((all.operations.len(), all.omitted), (50, 250));
-    assert_eq!([&rare.operations[0].author, &rare.operations[0].change], ["b", "own total 5"]);
+    assert_eq!([&rare.operations[0].author, &rare.operations[0].change], ["b", "writer's total 5"]);
     assert_eq!(view.operations(&filter("", "", "nonsense")).unwrap_err().status, 400);
 
     b.set("\x1b[2J", &"\x07".repeat(1 << 20)).await;
