@@ -18,6 +18,9 @@ use crate::{
 /// The class of the link's own stream.
 const LINK_CLASS: u8 = 255;
 const READY: u8 = 1;
+/// Both nodes log this. A peer shows only the first 200 characters.
+const TOO_OLD: &str = "a pre-release numax (such as commit 57b55d5) is too old for this cluster; stop that node, install \
+                       a current release and run `numax migrate`";
 
 /// Our end of the stream that we opened.
 pub(super) struct Speaker(Box<dyn SendStream>);
@@ -85,6 +88,12 @@ pub(super) async fn hear(connection: &Arc<dyn Connection>) -> Result<Ready, Clos
     let mut rest = Listener { stream, decoder: FrameDecoder::default() };
     let frame =
         rest.next(connection).await?.ok_or_else(|| malformed(connection, "its first stream ended early"))?;
+    // Pre-release builds claim the same protocol version, but send no cluster name.
+    if frame.strip_prefix(&[READY]).is_some_and(|instance| instance.len() == size_of::<u64>()) {
+        let closed = Closed::here(CloseCode::PROTOCOL, TOO_OLD);
+        connection.close(closed.clone());
+        return Err(closed);
+    }
     let (instance, cluster) =
         decode(&frame).ok_or_else(|| malformed(connection, "its READY is not understood"))?;
     Ok(Ready { instance, cluster, rest })
