@@ -126,13 +126,14 @@ pub(crate) enum Command {
     /// Create, list and restore snapshots
     #[command(subcommand_required = true, arg_required_else_help = true)]
     Snapshot(SnapshotArgs),
-    /// Move a datastore to another storage engine
+    /// Convert data to the current format, or to another storage engine
     ///
-    /// Stop the node first. Without --to, prints the current engine. It is safe to interrupt: the new rows
-    /// replace the old ones only after they have been compared.
+    /// Stop the node first. It is safe to interrupt: the new data replaces the old only after it has been verified.
     #[command(after_help = "Examples:\n  \
-        numax migrate                        print the current engine\n  \
-        numax migrate --to sled --data ./data")]
+        numax migrate --data ./data --dry-run\n  \
+        numax migrate --data ./data\n  \
+        numax migrate --data ./data --to sled\n  \
+        numax migrate old.numaxpak --snapshots ./converted")]
     Migrate(MigrateArgs),
     /// Check a datastore and repair it
     ///

@@ -4,10 +4,11 @@ use numax_store::{KvBackend, KvError};
 
 pub use crate::{
     config::now_ms,
+    core::seed::Seeder,
     log::{
         DIR as LOG, Damage, LocalWrite, Record, Salvaged, Source, end as log_end, salvage, start as log_start,
     },
-    replica::files::ROWS,
+    replica::files::{ROWS, lock_any_format},
     rows::state_view::{StateView, Value},
 };
 use crate::{rows::notes::Notes, rows::overlay::Overlay};

@@ -103,10 +103,15 @@ pub enum OpenError {
     },
     /// A pre-release build wrote it. Its format carries the same version number as the first released one.
     #[error(
-        "this datastore was written by a pre-release numax (such as commit 57b55d5), whose format this release cannot \
-         read; nothing was changed. Keep the directory, and read its data with the build that wrote it"
+        "this datastore was written by a pre-release numax (such as commit 57b55d5) and has an older format; nothing \
+         was changed. Convert it with `numax migrate --data DIR`"
     )]
     Prerelease,
+    /// A migration is replacing its files, or was interrupted there.
+    #[error(
+        "a migration of this datastore has not finished; no data is lost. Finish it with `numax migrate --data DIR`"
+    )]
+    Migrating,
     /// The directory is not a datastore, and has a file where a datastore would write its own.
     #[error(
         "{path} is not part of a numax datastore, and a datastore needs that name; nothing was changed. Move it, or \

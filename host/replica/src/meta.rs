@@ -59,6 +59,7 @@ impl Meta {
         meta.owner()?;
         let fields: serde_json::Value = serde_json::from_slice(bytes).unwrap_or_default();
         match meta.schema {
+            0 if fields.get("migrating").is_some() => Err(OpenError::Migrating),
             1 if fields.get("epoch").is_some() => Err(OpenError::Prerelease),
             SCHEMA => Ok(meta),
             found => Err(OpenError::Schema { found, want: SCHEMA, this: PROGRAM, by: meta.program }),

@@ -1,6 +1,9 @@
 //! Making a snapshot of an open datastore, while it serves.
 
-use numax_replica::{OpenError, Replica, at_rest::now_ms};
+use numax_replica::{
+    OpenError, Replica,
+    at_rest::{StateView, now_ms},
+};
 use numax_store::{Engine, Filler, Table};
 
 use crate::{
@@ -28,11 +31,23 @@ pub(crate) fn write(
     let created_ms = now_ms();
     let engine = options.engine.unwrap_or_else(|| replica.engine());
     let view = replica.view().map_err(OpenError::from)?;
+    let counts = write_rows(draft, &view, engine, || replica.is_closed(), progress)?;
+    Ok(Manifest::new(created_ms, options.cluster.clone(), replica.node(), engine, counts))
+}
+
+/// Copies all rows of a view into a draft.
+pub(crate) fn write_rows(
+    draft: &Draft,
+    view: &StateView,
+    engine: Engine,
+    is_closed: impl Fn() -> bool,
+    progress: Progress<'_>,
+) -> Result<Counts, SnapshotError> {
     let (made, mut counts) = (numax_store::open(engine, draft.path(), None)?, Counts::default());
     let mut filler = Filler::new(&*made);
     // A snapshot of rows that are lost would look sound, and push good ones out.
     view.verify::<SnapshotError>(&Table::ALL, |row| {
-        if replica.is_closed() {
+        if is_closed() {
             return Err(OpenError::from(numax_replica::CommitError::Closed).into());
         }
         counts.add(&row);
@@ -41,5 +56,5 @@ pub(crate) fn write(
         Ok(())
     })?;
     filler.finish()?;
-    Ok(Manifest::new(created_ms, options.cluster.clone(), replica.node(), engine, counts))
+    Ok(counts)
 }

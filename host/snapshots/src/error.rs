@@ -35,8 +35,8 @@ pub enum SnapshotError {
     },
     /// A pre-release build wrote it. Its format carries the same version number as the first released one.
     #[error(
-        "{file} was written by a pre-release numax (such as commit 57b55d5), whose format this release cannot read; \
-         nothing was changed. Keep it, and restore it with the build that wrote it"
+        "{file} was written by a pre-release numax (such as commit 57b55d5) and has an older format; nothing was \
+         changed. Convert it with `numax migrate BACKUP`, where BACKUP is the snapshot's local folder or the exported file"
     )]
     Prerelease {
         /// The manifest or the exported file.

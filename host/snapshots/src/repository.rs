@@ -6,14 +6,15 @@ use std::{
     sync::Arc,
 };
 
-use numax_replica::Replica;
+use numax_crdt::NodeId;
+use numax_replica::{Replica, at_rest::StateView};
 use numax_store::Engine;
 
 #[cfg(feature = "object-store")]
 use crate::bucket::Bucket;
 use crate::{
-    AwsVariables, CreateOptions, Found, Location, Progress, Snapshot, SnapshotError, create, folder::Folder,
-    id, portable, quiet, shelf::Shelf,
+    AwsVariables, CreateOptions, Found, Location, Manifest, Progress, Snapshot, SnapshotError, create,
+    folder::Folder, id, portable, quiet, shelf::Shelf,
 };
 
 /// Where snapshots lie. All calls block: not for an async worker.
@@ -75,6 +76,25 @@ impl Repository {
             "a snapshot was made"
         );
         Ok(snapshot)
+    }
+
+    /// Writes a snapshot of the rows that `node` had at `created_ms`, which is Unix time in milliseconds.
+    ///
+    /// # Errors
+    /// As for [`create`](Self::create), and [`SnapshotError::Exists`].
+    pub fn create_from(
+        &self,
+        rows: &StateView,
+        node: NodeId,
+        created_ms: u64,
+        options: &CreateOptions,
+    ) -> Result<Snapshot, SnapshotError> {
+        let (draft, engine) = (self.0.begin()?, options.engine.unwrap_or_default());
+        let counts = create::write_rows(&draft, rows, engine, || false, &quiet)?;
+        let manifest = Manifest::new(created_ms, options.cluster.clone(), node, engine, counts);
+        let manifest = draft.seal(manifest, &quiet)?;
+        self.0.absent(&manifest.id)?;
+        self.0.publish(draft, manifest, &quiet)
     }
 
     /// Makes a snapshot of an exported file, under the id that it was exported with, in any engine (none: the one it was

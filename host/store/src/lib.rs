@@ -20,7 +20,7 @@ mod room;
 mod rows;
 
 pub use disk::{Disk, DiskError, DiskFile, fs::FsDisk, fs::copy_dir, mem::MemDisk};
-pub use engine::{Engine, LOCK_PATIENCE, open};
+pub use engine::{Engine, LOCK_PATIENCE, open, use_small_caches};
 pub use fault::{FaultPlan, Faults, Survives};
 pub use generations::{Generations, fs::FsGenerations, mem::MemGenerations};
 pub use kv::{

@@ -10,7 +10,7 @@
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
 //! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
 //! - `read`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
-//! - `fold`: compacting texts;
+//! - `fold`: compacting texts; `seed`: writing rows that come from no log;
 //! - `machine`: when all this happens.
 
 mod abridge;
@@ -36,6 +36,7 @@ mod receive;
 mod recent;
 mod recover;
 mod replay;
+pub(crate) mod seed;
 mod tidy;
 
 use std::{

@@ -77,6 +77,14 @@ pub struct DirLock(File);
 pub fn lock(dir: &Path) -> Result<DirLock, OpenError> {
     check_dir(dir)?;
     fs::create_dir_all(dir).map_err(failed("creating", dir))?;
+    lock_any_format(dir)
+}
+
+/// Takes the lock of an existing datastore without checking its format, for migrations.
+///
+/// # Errors
+/// [`OpenError::Locked`] when another process has it, and [`OpenError::Io`].
+pub fn lock_any_format(dir: &Path) -> Result<DirLock, OpenError> {
     let path = dir.join("lock");
     // Who may only read may lock, too.
     let file = File::open(&path)

@@ -17,6 +17,7 @@ use fjall::{
     config::PartitioningPolicy,
 };
 
+use super::cache;
 use super::map::{Map, Read, Visit, Writes, dir_bytes, io_failed};
 use crate::{
     kv::{Between, KvError},
@@ -81,7 +82,7 @@ impl Read for View {
 impl Fjall {
     /// Closes a full memtable. fjall would leave that to its thread, and during a long compaction one would take all that is written.
     fn seal(&self) -> fjall::Result<()> {
-        if self.rows.tree.active_memtable().size() > numax_os::memory::for_storage(MEMTABLE_BYTES) {
+        if self.rows.tree.active_memtable().size() > cache::size(MEMTABLE_BYTES) {
             self.rows.rotate_memtable()?;
         }
         Ok(())
@@ -107,7 +108,7 @@ impl Map for Fjall {
 
     fn open(dir: &Path) -> Result<Self, KvError> {
         let db = Database::builder(dir)
-            .cache_size(numax_os::memory::for_storage(CACHE_BYTES))
+            .cache_size(cache::size(CACHE_BYTES))
             .worker_threads(1)
             .max_journaling_size(JOURNAL_BYTES)
             .open()

@@ -2,6 +2,7 @@
 //! of it, and keeps a failed engine from being written on. Between them and redb or fjall stand [`long_keys`] and
 //! [`large_values`].
 
+mod cache;
 #[cfg(feature = "fjall")]
 mod fjall;
 mod large_values;
@@ -12,6 +13,7 @@ mod redb;
 mod sled;
 mod tables;
 
+pub use cache::use_small_caches;
 pub(crate) use map::sync_dir;
 
 use std::{

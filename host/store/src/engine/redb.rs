@@ -16,6 +16,7 @@ use std::{
 use bytes::Bytes;
 use redb::{Builder, Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition};
 
+use super::cache;
 use super::map::{Map, Read, Visit, Writes, io_failed};
 use crate::{
     kv::{Between, KvError},
@@ -128,7 +129,7 @@ impl Map for Redb {
         let path: PathBuf = dir.join(FILE);
         let bytes = path.metadata().map_or(0, |data| data.len());
         let db = Builder::new()
-            .set_cache_size(numax_os::memory::for_storage(CACHE_BYTES) as usize)
+            .set_cache_size(cache::size(CACHE_BYTES) as usize)
             .set_check_integrity_on_open(bytes > 0 && bytes <= CHECK_BYTES)
             .create(&path)
             .map_err(|error| failed(&path, error))?;

@@ -23,6 +23,7 @@ use std::{
 
 use bytes::Bytes;
 
+use super::cache;
 use super::map::{Map, Read, Visit, Writes, dir_bytes, io_failed, sync_tree};
 use crate::{
     kv::{Between, KvError},
@@ -217,10 +218,8 @@ impl Map for Sled {
     type View = View;
 
     fn open(dir: &Path) -> Result<Self, KvError> {
-        let config = sled::Config::new()
-            .path(dir)
-            .cache_capacity(numax_os::memory::for_storage(CACHE_BYTES))
-            .flush_every_ms(None);
+        let config =
+            sled::Config::new().path(dir).cache_capacity(cache::size(CACHE_BYTES)).flush_every_ms(None);
         let _turn = lock(&TURN);
         let db = config.open().map_err(|error| failed(dir, error))?;
         Ok(Self {

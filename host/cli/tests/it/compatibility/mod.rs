@@ -2,6 +2,7 @@
 
 mod data;
 mod interface;
+mod migration;
 mod older_apps;
 mod older_settings;
 mod prerelease;

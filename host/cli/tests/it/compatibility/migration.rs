@@ -1,0 +1,199 @@
+//! `numax migrate` on data of commit 57b55d5. A component of that commit must read what it read there.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::{fixture, unpack};
+use crate::files::{command, ok, start, tree};
+use crate::program::run;
+
+const ENGINES: [&str; 3] = ["redb", "fjall", "sled"];
+const NODES: [&str; 3] = ["a", "b", "c"];
+
+fn old_data(archives: &[&str]) -> TempDir {
+    let folder = unpack("prerelease", &[archives, &["../prerelease-apps/components"]].concat());
+    fs::copy(fixture("prerelease", "command.policy.toml"), folder.path().join("command.policy.toml"))
+        .unwrap();
+    folder
+}
+
+/// Makes the calls of a script or a transcript, and returns the new transcript.
+fn play(at: &Path, datastore: &str, script: &str) -> String {
+    let calls = Vec::from_iter(script.lines().map(|line| line.split(" => ").next().unwrap()));
+    let variable = format!("SCRIPT={}", calls.join(";"));
+    run(at, &["run", "command.wasm", "--data", datastore, "--env", &variable]).expect(0, &[]).out
+}
+
+fn transcript(at: &Path, name: &str) -> String {
+    fs::read_to_string(at.join(format!("{name}.txt"))).unwrap()
+}
+
+#[track_caller]
+fn assert_reads(at: &Path, datastore: &str, expected: &str) {
+    assert_eq!(play(at, datastore, expected), expected, "{datastore}");
+}
+
+fn json_of(at: &Path, line: &str) -> Value {
+    serde_json::from_str(&ok(at, &format!("{line} --json"))).unwrap()
+}
+
+#[test]
+fn killed_datastores_with_trimmed_logs_keep_every_value_and_take_writes() {
+    let folder = old_data(&ENGINES);
+    let at = folder.path();
+    for engine in ENGINES {
+        assert!(!at.join(engine).join("log/0000000000000000.seg").exists(), "the log is not trimmed");
+        let before = tree(&at.join(engine));
+        assert!(ok(at, &format!("migrate --data {engine} --dry-run")).starts_with("would migrate"));
+        assert!(tree(&at.join(engine)) == before, "the dry run changed {engine}");
+
+        let done =
+            command(at, &format!("migrate --data {engine}")).expect(0, &["verifying", "before-migration"]);
+        assert!(done.out.contains(&format!("from schema 0 to 1 ({engine})")), "{}", done.out);
+        assert!(ok(at, &format!("migrate --data {engine}")).starts_with("nothing to do"));
+        assert!(ok(at, &format!("repair --data {engine}")).contains("nothing had to be repaired"));
+        assert_reads(at, engine, &transcript(at, engine));
+        let large = format!("set.contains large {} => true\n", "x".repeat(70_001));
+        assert_reads(at, engine, &large);
+
+        play(at, engine, "counter.increment visits 1;list.insert feed - first;text.insert doc 0 new");
+        let read = play(at, engine, "counter.value visits;list.entries feed - 1;text.read doc");
+        assert!(["=> 113", "\"first\"", "=> newhlo1"].iter().all(|part| read.contains(part)), "{read}");
+    }
+}
+
+#[test]
+fn the_fixtures_of_that_commit_migrate_to_another_engine() {
+    let folder = unpack("prerelease", &["packed"]);
+    let at = folder.path();
+    for (from, to) in [("redb", "sled"), ("fjall", "redb"), ("sled", "fjall")] {
+        let report = json_of(at, &format!("migrate --data packed-{from} --to {to}"));
+        let versions = ["schema_before", "schema", "engine_before", "engine"].map(|field| &report[field]);
+        assert_eq!(json!(versions), json!([0, 1, from, to]));
+        assert!(
+            ok(at, &format!("migrate --data packed-{from} --to {from} --dry-run")).starts_with("would move")
+        );
+        assert_eq!(json_of(at, &format!("migrate --data packed-{from}"))["engine"], to);
+
+        let get = |key: &str| ok(at, &format!("get {key} --data packed-{from}"));
+        assert!(get("visits").contains("320") && get("level").contains("180"));
+        assert_eq!((get("set").matches("element ").count(), get("list").matches("entry ").count()), (40, 40));
+        assert!(get("text").contains(&"x".repeat(60)));
+    }
+}
+
+#[test]
+fn snapshots_and_exports_become_snapshots_that_restore_whole() {
+    let folder = old_data(&["backups", "redb", "fjall", "sled"]);
+    let at = folder.path();
+    let snapshot_of = |engine| {
+        let mut paths =
+            fs::read_dir(at.join("snapshots").join(engine)).unwrap().map(|entry| entry.unwrap().path());
+        paths.find(|path| path.join("manifest.json").exists()).unwrap().display().to_string()
+    };
+    let backups = ENGINES.map(|engine| (engine, snapshot_of(engine)));
+    let before = tree(&at.join("snapshots"));
+    for (number, (engine, backup)) in
+        backups.into_iter().chain([("redb", "export.numaxpak".into())]).enumerate()
+    {
+        let new = format!("new-{number}");
+        ok(at, &format!("migrate {backup} --data {new} --dry-run"));
+        assert!(!at.join(&new).exists());
+        let report = json_of(at, &format!("migrate {backup} --data {new}"));
+        assert!(
+            ok(at, &format!("migrate {}", report["snapshot"].as_str().unwrap())).starts_with("nothing to do")
+        );
+        numax_store::copy_dir(&at.join(engine).join("identity"), &at.join(&new).join("identity")).unwrap();
+        ok(at, &format!("snapshot restore latest --data {new}"));
+        assert_reads(at, &new, &transcript(at, &format!("{engine}-backup")));
+    }
+    assert!(tree(&at.join("snapshots")) == before);
+}
+
+#[test]
+fn unusable_backups_are_refused() {
+    let folder = unpack("prerelease", &["backups", "redb"]);
+    let at = folder.path();
+    let export = fs::read(at.join("export.numaxpak")).unwrap();
+    let with_seven_at = |offset: usize| [&export[..offset], &[7], &export[offset + 1..]].concat();
+    for (bytes, message) in [
+        (with_seven_at(0), "neither a snapshot"),
+        (with_seven_at(8), "version 7, and this program reads up to 1"),
+        (with_seven_at(export.len() - 100), "checksum"),
+        (export[..export.len() - 1].to_vec(), "ends too early"),
+        (fs::read(fixture("prerelease", "export.numaxpak")).unwrap(), "damaged"),
+    ] {
+        fs::write(at.join("bad"), bytes).unwrap();
+        command(at, "migrate bad --snapshots new").expect(1, &[message]);
+    }
+    command(at, "migrate redb --snapshots new").expect(1, &["--data"]);
+    command(at, "migrate missing --snapshots new").expect(1, &["reading missing"]);
+    assert!(!at.join("new").exists());
+}
+
+#[test]
+fn nodes_that_had_not_converged_migrate_alone_and_then_merge() {
+    let folder = old_data(&["cluster"]);
+    let at = folder.path();
+    for node in NODES {
+        ok(at, &format!("migrate --data {node}"));
+        assert_reads(at, node, &transcript(at, node));
+        play(at, node, "counter.increment later 1");
+    }
+
+    let mut first = start(at, "a", "run --data a --listen 127.0.0.1:0");
+    let line = first.line("cluster listening on ");
+    let address = line.split(' ').find(|word| word.starts_with("127.")).unwrap();
+    let mut nodes = vec![first];
+    for name in ["b", "c", "empty"] {
+        let mut node = start(at, name, &format!("run --data {name} --listen 127.0.0.1:0 --peer {address}"));
+        node.line("cluster listening on ");
+        nodes.push(node);
+    }
+    // Each of these increments depends on all old writes of its node.
+    let began = Instant::now();
+    for name in ["a", "b", "c", "empty"] {
+        while !command(at, &format!("get later --data {name}")).out.trim_end().ends_with('3') {
+            assert!(began.elapsed() < Duration::from_secs(300), "{name} does not catch up");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+    for node in &mut nodes {
+        node.signal("TERM");
+        node.end().expect(0, &[]);
+    }
+
+    // All three appended to `chat` concurrently, so its order may differ from the old program's.
+    let expected = transcript(unpack("prerelease", &["converged"]).path(), "converged");
+    let (ordered, chat) = expected.split_at(expected.find("list.entries chat").unwrap());
+    let sorted = |list: &str| {
+        let mut parts = Vec::from_iter(list.split(['(', ')']).map(str::to_owned));
+        parts.sort();
+        parts
+    };
+    for node in NODES {
+        assert_reads(at, node, &format!("{ordered}kv.get owner => Some(\"{node}\")\n"));
+        assert_eq!(sorted(&play(at, node, chat)), sorted(chat));
+        ok(at, &format!("diff {node} empty"));
+    }
+}
+
+#[test]
+fn converged_nodes_get_equal_data_from_their_rows_or_from_their_logs() {
+    let folder = old_data(&["converged"]);
+    let at = folder.path();
+    for node in NODES {
+        let from_log = format!("{node}-log");
+        numax_store::copy_dir(&at.join(node), &at.join(&from_log)).unwrap();
+        fs::remove_dir_all(at.join(&from_log).join("rows")).unwrap();
+        for datastore in [node, &from_log] {
+            ok(at, &format!("migrate --data {datastore}"));
+            assert_reads(at, datastore, &transcript(at, "converged"));
+            ok(at, &format!("diff a {datastore}"));
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Migrations that are interrupted, refused or chained. The tests of `host/cli` check the migrated values.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that fails may panic, also in its helpers")]
+
+mod chain;
+mod damage;
+mod interrupted;
+#[path = "../../../store/tests/it/small_disk.rs"]
+mod small_disk;
+mod support;
