@@ -1,26 +1,60 @@
 //! `cargo xtask upgrade`: two builds in one cluster, replaced node by node while clients write.
 
+mod history;
+mod prerelease;
+
 use crate::cluster::{AGREE, Node, State, agree};
-use crate::lan;
+use crate::{lan, setup};
 use anyhow::{Context, Result, anyhow, ensure};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+/// The first release.
+const RELEASE: &str = "3bec7056";
+/// The last build with schema 0.
+const PRERELEASE: &str = "57b55d5";
+
 /// Options of `cargo xtask upgrade`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// The program that the cluster begins with, and that builds the guest.
-    old: PathBuf,
+    /// The program that the cluster begins with, and that builds the guest [default: built from commit 3bec7056].
+    old: Option<PathBuf>,
     /// The program that replaces it [default: that of this checkout].
     new: Option<PathBuf>,
+    /// The same as NEW, for use without OLD.
+    #[arg(long, value_name = "PATH", conflicts_with = "new")]
+    program: Option<PathBuf>,
+    /// Use commit 57b55d5 as OLD: check that it is refused as a peer, and measure how `numax migrate` scales.
+    #[arg(long)]
+    prerelease: bool,
+    /// Values in the smaller of the two measured datastores, in thousands.
+    #[arg(long, default_value_t = 20, requires = "prerelease", value_parser = clap::value_parser!(u32).range(1..))]
+    thousands: u32,
 }
 
 /// Builds what is needed and tries it.
 pub fn run(options: &Options) -> Result<()> {
-    let (new, _) = lan::programs(options.new.as_deref())?;
-    let (old, guest) = lan::programs(Some(&options.old))?;
-    in_turn([&old, &new], &guest, tempfile::tempdir()?.path())
+    setup::toolchain()?;
+    let new = match options.new.as_ref().or(options.program.as_ref()) {
+        Some(path) => std::path::absolute(path)?,
+        None => setup::numax()?,
+    };
+    let home = tempfile::tempdir()?;
+    if options.prerelease {
+        let old = options.old.clone().map_or_else(|| history::program(PRERELEASE), Ok)?;
+        return prerelease::run([&std::path::absolute(old)?, &new], options.thousands, home.path());
+    }
+    let (old, guest) = match &options.old {
+        Some(old) => lan::programs(Some(old))?,
+        None => {
+            let old = history::program(RELEASE)?;
+            let example = history::source(RELEASE).join("examples/visits-rust");
+            let guest = setup::component(&old, &example.to_string_lossy())?;
+            (old, guest)
+        }
+    };
+    in_turn([&old, &new], &guest, home.path())
 }
 
 /// A new node joins three old ones; those become new, and then all become old. No request to a running node may fail, and
