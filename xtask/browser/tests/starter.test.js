@@ -21,6 +21,7 @@ test('the page of a new project follows changes on another node', withLogs(async
   const { host, password } = new URL(dashboards[1]);
   await signIn(pages[1], host, password);
   await allShow([pages[1]], status, /^3 nodes/);
+  await allShow([pages[1]], (page) => page.title(), /node-2/);
   press('2');
   await allShow([pages[1]], status, /^1 node/);
 }));

@@ -38,6 +38,9 @@ pub(super) fn sites(config: &NodeConfig, threads: &[Runtime]) -> Vec<Site> {
         let mut config = config.clone();
         config.http.value = (Ipv4Addr::LOCALHOST, 0).into();
         (config.http_cert.value, config.http_key.value, config.show_errors) = (None, None, true);
+        if threads.len() > 1 {
+            config.node_name.value.get_or_insert_with(|| format!("node-{}", number + 1));
+        }
         if number > 0 {
             let beside = format!("{}-{}", config.datastore.value.display(), number + 1);
             config.datastore.value = beside.into();
