@@ -37,7 +37,7 @@ function chooseLocale(locales, available) {
   const chosen = requested.length === 0 ? DEFAULT_LOCALE : requested.find((tag) => available.includes(tag));
   if (chosen) return chosen;
   const [tag] = requested;
-  if (tag.includes('-u-')) throw unsupported(`the extension in the locale ${tag}`);
+  if (tag.includes('-u-')) throw unsupported(`the extension in the locale ${tag} (use options such as numeric and hourCycle)`);
   throw new RangeError(`the locale ${tag} is not in this module; add it to package.json: "numax": { "locales": ["${tag}"] }`);
 }
 
@@ -86,7 +86,7 @@ export function checkDateOptions(options, locale) {
 
 /** @param {Options} options */
 export function checkCollatorOptions({ usage = 'sort', collation = 'default' }) {
-  if (usage !== 'sort') throw unsupported(`a collator with the usage ${usage}`);
+  if (usage !== 'sort') throw unsupported(`a collator with the usage ${usage} (leave it out, and set sensitivity)`);
   if (collation !== 'default') throw unsupported(`the collation ${collation}`);
 }
 
