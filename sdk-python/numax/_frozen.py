@@ -42,6 +42,8 @@ class _Recorder:
     def record(self, kind: str, name: str = "") -> None:
         if not self.active:
             return
+        if name == "PYTHONASYNCIODEBUG":
+            return  # Every new event loop asks for it.
         library = ""
         frame: FrameType | None = sys._getframe()
         while frame and not frame.f_code.co_filename.startswith(APP):

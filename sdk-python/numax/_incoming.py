@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cached_property
 from itertools import chain
 from typing import Any
@@ -28,23 +28,27 @@ class IncomingHandler:
     def handle(self, request: Any, response_out: Any) -> None:
         """Answers one request."""
         _handlers.settle()
-        chunks = _read(request)
+        serve(_handlers.module.http, request, response_out)
+
+
+def serve(handler: Callable[[Request], Any], request: Any, response_out: Any) -> None:
+    chunks = _read(request)
+    try:
+        response = sent = respond(handler, lambda: _Incoming(request, chunks))
         try:
-            response = sent = respond(_handlers.module.http, lambda: _Incoming(request, chunks))
-            try:
-                outgoing = _to_outgoing(sent)
-            except ValueError:
-                traceback.print_exc()
-                sent = Response("internal error\n", 500)
-                outgoing = _to_outgoing(sent)
-            _send(sent, outgoing, response_out)
-            try:
-                response._close()
-            except Exception:
-                _host.turn.rollback()
-                traceback.print_exc()
-        finally:
-            chunks.close()
+            outgoing = _to_outgoing(sent)
+        except ValueError:
+            traceback.print_exc()
+            sent = Response("internal error\n", 500)
+            outgoing = _to_outgoing(sent)
+        _send(sent, outgoing, response_out)
+        try:
+            response._close()
+        except Exception:
+            _host.turn.rollback()
+            traceback.print_exc()
+    finally:
+        chunks.close()
 
 
 def _send(response: Response, outgoing: Any, out: Any) -> None:
@@ -78,7 +82,8 @@ class _Incoming(Request):
         method = incoming.method()
         name = type(method).__name__.removeprefix("Method_").upper()
         first, size = [], 0
-        for chunk in chunks:
+        # A GET hardly ever has a body, and finding none later does not end the turn.
+        for chunk in () if name in ("GET", "HEAD") else chunks:
             first.append(chunk)
             size += len(chunk)
             if size > SMALL:
@@ -121,8 +126,9 @@ def _read(incoming: Any) -> Any:
     try:
         while True:
             try:
-                chunk = stream.blocking_read(READ)
+                chunk = stream.read(READ) or stream.blocking_read(READ)
             except Err as error:
+                error.with_traceback(None)  # It is in a cycle with the binding's frame, which would keep the request.
                 if _closed(error):
                     return
                 raise HttpError(400, "the body of the request could not be read to its end") from None

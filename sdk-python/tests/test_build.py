@@ -66,7 +66,7 @@ class Interfaces(unittest.TestCase):
     def test_other_files_of_the_project_count_if_they_are_imported(self) -> None:
         helper = "from numax import local\n"
         self.assertEqual(self.interfaces(app=RUN, lib__store=helper), ["run"])
-        for line in ("import lib.store\n", "from lib import store\n", "from lib.store import local\n"):
+        for line in ("import lib.store\n", "from lib import store\n", "from lib.store import local\n", "URLS = 'lib.store'\n"):
             self.assertEqual(self.interfaces(app=line + RUN, lib__store=helper), ["local", "run"], line)
 
     def test_relative_imports_count(self) -> None:

@@ -3,7 +3,6 @@
 `numax build` calls `load` in an instance of the engine. The memory of that instance becomes the module's component.
 """
 
-import gc
 import importlib
 import inspect
 import json
@@ -36,7 +35,7 @@ host = sys.modules["numax._host"] = ModuleType("numax._host")
 vars(host).update(INTERFACES, Err=Err, common=common, environment=environment)
 
 from numax import _frozen, _handlers  # noqa: E402
-from numax._guest import archive, exchange, files, handles, imports, tree, warm  # noqa: E402
+from numax._guest import archive, exchange, files, handles, imports, rehearsal, tree, warm  # noqa: E402
 from numax._handlers import ChangeHandler, Lifecycle, MessageHandler, PeerHandler, Run, TickHandler  # noqa: E402, F401
 from numax._incoming import IncomingHandler  # noqa: E402, F401
 from numax._outgoing import send  # noqa: E402
@@ -179,6 +178,8 @@ def load_module(module: dict[str, Any]) -> None:
     exchange.unavailable = ""
     for name, interface in INTERFACES.items():
         vars(interface).update(real[name])
+    rehearsal.rehearse()
+    for name, interface in INTERFACES.items():
         if name.replace("_", "-") not in module["imports"] + needed:
             refuse(interface, f"the module was built without `{name}`: import what it uses of numax in a file of the project")
     sys.stdout.flush()
@@ -186,8 +187,7 @@ def load_module(module: dict[str, Any]) -> None:
         found.read = READERS[name]
         os.close(opened.pop())
     tree.is_granted.cache_clear()
-    # A collection in a handler would write to every page of the snapshot, and so copy it.
-    gc.freeze()
+    warm.prepare_heap()
 
 
 class WitWorld:

@@ -105,6 +105,14 @@ class Source:
                 yield module
                 yield from (f"{module}.{alias.name}" for alias in node.names)
 
+    def dotted_strings(self) -> Iterator[str]:
+        """Strings that may name a module, as Django's `"shop.urls"` does."""
+        for node in ast.walk(self.tree):
+            text = node.value if isinstance(node, ast.Constant) else None
+            if isinstance(text, str) and "." in text and len(text) < 100:
+                if all(part.isascii() and part.isidentifier() for part in text.split(".")):
+                    yield text
+
     def dotted(self, node: ast.expr) -> str | None:
         """What a dotted name stands for, imports resolved: `r` → random.randint."""
         if isinstance(node, ast.Attribute):
@@ -190,7 +198,8 @@ def sources(project: Path, entry: Path) -> list[Source]:
         if path in found:
             continue
         found[path] = Source(path, path.relative_to(project).as_posix())
-        for name in found[path].modules():
+        named = [name for name in found[path].dotted_strings() if (project / f"{name.replace('.', '/')}.py").is_file()]
+        for name in (*found[path].modules(), *named):
             base = project
             for part in filter(None, name.split(".")):
                 base /= part

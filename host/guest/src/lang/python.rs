@@ -139,7 +139,13 @@ fn pip_install(
     let mut pip = tools.script(&["-m", "pip"]);
     pip.args(["install", "--quiet", "--only-binary=:all:", "--python-version", GUEST_PYTHON]);
     pip.args(platforms().map(|platform| format!("--platform={platform}")));
-    pip.args(["--no-compile", "--no-input", "--disable-pip-version-check", "--target"]);
+    pip.args([
+        "--no-compile",
+        "--no-warn-conflicts",
+        "--no-input",
+        "--disable-pip-version-check",
+        "--target",
+    ]);
     pip.arg(into).args(dependencies);
     let hint = format!("Check the names and the network. A package needs a wheel for Python {GUEST_PYTHON}.");
     ctx.run(&mut pip, &hint)?;

@@ -1,4 +1,4 @@
-"""The last FastAPI that runs on Pydantic 1. The policy grants no clock."""
+"""FastAPI on Pydantic 1. The policy grants no clock."""
 
 from typing import Annotated
 

@@ -77,9 +77,9 @@ def archives():
         return Path(note.name).read_text().strip(), sorted(late("glob").glob("*/*.csv", root_dir=folder))
 
 
-def rolled_back():
+def rolled_back(request):
     writes.increment()
-    late("fractions"), temporary(1), Path("data/teas.csv").read_text()
+    late("fractions"), temporary(1), Path("data/teas.csv").read_text(), request.body
     raise HttpError(409, "rolled back")
 
 
@@ -97,7 +97,6 @@ def over(variable):
 
 
 CASES = {
-    "rolled-back": rolled_back,
     "writes": writes.get,
     "codecs": lambda: ["ж".encode(codec).hex() for codec in ("koi8-r", "shift_jis", "gb18030", "utf-32-be", "cp1251")],
     "zone": lambda: late("datetime").datetime(2020, 7, 1, tzinfo=late("zoneinfo").ZoneInfo("America/New_York")).isoformat(),
@@ -125,7 +124,9 @@ CASES = {
 
 
 def http(request):
+    if request.path == "/rolled-back":
+        rolled_back(request)
     try:
         return str(CASES.get(request.path[1:], str)())
     except (OSError, RuntimeError) as error:
-        return f"{type(error).__name__}: {error}", 500
+        return f"{type(error).__name__}: {error}", 400  # A 500 would end the instance.
