@@ -39,7 +39,7 @@ pub fn migrate_datastore(dir: &Path, options: &Options<'_>) -> Result<Outcome> {
         return Ok(Outcome::Resumed);
     }
     let Some(source) = outdated(dir, options)? else { return Ok(Outcome::Current) };
-    switch::make_way(dir)?;
+    switch::make_way(dir, options.dry_run)?;
     let (new, migrated) = chain::run(&source, dir, options)?;
     if !options.dry_run {
         switch::commit(dir, new, source.node, options.progress)?;

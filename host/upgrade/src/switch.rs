@@ -42,16 +42,20 @@ fn is_marker(path: &Path) -> bool {
     fields["format"] == 0 && fields["migrating"] == true
 }
 
-/// Discards what a migration left between steps 1 and 2, and checks that [`KEPT`] is free.
-pub(crate) fn make_way(dir: &Path) -> Result<()> {
+/// Checks that [`KEPT`] is free. Unless this is a dry run, discards what a migration left there between steps 1 and 2.
+pub(crate) fn make_way(dir: &Path, dry_run: bool) -> Result<()> {
     let kept = dir.join(KEPT);
-    if is_marker(&kept.join(MARKER)) {
-        let trash = Scratch::make(dir).map_err(failed("writing to", dir))?;
-        rename(&kept, &trash.path().join(KEPT))?;
+    if !exists(&kept) {
+        return Ok(());
     }
     // A rollback leaves the folder empty.
-    if exists(&kept) && fs::remove_dir(&kept).is_err() {
+    let is_empty = fs::read_dir(&kept).is_ok_and(|mut entries| entries.next().is_none());
+    if !is_empty && !is_marker(&kept.join(MARKER)) {
         return Err(UpgradeError::Occupied(kept.display().to_string()));
+    }
+    if !dry_run {
+        let trash = Scratch::make(dir).map_err(failed("writing to", dir))?;
+        rename(&kept, &trash.path().join(KEPT))?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Several steps in a row, with a schema 2 that exists only here.
+//! Several migrations in a row. Schema 2 exists only here.
 
 use std::{fs, path::Path};
 
@@ -38,4 +38,19 @@ fn each_schema_gets_the_steps_that_it_lacks() {
         fs::write(dir.join("meta.json"), meta.replace("\"format\": 2", "\"format\": 1")).unwrap();
         assert_eq!(rows(dir), expected_rows("redb"));
     }
+}
+
+#[test]
+fn a_migration_can_be_rolled_back_and_repeated() {
+    let folder = old("redb");
+    let (dir, before, aside) = (folder.path(), files(folder.path()), tempfile::tempdir().unwrap());
+    migrate(dir).unwrap();
+    for name in ["meta.json", "rows", "log"] {
+        fs::rename(dir.join(name), aside.path().join(name)).unwrap();
+        fs::rename(dir.join(KEPT).join(name), dir.join(name)).unwrap();
+    }
+    migrate_datastore(dir, &Options { dry_run: true, ..OPTIONS }).unwrap();
+    assert!(dir.join(KEPT).exists() && files(dir) == before);
+    migrate(dir).unwrap();
+    assert_eq!(rows(dir), rows(aside.path()));
 }
