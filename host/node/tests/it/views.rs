@@ -153,7 +153,7 @@ async fn a_peers_writes_show_in_every_view_with_bounded_size() {
     let poll = || filters.each_ref().map(|filter| view.operations(filter).unwrap());
     poll();
     write(&b, |draft| {
-        (0..300).for_each(|n| _ = draft.counter_increment(&key(&format!("key:{n:03}")), 5).unwrap())
+        (0..300).for_each(|n| draft.counter_increment(&key(&format!("key:{n:03}")), 5).unwrap())
     })
     .await;
     eventually("the operations arrive", async || poll().map(|page| page.matched) == [300, 1, 0, 0]).await;
