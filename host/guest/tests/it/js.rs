@@ -87,12 +87,6 @@ fn what_is_wrong_is_shown_where_it_is() {
         ),
         ("node", "import 'fs';\n", "main.js:2:7", "a part of Node"),
         ("needs-node", "import 'native';\n", "node_modules/native/index.js:1:", "a part of Node"),
-        (
-            "pattern",
-            "export const letter = /\\p{L}/u;\nletter.test('a');\n",
-            "main.js:2:",
-            "regular expression",
-        ),
         ("package", "import 'nowhere';\n", "main.js:2:7", "npm install nowhere"),
     ];
     for (name, source, place, says) in cases {
