@@ -31,7 +31,8 @@ pub fn run(options: &Options) -> Result<()> {
     // The simulator switches a feature of the replica on; apart, it does not make everything above the replica
     // compile twice.
     shell::step("cargo test, all but the simulator", || {
-        shell::run(shell::cargo().args(["test", "--workspace", "--exclude", "numax-sim"]).args(dashboard))
+        let tests = ["test", "--workspace", "--exclude", "numax-sim", "--no-fail-fast"];
+        shell::run(shell::cargo().args(tests).args(dashboard))
     })?;
     shell::step("cargo test, the simulator", || {
         shell::run(shell::cargo().args(["test", "--package", "numax-sim"]))
