@@ -30,7 +30,6 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
             "/bytes" => bytes(query.parse().expect("a number"), out),
             "/request" => describe(&request, out),
             "/hold" => hold(&request, out),
-            "/caught" => answer(out, 500, "internal error"),
             "/abandoned" => ResponseOutparam::set(out, Ok(response(200, Some(0)).0)),
             "/trap" => give_up(),
             "/grow" => {
