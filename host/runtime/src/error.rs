@@ -256,7 +256,7 @@ impl std::fmt::Display for ImportReport {
                     ""
                 })
             }
-            ImportStatus::Unknown { meant: Some(meant) } => {
+            ImportStatus::Unknown { meant: Some(meant) } if !name.starts_with("numax:") => {
                 write!(f, "{name}: unknown to this node; did you mean {meant}?")
             }
             ImportStatus::Unknown { .. } if name.starts_with("numax:") => write!(
