@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { numax, withLogs } from './nodes.js';
 import { READ_TOKEN, startShops } from './shops.js';
 import { Top } from './terminal.js';
@@ -14,6 +15,8 @@ const print = (screen) => process.env.SCREENS && console.log(`\`\`\`text\n${scre
 before(withLogs(async () => {
   nodes = await startShops();
   api = nodes[2].api;
+  // Three minutes of samples fill the charts.
+  if (process.env.SCREENS) await sleep(180_000);
 }));
 
 test('all six views show the cluster, and one key explains the divergence', withLogs(async (t) => {
