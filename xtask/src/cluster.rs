@@ -192,10 +192,21 @@ impl Node {
         self.signal("-KILL")
     }
 
+    /// The id of its process.
+    pub fn pid(&self) -> Result<u32> {
+        self.child.as_ref().map(Child::id).with_context(|| format!("node {} does not run", self.name))
+    }
+
+    /// A size from `/proc/PID/status`, such as `VmRSS`, in bytes.
+    pub fn memory(&self, field: &str) -> Result<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()?))?;
+        let kib = status.split_whitespace().skip_while(|word| word.strip_suffix(':') != Some(field)).nth(1);
+        Ok(kib.with_context(|| format!("the kernel reports no {field}"))?.parse::<u64>()? << 10)
+    }
+
     /// A signal by its name, with a hyphen before it.
     pub fn signal(&self, signal: &str) -> Result<()> {
-        let Some(child) = &self.child else { bail!("node {} does not run", self.name) };
-        crate::shell::run(Command::new("kill").args([signal, &child.id().to_string()]))
+        crate::shell::run(Command::new("kill").args([signal, &self.pid()?.to_string()]))
     }
 
     /// Increments the counter and gives the state that the node answered with.

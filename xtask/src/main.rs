@@ -11,6 +11,7 @@ mod dependencies;
 mod dist;
 mod foreground;
 mod fuzz;
+mod gate;
 mod guests;
 mod lan;
 #[cfg(test)]
@@ -18,11 +19,14 @@ mod layers;
 mod lint;
 mod others;
 mod product;
+mod profile;
 mod setup;
 mod shell;
 mod small_disk;
+mod statistics;
 mod test;
 mod upgrade;
+mod workload;
 
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
@@ -43,6 +47,10 @@ enum Command {
     Test(test::Options),
     /// Real nodes under faults, with clients that check what they are told.
     Chaos(chaos::Options),
+    /// Run a cluster under load and faults for a long time, and check for lost writes and leaks.
+    Soak(chaos::soak::Options),
+    /// Fail if sync latency, throughput or memory is more than 5 % worse than in a base revision.
+    Gate(gate::Options),
     /// Real nodes in network namespaces, under loss, delay and cuts: figures beside their bars. Needs root.
     Lan(lan::Options),
     /// Two builds in one cluster: each node is replaced under load, and put back.
@@ -57,7 +65,7 @@ enum Command {
     Bench {
         /// Passed on: `cargo xtask bench --help` lists the groups; `data` as the first is the datastore's own
         /// benchmark, see `cargo xtask bench data --help`, and `guests` what the author of a module waits for.
-        /// `apps` compares the example apps with workerd.
+        /// `apps` compares the example apps with workerd. `flame` and `heap` profile a node.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
@@ -67,7 +75,7 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         rest: Vec<String>,
     },
-    /// Fuzz the decoders of what other nodes send.
+    /// Fuzz the decoders of network input and files.
     Fuzz(fuzz::Options),
     /// Generate every binding from `wit/` again.
     Bindings,
@@ -83,6 +91,8 @@ fn main() -> ExitCode {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test::run(&options),
         Command::Chaos(options) => chaos::run(&options),
+        Command::Soak(options) => chaos::soak::run(&options),
+        Command::Gate(options) => gate::run(&options),
         Command::Lan(options) => lan::run(&options),
         Command::Upgrade(options) => upgrade::run(&options),
         Command::Product(options) => product::run(&options),
@@ -114,21 +124,18 @@ fn passed_on(package: &str, rest: &[String]) -> anyhow::Result<()> {
 /// Builds the benchmarks and the program beside each other, optimised, and runs them.
 fn bench(rest: &[String]) -> anyhow::Result<()> {
     setup::toolchain()?;
-    if let Some((first, rest)) = rest.split_first()
-        && first == "guests"
-    {
-        return guests::run(&guests::Options::parse_from(rest));
-    }
-    if let Some((first, rest)) = rest.split_first()
-        && first == "apps"
-    {
-        return bench_apps::run(&bench_apps::Options::parse_from(rest));
-    }
-    if let Some((first, rest)) = rest.split_first()
-        && first == "data"
-    {
-        shell::run(shell::cargo().args(["build", "--release", "--package", "numax-bench-data"]))?;
-        return shell::run(shell::program(shell::target_dir().join("release/numax-bench-data")).args(rest));
+    match rest.split_first().map(|(first, rest)| (first.as_str(), rest)) {
+        Some(("guests", rest)) => return guests::run(&guests::Options::parse_from(rest)),
+        Some(("apps", rest)) => return bench_apps::run(&bench_apps::Options::parse_from(rest)),
+        Some(("flame", rest)) => return profile::flame(&profile::Options::parse_from(rest)),
+        Some(("heap", rest)) => return profile::heap(&profile::Options::parse_from(rest)),
+        Some(("data", rest)) => {
+            shell::run(shell::cargo().args(["build", "--release", "--package", "numax-bench-data"]))?;
+            return shell::run(
+                shell::program(shell::target_dir().join("release/numax-bench-data")).args(rest),
+            );
+        }
+        _ => {}
     }
     let programs = ["--package=numax-cli", "--bin=numax", "--package=numax-bench", "--bin=numax-bench"];
     shell::run(shell::cargo().args(["build", "--release"]).args(programs).args(setup::dashboard()))?;

@@ -141,6 +141,23 @@ fn program(flags: &[&str]) -> Result<PathBuf> {
     Ok(path)
 }
 
+/// The cargo command that builds the optimised program.
+pub fn release_build() -> std::process::Command {
+    let mut cargo = shell::cargo();
+    cargo.args(["build", "--release", "--package=numax-cli", "--bin=numax"]).args(dashboard());
+    cargo
+}
+
+/// The absolute path of the given program, or else of a new release build.
+pub fn given_or_release(program: Option<&std::path::Path>) -> Result<PathBuf> {
+    toolchain()?;
+    if let Some(program) = program {
+        return program.canonicalize().with_context(|| format!("there is no program {}", program.display()));
+    }
+    shell::step("build numax", || shell::run(&mut release_build()))?;
+    Ok(shell::target_dir().join("release/numax"))
+}
+
 /// Builds an example guest and gives the component's path.
 pub fn guest(numax: &std::path::Path, language: Language) -> Result<PathBuf> {
     component(numax, language.example())

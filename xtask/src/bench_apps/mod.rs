@@ -1,6 +1,6 @@
 //! `cargo xtask bench apps`: the visits example in each language, beside the same app on workerd.
 
-mod load;
+pub mod load;
 mod server;
 
 use crate::setup::{self, Language};

@@ -97,6 +97,13 @@ impl History {
         }
     }
 
+    /// Drops an element whose removal was acknowledged, so that a long run needs constant memory.
+    pub fn forget(&mut self, element: &str) {
+        if self.elements.remove(element).is_none() {
+            self.wrong.push(format!("{element} came back after its removal"));
+        }
+    }
+
     /// Compares with what all nodes agree on in the end.
     pub fn check(&self, visits: u64, elements: &BTreeSet<String>) -> Verdict {
         let mut verdict =

@@ -15,6 +15,7 @@ mod clock;
 mod history;
 mod nemesis;
 mod random;
+pub mod soak;
 
 use crate::cluster::{Node, State};
 use crate::small_disk::SmallDisk;
@@ -23,7 +24,7 @@ use anyhow::{Context, Result, bail, ensure};
 use client::{Shared, Target, work};
 use clock::Shim;
 use nemesis::{Nemesis, Victim};
-use random::Random;
+pub use random::Random;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -111,7 +111,8 @@ impl Victim {
         self.node.wait(PATIENCE).map(drop)
     }
 
-    fn start(&mut self) -> Result<()> {
+    /// Starts it and waits until it responds.
+    pub fn start(&mut self) -> Result<()> {
         self.node.start()?;
         self.node.ready()
     }
@@ -248,7 +249,7 @@ fn hand_over(node: &Node, others: &[&Node], random: &mut Random) -> Result<()> {
 }
 
 /// Waits until something is so; `false` if it takes too long.
-fn until(mut so: impl FnMut() -> bool) -> bool {
+pub fn until(mut so: impl FnMut() -> bool) -> bool {
     let start = Instant::now();
     while !so() {
         if start.elapsed() > PATIENCE {

@@ -1,0 +1,133 @@
+//! `cargo xtask soak`: a cluster with all features on, under constant load and recurring faults.
+//!
+//! The amount of live data stays constant, so a resource that keeps growing is a leak. The first node is never
+//! restarted, because a restart would hide one. No check depends on throughput or latency.
+
+mod faults;
+mod load;
+mod nodes;
+mod resources;
+
+use super::client::{Shared, Target};
+use super::nemesis::{Victim, until};
+use super::random::Random;
+use crate::{setup, shell};
+use anyhow::{Context, Result, ensure};
+use faults::{Fault, Injector};
+use resources::Monitor;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+/// Options of `cargo xtask soak`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// How long to run. Growth is checked in runs of at least 20 minutes.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    minutes: u32,
+    /// Writes per second, for all nodes together.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    rate: u32,
+    /// Number of nodes.
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(3..=9))]
+    nodes: u8,
+    /// Seed for the targets and durations of the faults.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// Use this program instead of building one.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
+}
+
+/// Runs the soak test. The nodes' folders are kept if it fails.
+pub fn run(options: &Options) -> Result<()> {
+    let numax = setup::given_or_release(options.program.as_deref())?;
+    let home = tempfile::Builder::new().prefix("numax-soak-").tempdir()?;
+    let result = soak(options, &numax, home.path());
+    if result.is_err() {
+        eprintln!("   the nodes' folders are kept: {}", home.keep().display());
+    }
+    result
+}
+
+fn soak(options: &Options, numax: &Path, home: &Path) -> Result<()> {
+    let mut victims = shell::step("start the cluster", || nodes::start(numax, home, options.nodes.into()))?;
+    let targets: Vec<Target> = victims.iter().map(|victim| Target::new(victim.node.http)).collect();
+    let shared = Shared::new();
+    let mut injector = Injector::new(&victims, &shared, &targets, Random::new(options.seed))?;
+    let mut monitor = Monitor::new(victims.len())?;
+    let counts = load::Counts::default();
+    let interval = Duration::from_secs(options.nodes.into()) / options.rate;
+    let duration = Duration::from_secs(60) * options.minutes;
+
+    let start = Instant::now();
+    let faults = std::thread::scope(|scope| {
+        let (shared, targets, counts) = (&shared, &targets, &counts);
+        for index in 0..targets.len() {
+            scope.spawn(move || load::write(shared, targets, index, interval, counts));
+        }
+        scope.spawn(|| load::call_hostile_module(shared, targets, counts));
+        let faults = inject_faults(&mut injector, &mut victims, &mut monitor, duration);
+        shared.stop.store(true, Ordering::SeqCst);
+        faults
+    });
+    let minutes = start.elapsed().as_secs_f64() / 60.0;
+    println!("soak: {} nodes, {minutes:.1} minutes, seed {}", options.nodes, options.seed);
+    println!("{counts}");
+    let growth = monitor.report(&victims);
+    let faults: Vec<String> = faults?.iter().map(|(fault, count)| format!("{fault} {count}")).collect();
+    println!("faults: {}", faults.join(", "));
+
+    check_writes(&shared, &victims)?;
+    counts.check()?;
+    for Victim { node, .. } in &victims {
+        let is_within_budget = until(|| !resources::Disk::of(&node.data).is_over_budget());
+        ensure!(is_within_budget, "the log of {} is over its budget after the load ended", node.name);
+        ensure!(!node.log().contains("panicked at host/"), "{} panicked; see its log.txt", node.name);
+    }
+    let transfers: usize =
+        victims.iter().map(|victim| victim.node.log().matches("state was transferred").count()).sum();
+    println!("state transfers: {transfers}");
+    nodes::wait_for_replication(&victims)?;
+    super::same_rows(numax, &mut victims)?;
+    growth?;
+    println!("soak: passed");
+    Ok(())
+}
+
+/// Injects the faults in rotation, each at least once, and samples the nodes between them.
+fn inject_faults(
+    injector: &mut Injector,
+    victims: &mut [Victim],
+    monitor: &mut Monitor,
+    duration: Duration,
+) -> Result<BTreeMap<Fault, u64>> {
+    let end = Instant::now() + duration;
+    let mut counts = BTreeMap::new();
+    for fault in Fault::ALL.into_iter().cycle() {
+        std::thread::sleep(Duration::from_secs(3));
+        monitor.sample(victims)?;
+        if Instant::now() >= end && counts.contains_key(&fault) {
+            break;
+        }
+        injector.inject(fault, victims, end).with_context(|| format!("during a {fault}"))?;
+        *counts.entry(fault).or_default() += 1;
+    }
+    Ok(counts)
+}
+
+/// Compares the state on which the nodes converge with the responses that the clients got.
+fn check_writes(shared: &Shared, victims: &[Victim]) -> Result<()> {
+    let state = super::agreed(victims)?;
+    // The guest adds its own language with each increment.
+    let elements = state.languages.into_iter().filter(|name| name != "rust").collect();
+    let history = shared.history();
+    let verdict = history.check(state.visits, &elements);
+    let (value, least, most) = verdict.counter;
+    println!("lost elements: {}; counter: {value}, allowed {least} to {most}", verdict.lost.len());
+    ensure!(verdict.broken() == 0, "the final state contradicts the responses: {verdict:?}");
+    let examples: Vec<_> = history.wrong.iter().take(5).collect();
+    ensure!(examples.is_empty(), "{} responses were wrong, such as {examples:?}", history.wrong.len());
+    Ok(())
+}

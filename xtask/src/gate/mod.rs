@@ -1,0 +1,141 @@
+//! `cargo xtask gate`: fails if the program is more than 5 % slower or larger in memory than a base program.
+//!
+//! Figures from another machine or another day cannot show 5 %. The gate therefore measures both programs alternately,
+//! and uses only the ratio within each pair of runs.
+
+mod base;
+mod comparison;
+
+use crate::workload::{GUEST, Workload};
+use crate::{setup, shell};
+use anyhow::{Context, Result, ensure};
+use comparison::{Comparison, Metric, Verdict};
+use serde_json::{Value, json};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// In the order in which [`measure`] returns them.
+const METRICS: [Metric; 3] = [
+    Metric { name: "sync p99", unit: "ms", higher_is_better: false },
+    Metric { name: "throughput", unit: "op/s", higher_is_better: true },
+    Metric { name: "RSS", unit: "MiB", higher_is_better: false },
+];
+
+/// Options of `cargo xtask gate`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// The revision to build and compare against [default: the commit in bench/baselines/gate.json]
+    #[arg(long, value_name = "REVISION")]
+    base: Option<String>,
+    /// Compare against this program instead of building a revision.
+    #[arg(long, value_name = "FILE", conflicts_with = "base")]
+    base_program: Option<PathBuf>,
+    /// Test this program instead of building the working tree.
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
+    /// Pairs of runs. More pairs narrow the confidence interval.
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(8..=1000))]
+    pairs: u32,
+    /// Writes in each run's latency measurement.
+    #[arg(long, default_value_t = 3000, value_parser = clap::value_parser!(u32).range(100..))]
+    writes: u32,
+    /// Milliseconds of full load in each run's throughput measurement.
+    #[arg(long, default_value_t = 2000, value_parser = clap::value_parser!(u64).range(100..=600_000))]
+    load_ms: u64,
+    /// Accept the result, and save it as the baseline for the commit HEAD.
+    #[arg(long)]
+    record: bool,
+}
+
+/// Measures both programs, prints the comparison, and writes `target/gate/report.json`.
+pub fn run(options: &Options) -> Result<()> {
+    let head = base::resolve("HEAD")?;
+    if options.record {
+        let changes =
+            shell::output(shell::program("git").args(["status", "--porcelain", "--untracked-files=no"]))?;
+        ensure!(changes.is_empty(), "a baseline names a commit; commit these changes first:\n{changes}");
+    }
+    let base_commit = match (&options.base_program, &options.base) {
+        (Some(_), _) => None,
+        (None, Some(revision)) => Some(base::resolve(revision)?),
+        (None, None) => Some(base::resolve(&base::recorded_commit()?)?),
+    };
+    let program = setup::given_or_release(options.program.as_deref())?;
+    let (source, base_program) = match &base_commit {
+        Some(commit) => shell::step(&format!("build commit {commit}"), || base::build(commit))?,
+        None => (shell::root(), setup::given_or_release(options.base_program.as_deref())?),
+    };
+    // Both programs run the base's guest, because a newer SDK may need a newer host.
+    let guest = setup::component(&base_program, &source.join(GUEST).to_string_lossy())?;
+
+    let comparisons = compare(options, [&base_program, &program], &guest)?;
+    comparison::print_table(&comparisons);
+    let report = json!({
+        "commit": head,
+        "base_commit": base_commit,
+        "machine": { "arch": std::env::consts::ARCH, "cores": std::thread::available_parallelism()? },
+        "writes": options.writes,
+        "load_ms": options.load_ms,
+        "metrics": comparisons.iter().map(Comparison::to_json).collect::<Vec<_>>(),
+    });
+    save(&report, &shell::target_dir().join("gate/report.json"))?;
+    if options.record {
+        return save(&report, &shell::root().join(base::BASELINE));
+    }
+
+    let names = |verdict| {
+        let matching = comparisons.iter().filter(|comparison| comparison.verdict() == verdict);
+        matching.map(|comparison| comparison.metric.name).collect::<Vec<_>>().join(", ")
+    };
+    let (inconclusive, regressed) = (names(Verdict::Inconclusive), names(Verdict::Regressed));
+    if !inconclusive.is_empty() {
+        eprintln!("warning: too noisy to decide: {inconclusive}; use more --pairs or a quieter machine");
+    }
+    ensure!(
+        regressed.is_empty(),
+        "more than 5 % worse than the base: {regressed}\n\
+         Find the cause with `cargo xtask bench flame` or `cargo xtask bench heap`, or accept it with --record."
+    );
+    Ok(())
+}
+
+/// `programs` are the base and the new program.
+fn compare(options: &Options, programs: [&Path; 2], guest: &Path) -> Result<Vec<Comparison>> {
+    // Fill the code cache, so that no measured node compiles the guest.
+    for program in programs {
+        Workload::start(program, guest, |_| ())?;
+    }
+    let mut runs = [Vec::new(), Vec::new()];
+    for pair in 1..=options.pairs {
+        eprintln!("   pair {pair} of {}", options.pairs);
+        // Alternating the order cancels any advantage of running first.
+        for side in if pair % 2 == 0 { [0, 1] } else { [1, 0] } {
+            let run = measure(options, programs[side], guest);
+            runs[side].push(run.with_context(|| format!("measuring {}", programs[side].display()))?);
+        }
+    }
+    let comparisons = METRICS.into_iter().enumerate().map(|(index, metric)| {
+        let [base, new] = runs.each_ref().map(|runs| runs.iter().map(|run| run[index]).collect());
+        Comparison::new(metric, base, new)
+    });
+    comparisons.collect()
+}
+
+/// One run. It starts new processes, so that the runs are independent.
+fn measure(options: &Options, program: &Path, guest: &Path) -> Result<[f64; 3]> {
+    let mut workload = Workload::start(program, guest, |_| ())?;
+    let writes = usize::try_from(options.writes)?;
+    workload.sync_p99(writes / 10).context("warming up")?;
+    let sync_p99 = workload.sync_p99(writes)?;
+    // Memory is read after a fixed amount of work. Under full load, a faster program would hold more data.
+    let rss = workload.rss()?;
+    Ok([sync_p99, workload.throughput(Duration::from_millis(options.load_ms))?, rss])
+}
+
+fn save(report: &Value, path: &Path) -> Result<()> {
+    fs::create_dir_all(path.parent().context("the report has no folder")?)?;
+    fs::write(path, format!("{report:#}\n"))?;
+    eprintln!("written: {}", path.display());
+    Ok(())
+}
