@@ -2,6 +2,7 @@
 //!
 //! In a `console` block, `one$`, `two$` and `three$` say where a command runs, and one that ends in `&` goes on in the
 //! background. The lines below a command are what it prints, sooner or later; `…` stands for anything.
+//! `kill -9 %%` ends the host's last background command.
 
 use crate::lan::hosts::Lan;
 use crate::shell;
@@ -12,6 +13,10 @@ const HOSTS: [&str; 3] = ["one$ ", "two$ ", "three$ "];
 
 pub fn cluster() -> Result<()> {
     follow(&Lan::new(3)?, "docs/guides/cluster.md")
+}
+
+pub fn mutual_tls() -> Result<()> {
+    follow(&Lan::new(3)?, "docs/guides/three-nodes.md")
 }
 
 pub fn discovery_lan() -> Result<()> {
@@ -48,8 +53,11 @@ fn follow(lan: &Lan, document: &str) -> Result<()> {
             Ok(true)
         };
         if let Some(command) = command.strip_suffix('&') {
-            background.push(lan.spawn(host, command)?);
+            background.push((host, lan.spawn(host, command)?));
             lan.until(command, [host], |host| shown(lan.log(host)))?;
+        } else if command == "kill -9 %%" {
+            let last = background.iter().rposition(|(owner, _)| *owner == host);
+            background.remove(last.context("the host has no background command to kill")?);
         } else if wanted.is_empty() {
             lan.run(host, &command)?;
         } else {

@@ -27,6 +27,7 @@ type Case = (&'static str, &'static [Tool], fn() -> Result<()>);
 
 const CASES: &[Case] = &[
     ("guide_to_a_cluster", &[CURL], guide::cluster),
+    ("guide_to_mutual_tls", &[CURL], guide::mutual_tls),
     ("udp_blocked", &[], transport::udp_blocked),
     ("ipv6", &[], transport::ipv6),
     ("address_changes", &[], transport::address_changes),
