@@ -9,6 +9,7 @@ mod cluster;
 mod demo;
 mod dependencies;
 mod dist;
+mod docs;
 mod foreground;
 mod fuzz;
 mod gate;
@@ -61,6 +62,8 @@ enum Command {
     Dependencies,
     /// Linters and type checkers for Python, JavaScript, TypeScript and Go (part of `test`).
     Lint,
+    /// Build the documentation site and check its links.
+    Docs(docs::Options),
     /// Benchmarks, each beside its limit, as a table and JSON.
     Bench {
         /// Passed on: `cargo xtask bench --help` lists the groups; `data` as the first is the datastore's own
@@ -95,6 +98,7 @@ fn main() -> ExitCode {
         Command::Gate(options) => gate::run(&options),
         Command::Lan(options) => lan::run(&options),
         Command::Upgrade(options) => upgrade::run(&options),
+        Command::Docs(options) => docs::run(&options),
         Command::Product(options) => product::run(&options),
         Command::Dependencies => dependencies::check(),
         Command::Lint => lint::run(),

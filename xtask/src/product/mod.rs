@@ -11,7 +11,7 @@ mod families;
 mod fetch;
 mod first_hour;
 mod full_disk;
-mod guide;
+pub mod guide;
 mod install;
 mod layouts;
 mod least;

@@ -1,0 +1,29 @@
+// The alerting rules, from the file that Prometheus loads.
+
+import { parse } from 'yaml';
+import { blocks, fence, prose } from '../markdown.ts';
+import { read, type Page } from '../project.ts';
+
+interface Rule {
+  alert: string;
+  expr: string;
+  for?: string;
+  labels: { severity: string };
+  annotations: { summary: string; description: string };
+}
+
+function section(rule: Rule): string {
+  return blocks(
+    `### ${rule.alert}`,
+    prose(rule.annotations.summary.replace(/\{\{ \$labels\.(\w+) \}\}/g, '`$1`')),
+    fence('promql wrap', rule.expr),
+    `Fires ${rule.for ? `after ${rule.for}` : 'at once'} with severity **${rule.labels.severity}**. ${prose(rule.annotations.description)}`,
+  );
+}
+
+/** Appends the rules to the guide to alerts. Returns any other page unchanged. */
+export function withAlertRules(page: Page): Page {
+  if (page.source !== 'docs/guides/alerts.md') return page;
+  const groups: { rules: Rule[] }[] = parse(read('docs/alerts/numax.yml')).groups;
+  return { ...page, markdown: blocks(page.markdown, '## Rules', ...groups.flatMap((group) => group.rules).map(section)) };
+}

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { test } from 'node:test';
+import { sidebar } from '../generate/contents.ts';
+import { deadLinks } from '../generate/links.ts';
+import { convert, prose } from '../generate/markdown.ts';
+import { LATEST, numax, read } from '../generate/project.ts';
+import { commandLine } from '../generate/reference/cli.ts';
+import { hostApi } from '../generate/reference/host.ts';
+import { settingRows, settings } from '../generate/reference/settings.ts';
+
+function folderWith(t, files) {
+  const folder = mkdtempSync(`${tmpdir()}/numax-site-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  for (const [name, text] of Object.entries(files)) writeFileSync(`${folder}/${name}`, text);
+  return folder;
+}
+
+test('missing files, missing headings and links outside the base are dead', (t) => {
+  const folder = folderWith(t, {
+    'index.html': '<a href="a.html#here"></a><a href="a.html#gone"></a><img src="gone.png"><a href="/a.html"></a>',
+    'a.html': '<h2 id="here"></h2><a href="/docs/"></a><a href="https://other.example/"></a>',
+  });
+  assert.deepEqual(deadLinks(folder, new URL('https://site.example/docs/')), [
+    '/docs/: no such heading: a.html#gone',
+    '/docs/: no such file: gone.png',
+    '/docs/: no such file: /a.html',
+  ]);
+});
+
+test('links are rewritten except in code, and a page needs a title', () => {
+  const page = convert({ source: 'a.md', markdown: '# `T`\n\n[![a](b)](c) `[d](e)`' }, (url) => `/${url}`);
+  assert.deepEqual([page.title, page.body], ['T', '[![a](/b)](/c) `[d](e)`\n']);
+  assert.throws(() => convert({ source: 'a.md', markdown: 'text' }, String), /a\.md has no title/);
+});
+
+test('help text stays text', () => {
+  assert.equal(prose('<DIR> *a* `<b>` --flag, https://HOST:1.'), '\\<DIR\\> \\*a\\* `<b>` `--flag`, `https://HOST:1`.');
+});
+
+test('a page that the outline does not name appears once in the sidebar', () => {
+  const slugs = ['guides/new', 'design/new', 'other'];
+  const text = JSON.stringify(sidebar(LATEST, slugs));
+  for (const slug of slugs) assert.equal(text.split(`"${LATEST}/${slug}"`).length, 2, slug);
+});
+
+test('each flag that the shell completes has a row', () => {
+  const text = commandLine().map((page) => page.markdown).join('\n');
+  const flags = new Set(numax(['completions', 'fish']).match(/(?<= -l )[\w-]+(?=.* -d ')/g));
+  assert.ok(flags.size > 100);
+  assert.deepEqual([...flags].filter((flag) => !text.includes(`--${flag}`)), []);
+});
+
+test('each WIT function has a heading', () => {
+  const pages = hostApi();
+  for (const name of ['maps', 'lists', 'docs', 'crypto']) {
+    const { markdown } = pages.find((page) => page.source === `wit/${name}.md`);
+    const functions = read(`wit/${name}.wit`).match(/[\w-]+(?=: func)/g);
+    assert.deepEqual(markdown.split('## Types')[0].match(/(?<=^### ).+/gm), functions);
+    assert.equal(markdown.match(/\*\*Grant:/g).length, functions.length);
+  }
+});
+
+test('the settings page has every variable and module key, and tells defaults from placeholders', (t) => {
+  const { markdown } = settings();
+  const folder = folderWith(t, { 'bad.toml': '[[module]]\nzzzzzzzzzzzz = 1' });
+  const hasAll = (names) => assert.deepEqual(names.filter((name) => !markdown.includes(`\`${name}\``)), []);
+  numax(['config', 'init'], folder);
+  hasAll(readFileSync(`${folder}/numax.toml`, 'utf8').match(/(?<=, )NX_\w+/g));
+  const keys = read('docs/nx-site/pages/settings.md').match(/(?<=^\| `)\w+/gm);
+  assert.throws(() => numax(['config', 'validate', '--config', 'bad.toml'], folder), ({ stderr }) => {
+    assert.deepEqual(new Set(keys), new Set(/known here: (.+)/.exec(stderr)[1].split(', ')));
+    return true;
+  });
+  assert.match(markdown, /NX_DURABILITY.*Default: `"interval"`/);
+  assert.match(markdown, /NX_LISTEN.*Format: `"ADDR"`/);
+  assert.throws(() => settingRows('# another format\n', ''), /cannot read a setting/);
+});
