@@ -39,7 +39,7 @@ function command(words: string[]): string {
 export function commandLine(): Page[] {
   const { markdown, subcommands } = convertHelp(numax(['--help']), (name) => `${name}.md`);
   return [
-    { source: 'docs/reference/cli/README.md', markdown: blocks('# Command line', markdown, 'Every command accepts `--help`. `nx` is a short name for `numax`.') },
+    { source: 'docs/reference/cli/README.md', markdown: blocks('# Command line', markdown, 'Every command accepts `--help` and `--version`. `nx` is a short name for `numax`.') },
     ...subcommands.map((name) => ({ source: `docs/reference/cli/${name}.md`, markdown: command([name]) })),
   ];
 }
