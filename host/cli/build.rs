@@ -25,7 +25,9 @@ fn install() -> io::Result<()> {
         fs::write(Path::new(&out).join(name), fs::read(source)?)?;
     }
     let flags = ["--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error"];
-    let npm = Command::new("npm").arg("ci").args(flags).current_dir(&out).output()?;
+    let run = |npm| Command::new(npm).arg("ci").args(flags).current_dir(&out).output();
+    // On Windows, npm is a batch file.
+    let npm = run("npm").or_else(|error| run("npm.cmd").map_err(|_| error))?;
     if !npm.status.success() {
         return Err(io::Error::other(String::from_utf8_lossy(&npm.stderr).replace('\n', " ")));
     }

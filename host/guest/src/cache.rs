@@ -45,7 +45,7 @@ const LEFTOVERS: &[&str] =
 #[must_use]
 pub fn of_user() -> Option<PathBuf> {
     let set = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    let base = set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")))?;
+    let base = set("XDG_CACHE_HOME").or_else(|| Some(set(numax_os::owner::HOME_VARIABLE)?.join(".cache")))?;
     Some(base.join("numax"))
 }
 

@@ -43,7 +43,7 @@ impl Socket {
     ) -> Arc<Socket> {
         // The connection also works without these two options.
         let _ = stream.set_nodelay(true);
-        let _ = SockRef::from(&stream).set_tcp_notsent_lowat(MAX_UNSENT);
+        numax_os::ports::limit_unsent(&SockRef::from(&stream), MAX_UNSENT);
         let (is_http_10, is_http_2) = Default::default();
         Arc::new(Socket {
             stream: stream.into(),

@@ -273,7 +273,8 @@ impl Space {
     /// That of the file system of a path.
     ///
     /// # Errors
-    /// The system's; [`ErrorKind::Unsupported`] on Windows.
+    /// The system's.
+    #[cfg_attr(windows, expect(unsafe_code, reason = "the standard library has no call for it"))]
     pub fn of(path: &Path) -> io::Result<Self> {
         #[cfg(unix)]
         loop {
@@ -291,10 +292,26 @@ impl Space {
                 Err(errno) => return Err(errno.into()),
             }
         }
-        #[cfg(not(unix))]
+        #[cfg(windows)]
         {
-            let _ = path;
-            Err(ErrorKind::Unsupported.into())
+            use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+            use std::os::windows::ffi::OsStrExt;
+            use windows_sys::Win32::Storage::FileSystem::GetDiskFreeSpaceExW;
+            let mut folder = path.canonicalize()?;
+            if !folder.is_dir() {
+                folder.pop();
+            }
+            let name: Vec<u16> = folder.as_os_str().encode_wide().chain([0]).collect();
+            let (mut free, mut total) = (0, 0);
+            // SAFETY: the name ends in a zero, two outputs point to a `u64` each, and the third is optional.
+            if unsafe {
+                GetDiskFreeSpaceExW(name.as_ptr(), &raw mut free, &raw mut total, std::ptr::null_mut())
+            } == 0
+            {
+                return Err(io::Error::last_os_error());
+            }
+            let drive = folder.components().next();
+            Ok(Self { free, total, device: BuildHasherDefault::<DefaultHasher>::default().hash_one(drive) })
         }
     }
 }

@@ -16,6 +16,9 @@
 pub mod depth;
 pub mod files;
 pub mod flows;
+#[cfg(feature = "async")]
+#[cfg_attr(windows, path = "windows/local_socket.rs")]
+pub mod local_socket;
 pub mod memory;
 #[cfg(target_os = "linux")]
 mod netlink;
@@ -23,14 +26,9 @@ pub mod owner;
 pub mod ports;
 pub mod process;
 #[cfg(feature = "async")]
+#[cfg_attr(windows, path = "windows/signals.rs")]
 pub mod signals;
 #[cfg(feature = "async")]
 pub mod tcp;
 pub mod terminal;
 pub mod usage;
-
-/// Sockets that are named by a path, between processes of one machine. Nothing stands in for them on Windows yet.
-#[cfg(feature = "async")]
-pub mod local_socket {
-    pub use tokio::net::{UnixListener as Listener, UnixStream as Stream};
-}

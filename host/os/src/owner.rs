@@ -6,6 +6,9 @@ use std::{
     path::Path,
 };
 
+/// The environment variable that holds the user's home folder.
+pub const HOME_VARIABLE: &str = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
+
 /// To write a file that, if it is made, only its owner reads.
 #[must_use]
 pub fn private_file() -> OpenOptions {

@@ -1,4 +1,4 @@
-//! Signals that this process takes over. Nothing stands in for them on Windows yet.
+//! Signals that this process takes over.
 
 use std::{future::poll_fn, io, task::Poll};
 

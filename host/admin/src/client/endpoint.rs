@@ -72,7 +72,7 @@ impl Endpoint {
     pub(super) async fn connect(&self) -> io::Result<Sender> {
         let (host, port, tls) = match &self.transport {
             Transport::Socket(path) => {
-                return handshake(numax_os::local_socket::Stream::connect(path).await?).await;
+                return handshake(numax_os::local_socket::connect(path).await?).await;
             }
             Transport::Tcp { host, port, tls } => (host, *port, tls),
         };

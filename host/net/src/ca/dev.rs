@@ -16,7 +16,7 @@ use crate::{files, identity::IdentityError};
 pub fn user_data_dir() -> Result<PathBuf, IdentityError> {
     let absolute = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     absolute("XDG_DATA_HOME")
-        .or_else(|| absolute("HOME").map(|home| home.join(".local/share")))
+        .or_else(|| absolute(numax_os::owner::HOME_VARIABLE).map(|home| home.join(".local/share")))
         .ok_or(IdentityError::NoHome)
 }
 

@@ -12,7 +12,7 @@ use numax_os::{files, owner};
 
 /// Words that stand for a system.
 const SYSTEMS: &str = "std::os os::fd os::linux os::unix os::windows signal::unix signal::windows net::unix UnixListener \
-    UnixStream rustix libc:: (unix) (unix, (windows) (windows, target_os target_family";
+    UnixStream rustix libc:: (unix) (unix, (windows) (windows, target_os target_family tcp_notsent_lowat";
 
 /// Its files. Tests and benchmarks may look at the machine that they run on; the program may not.
 const FILES: &str = r#""/proc "/sys/ "/dev/"#;

@@ -191,7 +191,7 @@ async fn connect(
         error = match timeout(time, attempt).await {
             Ok(Ok(stream)) => {
                 // The system would hold megabytes for a server that does not read.
-                let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(128 << 10);
+                numax_os::ports::limit_unsent(&socket2::SockRef::from(&stream), 128 << 10);
                 // And for a guest that has stopped reading.
                 let _ = socket2::SockRef::from(&stream).set_recv_buffer_size(128 << 10);
                 // Without it a body waits for the acknowledgement of its head; if it fails, it does.
