@@ -1,0 +1,57 @@
+# docs/guides/production.md shows how to build the image and create the Secrets.
+
+replicas: 3
+
+image:
+  # Required: an image built from the repository's Dockerfile.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+tls:
+  # Required: a Secret with ca.crt, and POD.crt for each pod. Running nodes load renewed certificates.
+  certificatesSecret: ""
+  # Required: a Secret with POD.key for each pod. A pod mounts only its own key, which must never change.
+  keysSecret: ""
+
+storage:
+  # Required: the size of each node's volume, such as 10Gi.
+  size: ""
+  # The default is the cluster's default storage class.
+  className: ""
+
+api:
+  # A Secret with the key `token`. It turns on the management API at 127.0.0.1:9102, for `kubectl port-forward`.
+  tokenSecret: ""
+
+# The text of numax.toml. The chart overrides names, addresses, discovery, TLS, storage.path and run.shutdown_timeout.
+config: ""
+
+service:
+  type: ClusterIP
+  port: 80
+
+# How many pods may be evicted at once.
+maxUnavailable: 1
+shutdownTimeoutSeconds: 10
+clusterDomain: cluster.local
+
+# numax sizes its caches and guest memory from the memory limit.
+resources:
+  requests:
+    cpu: 500m
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# These are added to the container and the pod.
+env: []
+envFrom: []
+volumeMounts: []
+volumes: []
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
