@@ -1,7 +1,7 @@
 //! What comes in with dependencies: licences, origins, and holes that are known. `deny.toml` says what is allowed.
 
 use crate::shell;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -18,6 +18,23 @@ pub fn check() -> Result<()> {
         eprintln!("   {gap}");
     }
     Ok(())
+}
+
+/// Checks all of it for a release, where leaving out the advisories is an error. Returns a note with their age.
+pub fn check_all(archive: Option<PathBuf>) -> Result<String> {
+    let archive = archive
+        .or_else(|| std::env::var_os(ADVISORIES).map(PathBuf::from))
+        .context("pass --advisories with a .tar.gz of github.com/rustsec/advisory-db")?;
+    if let Some(gap) = check_with(Some(archive), shell::run)? {
+        bail!(gap);
+    }
+    Ok(format!("with advisories that are {} days old", age_in_days()?))
+}
+
+/// The age of the unpacked advisory database.
+fn age_in_days() -> Result<u64> {
+    let written = fs::metadata(shell::root().join(DATABASE).join("support.toml"))?.modified()?;
+    Ok(written.elapsed().unwrap_or_default().as_secs() / 86_400)
 }
 
 /// Says what it has left out, if anything.
@@ -67,9 +84,8 @@ fn unpack(archive: PathBuf) -> Result<()> {
     fs::create_dir_all(&folder)?;
     let mut tar = shell::program("tar");
     shell::run(tar.args(["--strip-components=1", "-xzf"]).arg(&archive).arg("-C").arg(&folder))
-        .with_context(|| format!("{ADVISORIES} names no such archive"))?;
-    let age = fs::metadata(folder.join("support.toml"))?.modified()?.elapsed().unwrap_or_default();
-    eprintln!("   advisories as they were {} days ago", age.as_secs() / 86_400);
+        .with_context(|| format!("cannot unpack the advisories in {}", archive.display()))?;
+    eprintln!("   advisories as they were {} days ago", age_in_days()?);
     let commit = ["-c", "user.name=numax", "-c", "user.email=", "-c", "commit.gpgsign=false", "commit"];
     for command in
         [&["init", "--quiet"][..], &["add", "--all"], &[&commit[..], &["--quiet", "-m", "copy"]].concat()]

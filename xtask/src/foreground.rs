@@ -49,6 +49,12 @@ impl Foreground {
         Ok(self.child.stdin.as_mut().context("no standard input")?.write_all(key.as_bytes())?)
     }
 
+    /// Ends it at once. Unlike [`Self::stop`], this also works on Windows.
+    pub fn kill(&mut self) -> Result<()> {
+        self.child.kill()?;
+        Ok(self.child.wait().map(drop)?)
+    }
+
     /// Ends it in good order, and gives all that it has said.
     pub fn stop(&mut self) -> &str {
         if let Ok(None) = self.child.try_wait() {

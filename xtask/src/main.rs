@@ -21,11 +21,13 @@ mod lint;
 mod others;
 mod product;
 mod profile;
+mod release;
 mod setup;
 mod shell;
 mod small_disk;
 mod statistics;
 mod test;
+mod tools;
 mod upgrade;
 mod workload;
 
@@ -82,8 +84,16 @@ enum Command {
     Fuzz(fuzz::Options),
     /// Generate every binding from `wit/` again.
     Bindings,
-    /// The static program in an archive, with its hash and its installer.
+    /// Pack the release executable, with checksums, an SBOM and the installer.
     Dist(dist::Options),
+    /// Build the release executable for this machine.
+    Binary(dist::binary::Options),
+    /// Sign the checksums of a release with cosign.
+    Sign(dist::sign::Options),
+    /// Run `cargo check` for the five release platforms.
+    Platforms(release::platforms::Options),
+    /// Run every check that a release needs, and print a table of the results.
+    Release(release::Options),
 }
 
 fn main() -> ExitCode {
@@ -103,6 +113,10 @@ fn main() -> ExitCode {
         Command::Dependencies => dependencies::check(),
         Command::Lint => lint::run(),
         Command::Dist(options) => dist::run(&options),
+        Command::Binary(options) => dist::binary::run(&options),
+        Command::Sign(options) => dist::sign::run(&options),
+        Command::Platforms(options) => release::platforms::check(&options),
+        Command::Release(options) => release::run(&options),
         Command::Bench { rest } => bench(&rest),
         Command::Sim { rest } => passed_on("numax-sim", &rest),
         Command::Fuzz(options) => fuzz::run(&options),

@@ -4,8 +4,7 @@
 set -eu
 
 VERSION='@VERSION@'
-NAME='@NAME@'
-SHA256='@SHA256@'
+CHECKSUMS='@CHECKSUMS@'
 DOWNLOAD=${NUMAX_DOWNLOAD:-@DOWNLOAD@}
 
 usage() {
@@ -17,7 +16,7 @@ Installs numax $VERSION.
   --to DIR      into DIR/bin and DIR/share (default: ~/.local)
   --uninstall   removes what was installed there; projects and data stay
 
-NUMAX_DOWNLOAD names another address that has $NAME.tar.gz.
+NUMAX_DOWNLOAD names another address that has the archives.
 END
 }
 
@@ -30,12 +29,30 @@ has() {
     command -v "$1" >/dev/null 2>&1
 }
 
-check_system() {
+# Sets NAME and SHA256.
+choose_archive() {
     system="$(uname -s) $(uname -m)"
-    [ "$system" = 'Linux x86_64' ] ||
-        fail "numax $VERSION is built for Linux x86_64, and this is $system. From the sources: cargo install --locked --path host/cli"
+    case $system in
+    'Linux x86_64') target=x86_64-unknown-linux-gnu ;;
+    'Linux aarch64' | 'Linux arm64') target=aarch64-unknown-linux-gnu ;;
+    'Darwin x86_64') target=x86_64-apple-darwin ;;
+    'Darwin arm64') target=aarch64-apple-darwin ;;
+    MINGW* | MSYS* | CYGWIN*) fail "on Windows, unpack ${DOWNLOAD%/}/numax-$VERSION-x86_64-pc-windows-msvc.zip instead" ;;
+    *) target=unknown ;;
+    esac
+    NAME=numax-$VERSION-$target
+    while read -r SHA256 file; do
+        if [ "$file" = "$NAME.tar.gz" ]; then return; fi
+    done <<END
+$CHECKSUMS
+END
+    fail "this is $system, for which the installer has no build. From the sources: cargo install --locked --path host/cli"
+}
+
+check_tools() {
     has curl || has wget || fail 'neither curl nor wget is in PATH: install one of them'
-    for tool in sha256sum tar gzip; do
+    has sha256sum || has shasum || fail 'neither sha256sum nor shasum is in PATH: install one of them'
+    for tool in tar gzip find; do
         has "$tool" || fail "$tool is not in PATH: install it"
     done
 }
@@ -47,13 +64,14 @@ download() {
     *) if has curl; then curl -fsSL -o "$1" "$url"; else wget -q -O "$1" "$url"; fi ;;
     esac ||
         fail "cannot download $url to $prefix: check the network, NUMAX_DOWNLOAD, and the room on the disk"
-    sum=$(sha256sum <"$1")
+    sum=$(if has sha256sum; then sha256sum; else shasum -a 256; fi <"$1")
     [ "${sum%% *}" = "$SHA256" ] ||
         fail "$url is damaged or of another version: its SHA-256 is ${sum%% *}, not $SHA256. Nothing was installed."
 }
 
 install() {
-    check_system
+    choose_archive
+    check_tools
     # On the file system of the program, so that a rename replaces it: a numax that runs goes on, and none is ever half there.
     { mkdir -p "$prefix/bin" "$prefix/share" && work=$(mktemp -d "$prefix/bin/.numax-XXXXXX"); } ||
         fail "cannot write to $prefix: name another folder with --to"
@@ -62,6 +80,10 @@ install() {
     download "$work/archive"
     tar -xzf "$work/archive" -C "$work" || fail "cannot unpack into $prefix: is there room?"
     "$work/$NAME/bin/numax" --version >/dev/null || fail "the program does not run in $prefix: name another folder with --to"
+    (cd "$work/$NAME" && find share) | while read -r path; do
+        [ ! -e "$prefix/$path" ] || [ -w "$prefix/$path" ] ||
+            fail "cannot write to $prefix/$path: name another folder with --to. Nothing was installed."
+    done
     { cp -R "$work/$NAME/share/." "$prefix/share" && mv -f "$work/$NAME/bin/numax" "$prefix/bin/"; } ||
         fail "cannot write to $prefix: name another folder with --to"
     # Other programs are called nx, too.

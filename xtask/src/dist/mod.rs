@@ -1,15 +1,24 @@
-//! `cargo xtask dist`: what people install. One static program in an archive, and an installer that knows the archive's hash.
+//! `cargo xtask dist`: the files of a release. Each platform has an archive, its checksum and an SBOM. One installer
+//! knows the checksums of all archives. Packing needs Linux.
 
+pub mod binary;
 mod licences;
 pub mod mirror;
+pub mod sbom;
+pub mod sign;
 
-use crate::{setup, shell};
-use anyhow::{Context, Result};
+pub use binary::program;
+
+use crate::shell;
+use anyhow::{Context, Result, ensure};
+use binary::{TARGETS, WINDOWS};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const TARGET: &str = "x86_64-unknown-linux-gnu";
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Lists the SHA-256 of the archives, the SBOMs and the installer.
+const CHECKSUMS: &str = "SHA256SUMS";
 
 /// Where each shell looks for completions, below a prefix.
 const COMPLETIONS: [(&str, &str); 3] = [
@@ -24,7 +33,10 @@ pub struct Options {
     /// Pack this program, and build none.
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
-    /// Where archive, hash and installer go [default: target/dist].
+    /// Pack all five platforms from DIR/TARGET, where `cargo xtask binary` puts each executable.
+    #[arg(long, value_name = "DIR", conflicts_with = "program")]
+    binaries: Option<PathBuf>,
+    /// Where the files go [default: target/dist].
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -32,75 +44,135 @@ pub struct Options {
 /// Builds and packs.
 pub fn run(options: &Options) -> Result<()> {
     let out = std::path::absolute(options.out.clone().unwrap_or_else(|| shell::target_dir().join("dist")))?;
-    let archive = pack(&program(options.program.as_deref())?, &out)?;
-    println!("{}", archive.display());
+    match &options.binaries {
+        Some(binaries) => pack_targets(&std::path::absolute(binaries)?, &TARGETS, &out)?,
+        None => println!("{}", pack(&program(options.program.as_deref())?, &out)?.display()),
+    }
     eprintln!("\nTo install it from here:  NUMAX_DOWNLOAD=file://{0} sh {0}/install.sh", out.display());
     Ok(())
 }
 
-/// The program that was named, or else the optimised and static one, which is built.
-pub fn program(named: Option<&Path>) -> Result<PathBuf> {
-    if let Some(named) = named {
-        return named.canonicalize().with_context(|| format!("--program {}", named.display()));
-    }
-    // Naming the target keeps the flag from macros and build scripts, which cannot be static.
-    let mut build = shell::cargo();
-    build.args(["build", "--profile", "dist", "--target", TARGET, "-p", "numax-cli", "--bin", "numax"]);
-    build.arg(setup::DASHBOARD);
-    // In the usual folder, cargo would put this profile's build scripts into target/dist, beside the archive.
-    let folder = shell::target_dir().join("dist-build");
-    build.arg("--target-dir").arg(&folder);
-    shell::run(build.env("RUSTFLAGS", "-C target-feature=+crt-static"))?;
-    Ok(folder.join(TARGET).join("dist/numax"))
+/// Writes a release of `program` for this machine's platform into `out`, and returns the archive's path.
+pub fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
+    let (host, binaries) = (binary::host()?, tempfile::tempdir()?);
+    binary::strip(program, binaries.path())?;
+    pack_targets(binaries.path(), &[host], out)?;
+    Ok(out.join(archive_name(host)))
 }
 
-/// Writes the archive of `program`, its hash and `install.sh` into `out`, and gives the archive's path.
-pub fn pack(program: &Path, out: &Path) -> Result<PathBuf> {
-    let (name, stage) = (format!("numax-{VERSION}-{TARGET}"), tempfile::tempdir()?);
-    let stripped = lay_out(program, &stage.path().join(&name))?;
+/// The size of a file in MiB.
+pub fn mib(file: &Path) -> Result<f64> {
+    Ok(file.metadata()?.len() as f64 / f64::from(1 << 20))
+}
+
+fn base_name(target: &str) -> String {
+    format!("numax-{VERSION}-{target}")
+}
+
+fn archive_name(target: &str) -> String {
+    base_name(target) + if target == WINDOWS { ".zip" } else { ".tar.gz" }
+}
+
+/// `targets` must include this machine's, whose executable writes the manual for all of them.
+fn pack_targets(binaries: &Path, targets: &[&str], out: &Path) -> Result<()> {
+    let stage = tempfile::tempdir()?;
+    let prefix = |target| stage.path().join(base_name(target));
+    let staged = |target| prefix(target).join("bin").join(binary::file_name(target));
+    for &target in targets {
+        let source = binaries.join(target).join(binary::file_name(target));
+        ensure!(
+            source.is_file(),
+            "{} is missing; run `cargo xtask binary` on that platform",
+            source.display()
+        );
+        // Workflow artifacts lose their modes.
+        shell::run(shell::program("install").args(["-D", "-m", "755"]).arg(source).arg(staged(target)))?;
+    }
 
     fs::create_dir_all(out).with_context(|| format!("cannot create {}", out.display()))?;
-    let file = format!("{name}.tar.gz");
-    let archive = out.join(&file);
-    // One program gives one archive, whoever packs it and whenever.
-    let mut tar = shell::program("tar");
-    tar.args([
-        "--sort=name",
-        "--mtime=@1700000000",
-        "--owner=0",
-        "--group=0",
-        "--numeric-owner",
-        "--mode=u=rwX,go=rX",
-    ]);
-    shell::run(tar.arg("-czf").arg(&archive).arg("-C").arg(stage.path()).arg(&name))?;
-    let sum = shell::output(shell::program("sha256sum").current_dir(out).arg(&file))?;
-    fs::write(out.join(format!("{file}.sha256")), &sum)?;
+    let checksum = |file: &str| shell::output(shell::program("sha256sum").current_dir(out).arg(file));
+    let (mut archive_sums, mut other_sums) = (String::new(), String::new());
+    for &target in targets {
+        add_documents(&staged(binary::host()?), target, &prefix(target))?;
+        let archive = archive_name(target);
+        compress(stage.path(), target, &out.join(&archive))?;
+        let sum = checksum(&archive)?;
+        fs::write(out.join(format!("{archive}.sha256")), &sum)?;
+        archive_sums += &sum;
 
-    let installer = include_str!("install.sh")
-        .replace("@VERSION@", VERSION)
-        .replace("@NAME@", &name)
-        .replace("@SHA256@", sum.split(' ').next().unwrap_or_default())
-        .replace("@DOWNLOAD@", &format!("{}/releases/download/v{VERSION}", env!("CARGO_PKG_REPOSITORY")))
-        .replace("@COMPLETIONS@", &COMPLETIONS.map(|(_, path)| path).join(" "));
-    fs::write(out.join("install.sh"), installer)?;
-    let mib = |file: &Path| file.metadata().map(|about| about.len() as f64 / f64::from(1 << 20));
-    eprintln!("   program {:.1} MiB, archive {:.1} MiB", mib(&stripped)?, mib(&archive)?);
-    Ok(archive)
+        let sbom = base_name(target) + ".cdx.json";
+        fs::write(out.join(&sbom), format!("{:#}\n", sbom::of(target)?))?;
+        other_sums += &checksum(&sbom)?;
+        eprintln!(
+            "   {target}: program {:.1} MiB, archive {:.1} MiB",
+            mib(&staged(target))?,
+            mib(&out.join(archive))?
+        );
+    }
+    fs::write(out.join("install.sh"), installer(&archive_sums))?;
+    Ok(fs::write(out.join(CHECKSUMS), archive_sums + &other_sums + &checksum("install.sh")?)?)
 }
 
-/// Puts everything below `prefix` as it will be installed, and gives the program's path there.
-fn lay_out(program: &Path, prefix: &Path) -> Result<PathBuf> {
+fn compress(stage: &Path, target: &str, archive: &Path) -> Result<()> {
+    let (program, flags) = if target == WINDOWS {
+        ("python3", "-m zipfile --create")
+    } else {
+        // One program gives one archive, whoever packs it and whenever.
+        ("tar", "--sort=name --mtime=@1700000000 --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX -czf")
+    };
+    shell::run(
+        shell::program(program).current_dir(stage).args(flags.split(' ')).arg(archive).arg(base_name(target)),
+    )
+}
+
+fn installer(archive_sums: &str) -> String {
+    include_str!("install.sh")
+        .replace("@VERSION@", VERSION)
+        .replace("@CHECKSUMS@", archive_sums.trim_end())
+        .replace("@DOWNLOAD@", &format!("{}/releases/download/v{VERSION}", env!("CARGO_PKG_REPOSITORY")))
+        .replace("@COMPLETIONS@", &COMPLETIONS.map(|(_, path)| path).join(" "))
+}
+
+/// Puts the manual, the completions and the licences below `prefix`, as they will be installed.
+fn add_documents(numax: &Path, target: &str, prefix: &Path) -> Result<()> {
     let place = |name: &str| {
         let path = prefix.join(name);
         fs::create_dir_all(path.parent().unwrap_or(prefix)).map(|()| path)
     };
-    let numax = place("bin/numax")?;
-    shell::run(shell::program("strip").arg("-o").arg(&numax).arg(program))?;
-    shell::run(shell::program(&numax).args(["man", "--out"]).arg(place("share/man/man1")?))?;
+    shell::run(shell::program(numax).args(["man", "--out"]).arg(place("share/man/man1")?))?;
     for (name, path) in COMPLETIONS {
-        fs::write(place(path)?, shell::output(shell::program(&numax).args(["completions", name]))?)?;
+        fs::write(place(path)?, shell::output(shell::program(numax).args(["completions", name]))?)?;
     }
     fs::copy(shell::root().join("LICENSE"), place("share/doc/numax/LICENSE")?)?;
-    fs::write(place("share/doc/numax/THIRD-PARTY")?, licences::of_dependencies(TARGET)?)?;
-    Ok(numax)
+    Ok(fs::write(place("share/doc/numax/THIRD-PARTY")?, licences::of_dependencies(target)?)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tools::expect_failure;
+
+    #[test]
+    fn the_installer_picks_the_archive_and_checksum_of_its_platform() {
+        let home = tempfile::tempdir().unwrap();
+        let mut sums = String::new();
+        for target in TARGETS {
+            fs::write(home.path().join(archive_name(target)), "").unwrap();
+            sums += &format!("sum-of-{target}  {}\n", archive_name(target));
+        }
+        for (system, processor, message) in [
+            ("Linux", "x86_64", "not sum-of-x86_64-unknown-linux-gnu."),
+            ("Linux", "aarch64", "not sum-of-aarch64-unknown-linux-gnu."),
+            ("Darwin", "x86_64", "not sum-of-x86_64-apple-darwin."),
+            ("Darwin", "arm64", "not sum-of-aarch64-apple-darwin."),
+            ("MINGW64_NT-10.0", "x86_64", &archive_name(WINDOWS)),
+            ("Linux", "riscv64", "this is Linux riscv64"),
+            ("FreeBSD", "amd64", "this is FreeBSD amd64"),
+        ] {
+            let uname = format!("uname() {{ [ $1 = -s ] && echo {system} || echo {processor}; }}\n");
+            let url = format!("file://{}", home.path().display());
+            expect_failure(&mut mirror::user(home.path(), &url, &(uname + &installer(&sums))), message)
+                .unwrap();
+        }
+    }
 }

@@ -29,8 +29,8 @@ pub fn installer(bench: &Bench) -> Result<()> {
     };
     let nothing_is_there = || sh(r#"! find "$HOME" ! -type d | grep ."#, true, "");
 
-    sh("sha256sum -c *.sha256", true, "OK")?;
-    let tools = "uname sha256sum tar gzip mkdir mktemp rm cp mv ln readlink";
+    sh("sha256sum -c *.sha256 SHA256SUMS", true, "OK")?;
+    let tools = "uname sha256sum tar gzip mkdir mktemp rm cp mv ln readlink find";
     sh(&format!("mkdir few && for t in {tools}; do ln -s $(command -v $t) few; done"), true, "")?;
     for (line, words) in [
         ("uname() { [ $1 = -s ] && echo Darwin || echo arm64; }; . ./install.sh", "this is Darwin arm64"),
@@ -47,6 +47,12 @@ pub fn installer(bench: &Bench) -> Result<()> {
         sh(line, false, words)?;
         nothing_is_there()?;
     }
+
+    // One folder is read-only. Root could write there anyway, so it drops its capabilities.
+    let read_only = r#"mkdir -p locked/share/zsh && chmod 555 locked/share/zsh
+        $([ $(id -u) = 0 ] && echo setpriv --bounding-set=-all --inh-caps=-all) sh install.sh --to locked"#;
+    sh(read_only, false, "cannot write to")?;
+    sh("! find locked ! -type d | grep .", true, "")?;
 
     let numax = mirror::install(&home, &url)?;
     sh(
@@ -67,6 +73,8 @@ pub fn installer(bench: &Bench) -> Result<()> {
     sh(&format!("curl -fsS -X POST {page}/visits"), true, "\"visits\":1")?;
 
     let mut bytes = fs::read(&archive)?;
+    fs::write(&archive, &bytes[..bytes.len() / 2])?;
+    sh("sh install.sh", false, "is damaged")?;
     bytes[1000] ^= 1;
     fs::write(&archive, bytes)?;
     sh("sh install.sh", false, "is damaged")?;

@@ -1,0 +1,58 @@
+//! Lints and renders the Helm chart.
+
+use crate::shell;
+use crate::tools::{self, HELM, expect_failure};
+use anyhow::Result;
+use serde_json::Value;
+use std::fs;
+use std::process::Command;
+use tempfile::NamedTempFile;
+
+pub const RELEASE: &str = "shop";
+pub const NAMESPACE: &str = "apps";
+
+/// The oldest and the newest version of Kubernetes that the manifests are checked against.
+const KUBERNETES: [&str; 2] = ["1.30", "1.37"];
+
+/// Runs `helm lint`, checks the manifests against the schemas of Kubernetes, and tries invalid values.
+pub fn check() -> Result<()> {
+    shell::run(&mut helm(&["lint", "--strict", "--quiet"])?)?;
+    let manifests = render()?;
+    for version in KUBERNETES {
+        let mut validate = tools::python()?;
+        validate.args(["-m", "kubernetes_validate", "--strict", "--kubernetes-version", version]);
+        shell::run(validate.arg(manifests.path()))?;
+    }
+    for (value, message) in [
+        ("storage.size=", "set storage.size"),
+        ("storage=null", "storage"),
+        ("storage.size=10GB", "size"),
+        ("tls.certificatesSecret=", "set tls.certificatesSecret"),
+        ("tls.keysSecret=", "set tls.keysSecret"),
+        ("image.repository=", "set image.repository"),
+        ("replicaCount=3", "replicaCount"),
+    ] {
+        expect_failure(&mut helm(&["template", RELEASE, "--set", value])?, message)?;
+    }
+    Ok(())
+}
+
+/// The chart's objects with the test values.
+pub fn objects() -> Result<Vec<Value>> {
+    let script = "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(open(sys.argv[1])))))";
+    let manifests = render()?;
+    Ok(serde_json::from_str(&shell::output(tools::python()?.args(["-c", script]).arg(manifests.path()))?)?)
+}
+
+fn render() -> Result<NamedTempFile> {
+    let file = NamedTempFile::with_suffix(".yaml")?;
+    fs::write(&file, shell::output(&mut helm(&["template", RELEASE])?)?)?;
+    Ok(file)
+}
+
+fn helm(arguments: &[&str]) -> Result<Command> {
+    let mut helm = HELM.command()?;
+    helm.args(arguments).args(["deploy/helm/numax", "--values", "xtask/tests/chart-values.yaml"]);
+    helm.args(["--namespace", NAMESPACE, "--kube-version", KUBERNETES[0]]);
+    Ok(helm)
+}

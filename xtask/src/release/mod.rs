@@ -1,0 +1,147 @@
+//! `cargo xtask release --check`: everything that must pass before a release. See docs/guides/releasing.md.
+
+mod chart;
+pub mod platforms;
+mod pods;
+mod report;
+mod steps;
+mod unit;
+mod workflows;
+
+use crate::dist::VERSION;
+use crate::lan::network;
+use crate::shell;
+use crate::tools::Unavailable;
+use anyhow::{Result, ensure};
+use report::{Row, Status};
+use std::fs;
+use std::time::Instant;
+use steps::{Context, STEPS, Step};
+
+/// Options of `cargo xtask release`.
+#[derive(clap::Parser)]
+pub struct Options {
+    /// Run the checks. Nothing is published.
+    #[arg(long, required = true)]
+    check: bool,
+    /// Run only these steps. It is an error if one of them cannot run.
+    #[arg(long, value_name = "STEPS", value_delimiter = ',', value_parser = STEPS.map(|(name, _)| name))]
+    only: Vec<String>,
+    /// Leave these steps out.
+    #[arg(long, value_name = "STEPS", value_delimiter = ',', value_parser = STEPS.map(|(name, _)| name))]
+    #[arg(conflicts_with = "only", hide_possible_values = true)]
+    skip: Vec<String>,
+    /// The tag to release. It must match the version, and every step must run.
+    #[arg(long, conflicts_with_all = ["only", "skip", "program"])]
+    tag: Option<String>,
+    #[command(flatten)]
+    context: Context,
+}
+
+/// Runs the selected steps, also after one has failed, and prints the table.
+pub fn run(options: &Options) -> Result<()> {
+    if network::given().is_some() {
+        return pods::form_a_cluster();
+    }
+    let chart = fs::read_to_string(shell::root().join("deploy/helm/numax/Chart.yaml"))?;
+    check_versions(options.tag.as_deref(), &chart)?;
+    let rows = STEPS.map(|step| options.run_step(step));
+
+    println!("\nRelease check of numax {VERSION}");
+    if let Some(program) = &options.context.program {
+        println!("The program was given, not built: {}", program.display());
+    }
+    print!("\n{}", report::table(&rows));
+    let failed = options.failures(&rows);
+    ensure!(failed.is_empty(), "some steps did not pass; repeat them with --only {}", failed.join(","));
+    Ok(())
+}
+
+impl Options {
+    fn run_step(&self, (step, work): Step) -> Row {
+        let start = Instant::now();
+        let is_in = |names: &[String]| names.iter().any(|name| name == step);
+        let (status, note) = if is_in(&self.skip) {
+            (Status::Skipped, "by --skip".into())
+        } else if !self.only.is_empty() && !is_in(&self.only) {
+            (Status::Skipped, "not in --only".into())
+        } else {
+            eprintln!("── release: {step}");
+            work(&self.context).unwrap_or_else(|error| {
+                eprintln!("{error:#}");
+                let status = if error.is::<Unavailable>() { Status::Unavailable } else { Status::Failed };
+                (status, error.to_string().lines().next().unwrap_or_default().to_owned())
+            })
+        };
+        Row { step, status, time: start.elapsed(), note }
+    }
+
+    fn failures(&self, rows: &[Row]) -> Vec<&'static str> {
+        let must_run = self.tag.is_some() || !self.only.is_empty();
+        let fails = |status| status == Status::Failed || (must_run && status == Status::Unavailable);
+        rows.iter().filter(|row| fails(row.status)).map(|row| row.step).collect()
+    }
+}
+
+fn check_versions(tag: Option<&str>, chart: &str) -> Result<()> {
+    if let Some(tag) = tag {
+        ensure!(
+            tag == format!("v{VERSION}"),
+            "the tag is {tag:?}, but Cargo.toml has version {VERSION}; tag v{VERSION}, or change the version first"
+        );
+    }
+    for key in ["version", "appVersion"] {
+        let wanted = format!("{key}: {VERSION}");
+        ensure!(chart.lines().any(|line| line == wanted), "set `{wanted}` in deploy/helm/numax/Chart.yaml");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use anyhow::bail;
+    use clap::Parser;
+
+    fn parse(flags: &str) -> Result<Options, clap::Error> {
+        Options::try_parse_from(["release", "--check"].into_iter().chain(flags.split_whitespace()))
+    }
+
+    #[test]
+    fn the_tag_and_the_chart_must_have_the_version() {
+        let chart = include_str!("../../../deploy/helm/numax/Chart.yaml");
+        check_versions(Some(&format!("v{VERSION}")), chart).unwrap();
+        for tag in ["v0.0.1", VERSION, &format!("v{VERSION}-rc.9"), ""] {
+            assert!(check_versions(Some(tag), chart).unwrap_err().to_string().contains("Cargo.toml"));
+        }
+        assert!(check_versions(None, "version: 0.0.1").unwrap_err().to_string().contains("Chart.yaml"));
+    }
+
+    #[test]
+    fn a_tag_allows_no_skipped_step_and_steps_must_exist() {
+        for flags in ["--tag v1 --skip dependencies", "--tag v1 --only chart", "--skip charts"] {
+            assert!(parse(flags).is_err(), "{flags}");
+        }
+    }
+
+    #[test]
+    fn steps_that_did_not_run_never_count_as_passed() {
+        let steps: [Step; 3] = [
+            ("sbom", |_| Ok((Status::Passed, String::new()))),
+            ("chart", |_| bail!(Unavailable("install helm".into()))),
+            ("test", |_| bail!("broken")),
+        ];
+        for (flags, total, failures) in [
+            ("", "1 passed, 1 FAILED, 1 cannot run", &["test"][..]),
+            ("--skip test", "1 passed, 1 cannot run, 1 skipped", &[]),
+            ("--only chart", "1 cannot run, 2 skipped", &["chart"]),
+            ("--tag v1", "1 passed, 1 FAILED, 1 cannot run", &["chart", "test"]),
+        ] {
+            let options = parse(flags).unwrap();
+            let rows = steps.map(|step| options.run_step(step));
+            let table = report::table(&rows);
+            assert!(table.contains(total) && table.contains("install helm"), "{table}");
+            assert_eq!(options.failures(&rows), failures);
+        }
+    }
+}
