@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 /// From the bottom up. Modules of one layer do not import each other.
 const LAYERS: &[&[&str]] = &[
-    &["error", "deterministic", "import_table", "bus"],
+    &["error"],
+    &["deterministic", "import_table", "bus"],
     &["backend"],
     &["grant"],
     &["gate"],

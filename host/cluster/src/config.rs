@@ -1,5 +1,6 @@
 //! What can be set, and who we are.
 
+use crate::Planted;
 use numax_crdt::NodeId;
 use numax_wire::{ProtocolRange, SUPPORTED};
 
@@ -57,6 +58,23 @@ pub struct Config {
     pub fanout: Option<usize>,
     /// Whether writers are to hear of a peer that lags.
     pub flow_control: bool,
+    /// Whether a peer counts as a copy only after it has synced the batches to disk.
+    pub synced_copies: bool,
+    /// A planted bug.
+    #[cfg(feature = "planted-bugs")]
+    pub planted: Option<Planted>,
+}
+
+impl Config {
+    pub(crate) fn has_bug(&self, bug: Planted) -> bool {
+        #[cfg(feature = "planted-bugs")]
+        return self.planted == Some(bug);
+        #[cfg(not(feature = "planted-bugs"))]
+        {
+            let _ = bug;
+            false
+        }
+    }
 }
 
 impl Default for Config {
@@ -77,6 +95,9 @@ impl Default for Config {
             join_patience_ms: 10_000,
             fanout: None,
             flow_control: true,
+            synced_copies: false,
+            #[cfg(feature = "planted-bugs")]
+            planted: None,
         }
     }
 }

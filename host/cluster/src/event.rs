@@ -10,6 +10,19 @@ pub use numax_swim::Millis;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
+/// A wait until several nodes store some batches.
+#[derive(Clone, Debug)]
+pub struct CopyRequest {
+    /// Chosen by the caller, and repeated in [`Effect::Copied`].
+    pub id: u64,
+    /// Batches that are durable here. Each stands for its dependencies too.
+    pub batches: VersionVector,
+    /// How many nodes must store them, including this one.
+    pub copies: usize,
+    /// How long to wait. The timeout is checked every 200 ms.
+    pub timeout_ms: u64,
+}
+
 /// Something that happened.
 #[derive(Clone, Debug)]
 pub enum Event {
@@ -73,6 +86,10 @@ pub enum Event {
     Backlog(Vec<(LinkId, u64)>),
     /// Peers are to acknowledge this node's batches up to this one, see [`slowest_peer`](crate::Cluster::slowest_peer).
     WantAck(Dot),
+    /// Starts to probe peers for [`available_copies`](crate::Cluster::available_copies).
+    EnableCopies,
+    /// Starts waits. Each ends with one [`Effect::Copied`].
+    AwaitCopies(Vec<CopyRequest>),
     /// Batches were applied here for the first time, in this order, and may be sent. For those of an [`Ask::Ingest`] this
     /// comes before its answer.
     Applied(Vec<(Dot, Bytes)>),
@@ -157,6 +174,13 @@ pub enum Effect {
         topic: String,
         /// What it says.
         payload: Bytes,
+    },
+    /// A [`CopyRequest`] has enough copies, or has timed out.
+    Copied {
+        /// Its id.
+        request: u64,
+        /// How many nodes store its batches, including this one.
+        copies: usize,
     },
     /// Modules may start. At once, unless the datastore is empty and there are to be peers: then the node has what its first
     /// peer had, or there was nobody for a while.

@@ -39,9 +39,12 @@ mod event;
 mod fleeting_queue;
 mod link;
 mod meter;
+mod planted;
+mod receipts;
 mod routes;
 
 pub use cluster::{Cluster, Lag, SlowestPeer, Totals};
 pub use config::{Config, Identity};
 pub use digest::digest;
-pub use event::{Effect, Event, LinkId, Millis, PeerView, Report};
+pub use event::{CopyRequest, Effect, Event, LinkId, Millis, PeerView, Report};
+pub use planted::Planted;

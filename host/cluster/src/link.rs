@@ -2,6 +2,7 @@
 
 use crate::event::{LinkId, Millis, PeerView};
 use crate::fleeting_queue::{FleetingQueue, Received};
+use crate::receipts::{OwedReceipt, PeerCopy};
 use bytes::Bytes;
 use numax_crdt::{NodeId, Origin, VersionVector};
 use numax_swim::Swim;
@@ -64,6 +65,8 @@ pub(crate) struct Link {
     /// Until when the link is taken to lag, since a push was dropped or one of its ends has taken a page of several.
     pub(crate) lags_until: Millis,
     pub(crate) wanted_acks: BTreeMap<Origin, WantedAck>,
+    pub(crate) copy: PeerCopy,
+    pub(crate) owed_receipt: OwedReceipt,
     /// Bytes of the peer's batches that are on their way into the log.
     pub(crate) ingesting: usize,
     pub(crate) serving: Serving,
@@ -169,6 +172,8 @@ impl Link {
             heard: Millis(0),
             lags_until: Millis(0),
             wanted_acks: BTreeMap::new(),
+            copy: PeerCopy::default(),
+            owed_receipt: OwedReceipt::default(),
             ingesting: 0,
             serving: Serving::default(),
         }

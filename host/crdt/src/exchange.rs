@@ -38,6 +38,13 @@ pub enum Read {
     Digest,
     /// How far the datastore is; answered by [`Told::Progress`].
     Progress,
+    /// Which batches would survive a crash; answered by [`Told::Stored`].
+    Stored {
+        /// The origins to report on. Their numbers are ignored.
+        origins: VersionVector,
+        /// Whether the batches must also survive a power failure.
+        synced: bool,
+    },
 }
 
 /// What the datastore answers.
@@ -49,6 +56,8 @@ pub enum Told {
     Log(Option<LogPage>),
     /// A page, encoded.
     State(Bytes),
+    /// The last stored batch of each origin; none if the datastore is full, read-only or damaged.
+    Stored(Option<VersionVector>),
     /// What all rows come to.
     Digest {
         /// The batches that are in them.

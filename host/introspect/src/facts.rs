@@ -36,6 +36,10 @@ pub struct NodeFacts {
     pub engine: Option<&'static str>,
     /// When a commit is acknowledged.
     pub durability: String,
+    /// The highest `copies` of the node and its modules.
+    pub copies_wanted: usize,
+    /// Nodes that can store a write now, including this one. Null if only one copy is wanted.
+    pub copies_available: Option<usize>,
     /// Bytes of log kept for peers that are behind.
     pub log_budget: u64,
     /// Free bytes on the datastore's disk.

@@ -62,6 +62,8 @@ pub struct ClusterMeters {
     pub peers: BTreeMap<String, PeerMeters>,
     /// Errors between nodes, by kind.
     pub errors: BTreeMap<&'static str, u64>,
+    /// Writes that needed more than one copy, by result.
+    pub copy_results: BTreeMap<&'static str, u64>,
     /// Batches that did not fit a queue. They are fetched later.
     pub pushes_dropped: u64,
     /// Published messages that did not fit the queue of a link.

@@ -33,6 +33,9 @@ impl Display for NodeFacts {
         for (what, address) in &self.listeners {
             writeln!(f, "{what:<10} {address}")?;
         }
+        if let Some(available) = self.copies_available {
+            writeln!(f, "copies     {} wanted, {available} available", self.copies_wanted)?;
+        }
         write!(f, "datastore  {}", self.datastore.display())?;
         if let Some(engine) = self.engine {
             write!(f, " ({engine}, {})", self.durability)?;

@@ -159,14 +159,22 @@ impl RuntimeControl for Modules {
 
     async fn set_keys(&self, writes: Vec<KeyWrite>, dry_run: bool) -> Result<(), Problem> {
         let replica = writable(self).await?;
-        spawn_blocking(move || values::set(&replica, writes, dry_run)).await.map_err(unavailable)?
+        let is_replicated = !dry_run && writes.iter().any(|write| values::is_replicated(&write.family));
+        crate::copies::write(self.node(), replica, is_replicated, move |replica| {
+            values::set(replica, writes, dry_run)
+        })
+        .await
     }
 
     async fn delete_key(&self, key: String, family: Option<String>) -> Result<(), Problem> {
         let (replica, name) = (writable(self).await?, key.clone());
         let families =
             look(self, move |store| numax_rest::look::families_of(store, &name, family.as_deref())).await?;
-        spawn_blocking(move || values::delete(&replica, &key, &families)).await.map_err(unavailable)?
+        let is_replicated = families.iter().any(|family| values::is_replicated(family));
+        crate::copies::write(self.node(), replica, is_replicated, move |replica| {
+            values::delete(replica, &key, &families)
+        })
+        .await
     }
 
     async fn create_snapshot(&self, location: Option<String>) -> Result<SnapshotFacts, Problem> {

@@ -120,6 +120,12 @@ impl RuntimeIntrospection for Modules {
             });
         }
         troubles.extend(open.and_then(|open| open.replica.trouble()).map(of_datastore));
+        let copies = node.bus().copies();
+        let loaded = modules.values().filter_map(|status| status.module.as_ref());
+        let copies_wanted = loaded
+            .map(|module| copies.wanted(module.grant().policy()))
+            .fold(config.copies.value.0, usize::max);
+        troubles.extend(crate::copies::trouble(copies_wanted, copies.available()));
         troubles.extend(node.net().into_iter().flat_map(of_network));
         troubles.extend(node.settings().borrow().pending.iter().map(|what| Trouble {
             // An error goes on to quote the file, which may hold secrets.
@@ -178,6 +184,8 @@ impl RuntimeIntrospection for Modules {
             datastore: std::path::absolute(node.datastore()).unwrap_or_default(),
             engine: open.map(|open| open.replica.engine().name()),
             durability: config.durability.value.to_string(),
+            copies_wanted,
+            copies_available: (copies_wanted > 1).then(|| copies.available()),
             log_budget: open.map_or(config.op_log_budget.value.0, |open| open.log_budget),
             disk_free: disk.ok().map(|disk| disk.free),
         }

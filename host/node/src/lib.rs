@@ -9,6 +9,7 @@ mod added_peers;
 mod cluster;
 pub mod config;
 mod control;
+mod copies;
 mod datastore;
 mod discovery;
 mod error;

@@ -52,9 +52,11 @@ impl Node {
     /// not fit, an address that cannot be listened on.
     pub async fn start(config: &NodeConfig) -> Result<Self, NodeError> {
         refuse_prerelease(config)?;
+        let copies = crate::copies::config(config)?;
         let datastore = Datastore::new(config, None);
         let snapshots = Snapshots::start(config, datastore.clone())?;
         let (bus, settings) = (Bus::default(), follow(config));
+        bus.copies().configure(copies);
         let history = Arc::<History>::default();
         let cluster = match config.clustered() {
             true => Some(Arc::new(
@@ -178,10 +180,12 @@ impl Node {
 
     /// The meters of replication; all zero without a cluster.
     pub(crate) fn cluster_meters(&self) -> ClusterMeters {
-        self.cluster.as_ref().map_or_else(crate::cluster::meters::zero, |cluster| ClusterMeters {
-            differing_values: cluster.inspector.differing_values(),
-            ..cluster.meters.borrow().clone()
-        })
+        let meters =
+            self.cluster.as_ref().map_or_else(crate::cluster::meters::zero, |cluster| ClusterMeters {
+                differing_values: cluster.inspector.differing_values(),
+                ..cluster.meters.borrow().clone()
+            });
+        ClusterMeters { copy_results: self.bus.copies().results().into(), ..meters }
     }
 
     pub(crate) fn inspector(&self) -> Option<&Arc<Inspector>> {

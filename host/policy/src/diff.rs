@@ -75,6 +75,7 @@ fn beyond(policy: &Policy, other: &Policy) -> Vec<String> {
         text: _,
         wasi: _,
         quotas: _,
+        copies: _,
         timers: _,
         watches: _,
         warnings: _,
@@ -144,6 +145,7 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         ("http.files", files.as_ref().map_or_else(unset, |folder| quote(&folder.to_string_lossy()))),
         ("http.reuse.max", reuse.max.to_string()),
         ("http.reuse.idle", format!("{:?}", reuse.idle)),
+        ("storage.copies", policy.copies.map_or_else(unset, |copies| copies.to_string())),
         ("events.every", sorted(timers.collect())),
         ("events.watch", sorted(watches.collect())),
     ];

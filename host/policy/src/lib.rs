@@ -39,6 +39,6 @@ pub use diff::Diff;
 pub use handler::Handler;
 pub use load::{PolicyError, in_project, path_for};
 pub use pattern::{KeyPattern, KeyPatterns, PatternError, TopicPattern};
-pub use policy::{BUILT, Http, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
+pub use policy::{BUILT, Http, MAX_COPIES, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
 pub use schema::schema;
 pub use surface::{NotWasm, Surface};

@@ -26,12 +26,12 @@ const MAX_TOKENS: usize = 100_000;
 use crate::capability::{Access, FsGrant, Values};
 use crate::network::{Endpoint, Host, Outbound};
 use crate::pattern::{KeyPattern, KeyPatterns, TopicPattern};
-use crate::policy::{BUILT, Http, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
+use crate::policy::{BUILT, Http, MAX_COPIES, OUTPUT, Policy, Quotas, Reuse, WasiVersion};
 use crate::text::quote;
 use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::{Issue, TomlError};
 
-const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas", "events"];
+const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas", "storage", "events"];
 const HTTP: &[&str] = &["routes", "reuse", "files"];
 /// What may stand under `[capabilities]`, beside the names of [`Values`].
 const CAPABILITIES: &[&str] = &["keyvalue", "cluster", "messaging", "network", "random", "time", "env", "fs"];
@@ -61,6 +61,10 @@ pub(crate) fn policy(text: &str, file: &str) -> Result<Policy, TomlError> {
         }
         if let Some(value) = root.get("quotas") {
             policy.quotas = quotas(&value);
+        }
+        if let Some(section) = root.get("storage").and_then(|v| v.section(&["copies"])) {
+            let copies = section.get("copies").and_then(|v| v.integer(1..=MAX_COPIES as u64));
+            policy.copies = copies.and_then(|copies| usize::try_from(copies).ok());
         }
         if let Some(value) = root.get("events") {
             crate::prerelease::read(&value, &mut policy);

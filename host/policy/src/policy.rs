@@ -16,6 +16,9 @@ pub const BUILT: &str = "# Written by `numax build`";
 /// The folders of a project that it builds into.
 pub const OUTPUT: [&str; 2] = ["target", "dist"];
 
+/// The highest value of `copies`. Only peers with a direct link count, and a large cluster keeps few links for each node.
+pub const MAX_COPIES: usize = 7;
+
 /// Which WASI a module may use.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum WasiVersion {
@@ -48,6 +51,7 @@ pub struct Policy {
     pub(crate) fs: Vec<FsGrant>,
     pub(crate) http: Http,
     pub(crate) quotas: Quotas,
+    pub(crate) copies: Option<usize>,
     pub(crate) timers: Vec<(String, Duration)>,
     pub(crate) watches: Vec<(Kind, KeyPattern)>,
     pub(crate) warnings: Vec<&'static str>,
@@ -186,6 +190,19 @@ impl Policy {
     #[must_use]
     pub fn reaches_data(&self) -> bool {
         !self.access.iter().all(Access::is_empty) || !self.stores.is_empty()
+    }
+
+    /// True if the module may write data that other nodes receive.
+    #[must_use]
+    pub fn writes_replicated(&self) -> bool {
+        let may_write = |values: &Values| *values != Values::Local && !self.access(*values).write.is_empty();
+        Values::ALL.iter().any(may_write) || !self.stores.is_empty()
+    }
+
+    /// `storage.copies`, which replaces the node's setting for this module.
+    #[must_use]
+    pub fn copies(&self) -> Option<usize> {
+        self.copies
     }
 
     /// The key-value stores that the module may use.

@@ -122,12 +122,15 @@ pub fn schema() -> Value {
         ("cron", typed("array", "Has no effect")),
         ("subscribe", list("Has no effect")),
     ];
+    let copies = number("Nodes that must store a write before its response is sent, including this one");
+    let storage = [("copies", with(copies, "maximum", json!(crate::policy::MAX_COPIES)))];
     let root = [
         ("version", json!({ "const": 1 })),
         ("wasi", json!({ "enum": ["0.2", "0.3"] })),
         ("capabilities", capabilities()),
         ("http", table("Which requests reach the module", http)),
         ("quotas", table("Limits, beside those of the node", quotas)),
+        ("storage", table("Replaces settings of the node for this module", storage)),
         ("events", table("Deprecated; register for events in `init`", events)),
     ];
     let apart = table(

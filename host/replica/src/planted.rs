@@ -62,6 +62,12 @@ pub enum Planted {
     AnsweredAnyway,
     /// Batches carry what the wall clock says, also when it was set back.
     BareClock,
+    /// A receipt includes batches that are only in the log's buffer.
+    UnwrittenReceipt,
+    /// A receipt does not wait for the sync that the peer asked for.
+    UnsyncedReceipt,
+    /// A receipt includes the rows of an unfinished state transfer.
+    TransferReceipt,
 }
 
 /// The disk, or one that forgets to do something to the log's files.

@@ -16,8 +16,8 @@ pub struct Reader {
     pub(crate) shared: Arc<Shared>,
 }
 
-/// Taken before something is read; see [`Reader::seen`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Taken before something is read; see [`Reader::seen`]. The default is the moment when the datastore was opened.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Mark(u64);
 
 impl Reader {

@@ -321,6 +321,9 @@ pub enum RunError {
     /// What the guest wrote could not be committed. The guest did not run on.
     #[error("the commit failed: {0}")]
     Commit(String),
+    /// Too few nodes store a write.
+    #[error(transparent)]
+    Copies(#[from] TooFewCopies),
     /// The guest ended itself in a call that it has to return from.
     #[error(
         "the guest called exit({code}) while it handled something, {}; a handler has to return: exit is for commands",
@@ -365,6 +368,31 @@ pub enum RunError {
     /// The guest's own `shutdown` failed.
     #[error("the guest's shutdown failed: {0}")]
     Shutdown(String),
+}
+
+/// A write cannot have the number of copies that it needs. All numbers include this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TooFewCopies {
+    /// This was known beforehand, and nothing was written.
+    #[error(
+        "too few nodes for `copies`: {wanted} wanted, {available} available; nothing was written, try again"
+    )]
+    Refused {
+        /// Nodes that must store a write.
+        wanted: usize,
+        /// Nodes that can.
+        available: usize,
+    },
+    /// The wait for receipts has timed out.
+    #[error(
+        "only {stored} of {wanted} copies were confirmed in time; the write is stored on this node, and replicates when peers are available"
+    )]
+    Unconfirmed {
+        /// Nodes that must store the write.
+        wanted: usize,
+        /// Nodes that are known to.
+        stored: usize,
+    },
 }
 
 impl RunError {

@@ -31,9 +31,10 @@ mod session;
 mod wasi;
 
 pub use backend::Backend;
-pub use bus::{Bus, Flow, Message, PeerState, PeerView};
+pub use bus::{Bus, Copies, CopiesConfig, CopyWait, Flow, Message, PeerState, PeerView};
 pub use deterministic::Deterministic;
-pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError};
+pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError, TooFewCopies};
+pub use gate::wait_for_copies;
 pub use grant::{AuditLog, ModuleCounters, ModuleGrant};
 pub use module::{Artifact, Engine, EngineConfig, Module, ModuleKind, ModuleOptions};
 pub use numax_engine::{Allocation, CountingAllocator, Preinit, Preinitialised, compile_for_parent};

@@ -59,6 +59,7 @@ impl World<'_> {
                 }
             }
             Effect::MemberChanged(_)
+            | Effect::Copied { .. }
             | Effect::Deliver { .. }
             | Effect::PeerReady { .. }
             | Effect::CaughtUp => {}

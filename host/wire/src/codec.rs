@@ -88,6 +88,11 @@ pub fn encode(message: &Message) -> Bytes {
             put_varint(&mut out, *id);
             put_bytes(&mut out, body);
         }
+        Message::WantReceipt { batches, synced: flag }
+        | Message::Receipt { stored: batches, available: flag } => {
+            batches.encode_into(&mut out);
+            out.push(u8::from(*flag));
+        }
         Message::Skipped { .. } => {}
     }
     out.into()
@@ -152,6 +157,12 @@ pub fn decode(frame: Bytes) -> Result<Message, DecodeError> {
         message::INSPECT => Message::Inspect { id: body.varint(WHAT)?, body: body.bytes(WHAT, MAX_FRAME)? },
         message::INSPECTED => {
             Message::Inspected { id: body.varint(WHAT)?, body: body.bytes(WHAT, MAX_FRAME)? }
+        }
+        message::WANT_RECEIPT => {
+            Message::WantReceipt { batches: VersionVector::read(&mut body)?, synced: flag(&mut body)? }
+        }
+        message::RECEIPT => {
+            Message::Receipt { stored: VersionVector::read(&mut body)?, available: flag(&mut body)? }
         }
         message::OPTIONAL.. => {
             return Class::from_u8(class).map(|_| Message::Skipped { kind }).ok_or(wrong_class);

@@ -215,6 +215,21 @@ pub enum Message {
         /// JSON that the crate `numax-node` defines.
         body: Bytes,
     },
+    /// Requests [receipts](Self::Receipt) until the receiver stores these batches. Optional: a node that skips it is not
+    /// counted as a copy.
+    WantReceipt {
+        /// Replaces the previous request. An empty vector keeps that request, and asks for one receipt now.
+        batches: VersionVector,
+        /// Whether the batches must be synced to disk. It does not change during a link.
+        synced: bool,
+    },
+    /// The response to [`WantReceipt`](Self::WantReceipt). Optional.
+    Receipt {
+        /// For each requested origin, the last batch that the sender stores with all its dependencies.
+        stored: VersionVector,
+        /// Whether the sender can store new batches now.
+        available: bool,
+    },
     /// Why the sender ends the link.
     Error(WireError),
     /// An optional message that this build does not know. To be ignored.
@@ -248,6 +263,8 @@ pub(crate) const OPTIONAL: u16 = 0x8000;
 pub(crate) const WANT_VECTOR: u16 = 0x8010;
 pub(crate) const INSPECT: u16 = 0x8020;
 pub(crate) const INSPECTED: u16 = 0x8021;
+pub(crate) const WANT_RECEIPT: u16 = 0x8030;
+pub(crate) const RECEIPT: u16 = 0x8031;
 
 impl Message {
     /// The stream that the message takes.
@@ -287,6 +304,8 @@ impl Message {
             Self::WantVector(_) => WANT_VECTOR,
             Self::Inspect { .. } => INSPECT,
             Self::Inspected { .. } => INSPECTED,
+            Self::WantReceipt { .. } => WANT_RECEIPT,
+            Self::Receipt { .. } => RECEIPT,
             Self::Skipped { kind } => *kind,
         }
     }

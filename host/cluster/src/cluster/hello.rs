@@ -33,6 +33,7 @@ impl Cluster {
                 self.routes.link_up(link, self.identity.node);
                 self.tell_aliases(link, fx);
                 self.send_digest(link, fx);
+                self.probe_copies(fx);
                 self.tell_members(numax_swim::Event::LinkUp { peer, dialed }, fx);
             }
             Err(error) => self.refuse(link, error, fx),

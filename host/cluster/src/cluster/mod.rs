@@ -3,6 +3,7 @@
 mod acks;
 mod close;
 mod compare;
+mod copies;
 mod fleeting;
 mod flow;
 mod hello;
@@ -12,6 +13,7 @@ mod members;
 mod missing;
 mod news;
 mod push;
+mod receipts;
 mod serve;
 mod state;
 mod sync;
@@ -20,6 +22,7 @@ pub use self::flow::SlowestPeer;
 
 use self::close::Failures;
 use self::compare::Comparison;
+use self::copies::Copies;
 use self::fleeting::Publishers;
 use self::flow::Awaited;
 use self::join::Joining;
@@ -40,7 +43,7 @@ use numax_swim::{self as swim, Swim};
 use numax_wire::{Aliases, Answer, Message, News, WireError};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Digests, vectors, pings and impatient pulls that a link may bring in one round. The protocol sends some ten, and a few hundred
 /// may have queued up behind a stall; each digest costs its receiver a pass over a vector.
@@ -90,6 +93,9 @@ pub struct Cluster {
     /// Batches that are on their way into the log, by request.
     ingests: BTreeMap<u64, Ingest>,
     awaited: BTreeMap<Origin, Awaited>,
+    copies: Copies,
+    /// Running datastore reads for receipts, including those of links that have ended.
+    receipt_reads: BTreeSet<u64>,
     meter: Meter,
     /// Pages that are being read, by request: for which link, the peer's number for it, and the answer if that fails.
     reads: BTreeMap<u64, (LinkId, u64, Answer)>,
@@ -129,6 +135,8 @@ impl Cluster {
             transfer: None,
             ingests: BTreeMap::new(),
             awaited: BTreeMap::new(),
+            copies: Copies::default(),
+            receipt_reads: BTreeSet::new(),
             meter: Meter::default(),
             reads: BTreeMap::new(),
             comparison: Comparison::default(),
@@ -172,6 +180,8 @@ impl Cluster {
                 }
             }
             Event::WantAck(batch) => self.want_ack(batch, fx),
+            Event::EnableCopies => self.enable_copies(fx),
+            Event::AwaitCopies(requests) => self.await_copies(requests, fx),
             Event::Applied(batches) => {
                 let runs = batches.chunk_by(|(a, _), (b, _)| a.origin == b.origin);
                 let lasts = runs.filter_map(<[_]>::last);
@@ -181,6 +191,8 @@ impl Cluster {
                 }
                 self.push(&batches, fx);
                 lasts.for_each(|(dot, _)| self.acknowledge_progress(dot.origin, fx));
+                self.request_receipts(fx);
+                self.prepare_receipts(fx);
             }
             Event::Told { request, outcome } => self.told(request, outcome, fx),
             Event::Timer => self.timer(fx),
@@ -229,6 +241,7 @@ impl Cluster {
         if self.next_round <= self.now {
             self.schedule_round();
             self.links.values_mut().for_each(|link| link.requests = 0);
+            self.probe_copies(fx);
             // Each question holds a thread, and a datastore that is stuck would get all of them.
             if self.looking.is_none() {
                 let request = self.next_request();
@@ -245,6 +258,7 @@ impl Cluster {
             Ok(Told::Log(page)) => self.log_read(request, page, fx),
             Ok(Told::State(page)) => self.state_read(request, page, fx),
             Ok(Told::Digest { vector, rows, bytes }) => self.rows_read(request, &vector, rows, bytes, fx),
+            Ok(Told::Stored(stored)) => self.send_receipt(request, stored, fx),
             Ok(Told::Progress { vector, transfer }) => {
                 // This corrects what was missed or rolled back, too.
                 self.own = vector;
@@ -255,6 +269,7 @@ impl Cluster {
                     self.state_taken(request, Ok(transfer), fx);
                 }
             }
+            Err(_) if self.receipt_reads.contains(&request) => self.send_receipt(request, None, fx),
             Err(_) if self.looking == Some(request) => self.looking = None,
             Err(_) if self.comparison.reading == Some(request) => self.comparison.reading = None,
             Err(reason) if self.reads.contains_key(&request) => self.not_read(request, reason, fx),
@@ -276,6 +291,9 @@ impl Cluster {
             | Message::WantVector(origins)
             | Message::News(News { others: origins, .. }) => {
                 1 + u32::try_from(origins.len() / ORIGINS_AS_ONE).unwrap_or(MAX_REQUESTS)
+            }
+            Message::WantReceipt { batches, .. } => {
+                u32::try_from(batches.len() / ORIGINS_AS_ONE).unwrap_or(MAX_REQUESTS)
             }
             Message::Pull { .. } | Message::PullState { .. } => u32::from(state.serving.is_busy()),
             _ => 0,
@@ -311,6 +329,8 @@ impl Cluster {
             Message::Prune(writers) => self.set_child(link, &writers, false),
             Message::WantAck(batch) => self.peer_wants_ack(link, batch, fx),
             Message::Ack { last, intake } => self.peer_ack(link, last, intake, fx),
+            Message::WantReceipt { batches, synced } => self.peer_wants_receipt(link, batches, synced, fx),
+            Message::Receipt { stored, available } => self.peer_receipt(link, &stored, available, fx),
             Message::Graft(writers) => self.set_child(link, &writers, true),
             Message::FleetingAck(bytes) => self.fleeting_ack(link, bytes, fx),
             Message::Push(batches) => self.ingest(link, batches, Source::Push, fx),
@@ -329,6 +349,7 @@ impl Cluster {
         if gone.ready() && self.links_with(gone.peer).next().is_none() {
             self.tell_members(swim::Event::LinkDown { peer: gone.peer }, fx);
         }
+        self.forget_receipts(gone);
         self.routes.link_down(link);
         self.awaited.values_mut().for_each(|awaited| awaited.link_down(link));
         self.joining.iter_mut().for_each(|joining| joining.lost(link));

@@ -59,6 +59,7 @@ impl Cluster {
             self.tick_soon();
         }
         self.tick_acks(fx);
+        self.tick_copies(fx);
         self.pull_overdue(fx);
     }
 

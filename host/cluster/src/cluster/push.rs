@@ -45,7 +45,7 @@ pub(super) struct Ingest {
 impl Cluster {
     /// To how many peers that listen a batch is pushed at most. A little above the logarithm of the cluster's size, the first batch
     /// of a writer reaches nearly every node in a few hops.
-    fn fanout(&self) -> usize {
+    pub(super) fn fanout(&self) -> usize {
         let nodes = self.swim.count_living().max(self.routes.links()) + 1;
         self.config.fanout.unwrap_or((nodes.next_power_of_two().trailing_zeros() as usize + 1).max(3))
     }

@@ -34,6 +34,10 @@ fn node(page: &mut Page, node: &NodeFacts) {
         .value(u8::from(node.state == NodeState::Ready));
     page.gauge("numax_read_only", "1 if the log has failed and the node rejects writes.")
         .value(u8::from(node.state == NodeState::ReadOnly));
+    page.gauge("numax_copies_wanted", "The highest number of copies that the node or a module needs.")
+        .value(node.copies_wanted);
+    page.gauge("numax_copies_available", "Nodes that can store a write; 1 if only one copy is wanted.")
+        .value(node.copies_available.unwrap_or(1));
     page.gauge("numax_log_budget_bytes", "Size at which the log is trimmed.").value(node.log_budget);
     page.gauge("numax_disk_free_bytes", "Free space on the datastore's disk.").optional(node.disk_free);
     page.gauge("numax_certificate_end_timestamp_seconds", "When the node's certificate expires.")
@@ -112,6 +116,8 @@ fn replication(page: &mut Page, cluster: &ClusterMeters) {
     page.counter("numax_peer_disconnects_total", "Links with a peer that ended.")
         .by("peer", peers().map(|(id, peer)| (id, peer.disconnects)));
     page.counter("numax_sync_errors_total", "Errors between nodes.").by("error", &cluster.errors);
+    page.counter("numax_copies_writes_total", "Writes that needed more than one copy.")
+        .by("result", &cluster.copy_results);
     page.counter("numax_pushes_dropped_total", "Batches that did not fit a queue and are fetched later.")
         .value(cluster.pushes_dropped);
     page.counter("numax_messages_dropped_total", "Published messages that did not fit a link's queue.")

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use numax_cluster::{Cluster, Effect, Event, LinkId, Millis, Report, SlowestPeer};
 use numax_crdt::{Ask, Dot, NodeId, Told};
@@ -17,6 +17,7 @@ use tokio::sync::broadcast::Receiver as Feed;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::copies::CopyWaits;
 use super::members::{Members, printable};
 use super::meters::Recorder;
 use super::net;
@@ -61,6 +62,8 @@ pub(super) struct Driver {
     /// As modules have last heard of them.
     slowest: Option<SlowestPeer>,
     backed_up: BTreeSet<u64>,
+    available_copies: usize,
+    copy_waits: CopyWaits,
     said: Said,
     meters: Recorder,
     measured: Instant,
@@ -95,6 +98,8 @@ impl Driver {
             net,
             members: Members::new(bus.clone()),
             published: bus.outgoing(),
+            available_copies: 1,
+            copy_waits: CopyWaits::new(bus.copies().waits()),
             bus,
             caught_up,
             requests: Requests::new(),
@@ -127,6 +132,8 @@ impl Driver {
         facts.mark_changed();
         let mut timer = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
         let mut awaited = self.bus.flow().awaited();
+        let bus = self.bus.clone();
+        let mut copies_enabled = std::pin::pin!(bus.copies().enabled().fuse());
         let why = loop {
             self.tell_backlog();
             if self.cluster.wake() <= self.now() {
@@ -134,6 +141,7 @@ impl Driver {
                 self.measure();
             }
             self.tell_lag();
+            self.tell_copies();
             // Seldom: setting a timer takes a lock, and may wake another thread.
             let wake = self.wake().into();
             if timer.deadline() != wake {
@@ -152,6 +160,8 @@ impl Driver {
                     let batch = *awaited.borrow_and_update();
                     batch.into_iter().for_each(|batch| self.step(Event::WantAck(batch)));
                 }
+                () = &mut copies_enabled => self.step(Event::EnableCopies),
+                Some(waits) = self.copy_waits.next() => self.step(waits),
                 Ok(()) = facts.changed() => {
                     let facts = facts.borrow_and_update().clone();
                     self.step(Event::Facts(facts));
@@ -186,6 +196,7 @@ impl Driver {
         self.bus.set_lagging(false);
         self.bus.set_backed_up(Default::default());
         self.bus.flow().without_peers();
+        self.bus.copies().set_available(1);
         // What modules did last still leaves.
         self.applied(None, &mut feed);
         self.published.close();
@@ -263,6 +274,14 @@ impl Driver {
         let peer = peer.or(slowest.filter(|_| flow.has_held_back()).map(|slowest| slowest.peer));
         if let Some(peer) = peer.filter(|_| self.said.lag.due(Instant::now()).is_some()) {
             tracing::info!(peer = %peer.short(), "replication with a peer, or through it, is behind; modules that write much are slowed meanwhile (network.flow_control)");
+        }
+    }
+
+    /// Tells modules how many nodes can store a write.
+    fn tell_copies(&mut self) {
+        let available = self.cluster.available_copies();
+        if std::mem::replace(&mut self.available_copies, available) != available {
+            self.bus.copies().set_available(available);
         }
     }
 
@@ -385,6 +404,7 @@ impl Driver {
             Effect::Deliver { node, module, topic, payload } => {
                 self.bus.deliver(&Published { node, module, topic, payload })
             }
+            Effect::Copied { request, copies } => self.copy_waits.finish(request, copies),
             Effect::CaughtUp => drop(self.caught_up.send_replace(true)),
             Effect::Report(report) => self.report(&report),
         }

@@ -5,6 +5,7 @@
 //! comes to it as an event, and it carries out the effects. It never waits for a disk or a peer:
 //! log reads and ingests run beside it and come back as events.
 
+mod copies;
 mod driver;
 mod members;
 pub(crate) mod meters;
@@ -23,7 +24,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
 use crate::NodeError;
-use crate::config::NodeConfig;
+use crate::config::{Durability, NodeConfig};
 use crate::datastore::Datastore;
 use crate::history::History;
 use crate::inspector::{Inspector, Sources};
@@ -73,6 +74,7 @@ impl ClusterHandle {
             Config {
                 fanout: config.fanout.value,
                 flow_control: config.flow_control.value,
+                synced_copies: config.durability.value == Durability::Fsync,
                 ..Config::default()
             },
             identity,

@@ -26,8 +26,8 @@ pub(crate) use live::{entry_warning, follow};
 pub use older::older_flags;
 pub use settings::{KEYS, Key, Layers, NodeConfig, Said};
 pub use values::{
-    Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel,
-    Timeout, Transport,
+    Address, ByteSize, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount,
+    LogFormat, LogLevel, Timeout, Transport,
 };
 pub use written::{Show, template};
 

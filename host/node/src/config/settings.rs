@@ -17,8 +17,8 @@ use numax_policy::toml_report::Issue;
 use numax_snapshots::{AwsVariables, Location};
 
 use super::values::{
-    Address, ByteSize, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount, LogFormat, LogLevel, Shape,
-    Timeout, Transport,
+    Address, ByteSize, CopiesShort, CopyCount, DiscoveryMode, Durability, Engine, HeadSize, HeaderCount,
+    LogFormat, LogLevel, Shape, Timeout, Transport,
 };
 use super::{ConfigError, ModuleConfig, Setting, Source};
 
@@ -216,6 +216,12 @@ settings! {
     /// How often the write-ahead log is synced to disk with `interval` durability
     interval: Duration = "100ms",
         ["storage", "interval", "NX_STORAGE_INTERVAL", "--storage-interval", "DURATION"];
+    /// Number of nodes, including this one, that must store a write before its response is sent
+    copies: CopyCount = "1", ["storage", "copies", "NX_COPIES", "--copies", "N"];
+    /// What to do when a write has too few copies: refuse (503 or 504), answer (send the response anyway)
+    copies_short: CopiesShort = "refuse", ["storage", "copies_short", "NX_COPIES_SHORT", "--copies-short", "WHAT"];
+    /// How long a response waits for its copies
+    copies_wait: Timeout = "5s", ["storage", "copies_wait", "NX_COPIES_WAIT", "--copies-wait", "DURATION"];
     /// Number of rows to cache in memory
     cache_rows: usize = "65536", ["storage", "cache_rows", "NX_CACHE_ROWS", "--cache-rows", "N"];
     /// Size of the log kept for peers to catch up from, capped at an eighth of the disk; peers that are further behind

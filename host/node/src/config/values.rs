@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use numax_net::{ClusterName, PeerAddr};
-use numax_policy::text;
+use numax_policy::{MAX_COPIES, text};
 use numax_snapshots::{Location, LocationError};
 
 /// A type that reads itself from a flag, a variable or a string of the file.
@@ -208,6 +208,21 @@ impl FromText for HeaderCount {
     }
 }
 
+/// How many nodes must store a write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CopyCount(pub usize);
+
+impl FromText for CopyCount {
+    fn from_text(text: &str) -> Result<Self, String> {
+        match usize::from_text(text)? {
+            count @ 1..=MAX_COPIES => Ok(Self(count)),
+            _ => {
+                Err(format!("`{text}`: write a number from 1 to {MAX_COPIES}; this node counts as one copy"))
+            }
+        }
+    }
+}
+
 /// A time after which somebody is given up: not at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timeout(pub Duration);
@@ -336,6 +351,16 @@ words! {
         Interval = "interval",
         /// When it is in memory.
         None = "none",
+    }
+}
+
+words! {
+    /// What happens when a write has too few copies.
+    CopiesShort {
+        /// The request fails. The default.
+        Refuse = "refuse",
+        /// The response is sent anyway.
+        Answer = "answer",
     }
 }
 

@@ -55,6 +55,11 @@ pub(crate) fn delete(replica: &Replica, key: &str, families: &[&str]) -> Result<
     writer.finish()
 }
 
+/// Whether other nodes receive the values of a family.
+pub(crate) fn is_replicated(family: &str) -> bool {
+    family != "local"
+}
+
 fn at(line: Option<u64>) -> impl Fn(Problem) -> Problem {
     move |problem| match line {
         Some(line) => Problem { detail: format!("line {line}: {problem}"), ..problem },

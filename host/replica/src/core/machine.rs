@@ -237,6 +237,10 @@ impl Machine {
                 if told.is_err() {
                     (self.unflushed, self.urgent) = (true, true);
                 }
+                // The job may have synced the log, and the sync task then finds nothing to do.
+                if matches!(told, Ok(Told::Stored(_))) {
+                    self.core.advertise();
+                }
                 effects.told = Some(told);
             }
             Event::Done(Done::Save(result)) => {

@@ -9,7 +9,7 @@
 //! - `group`, `local`, `ingest`: what is written here, and what comes from peers;
 //! - `durable`: what may leave this node, and rolling back after a failed sync;
 //! - `flush`, `open`, `replay`, `recover`: moving rows to the engine, and recovering them from the log;
-//! - `read`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
+//! - `read`, `stored`: for peers; `give`, `receive`, `page`, `abridge`: state transfer; `tidy`: trimming the log;
 //! - `fold`: compacting texts; `seed`: writing rows that come from no log;
 //! - `machine`: when all this happens.
 
@@ -37,6 +37,7 @@ mod recent;
 mod recover;
 mod replay;
 pub(crate) mod seed;
+mod stored;
 mod tidy;
 
 use std::{

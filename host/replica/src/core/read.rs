@@ -43,6 +43,7 @@ impl Core {
                 let rows = self.to_compare();
                 Box::new(|| rows.and_then(|rows| rows.digest()).map_err(|error| error.to_string()))
             }
+            Read::Stored { origins, synced } => self.begin_stored(&origins, synced),
             Read::Progress => {
                 let progress = self.progress();
                 Box::new(|| Ok(progress))

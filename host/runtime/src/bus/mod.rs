@@ -3,12 +3,14 @@
 //! The node fills it from its cluster and empties it there. A node that is alone does neither, and its modules still hear
 //! each other.
 
+mod copies;
 mod election;
 mod flow;
 mod inbox;
 mod peer;
 mod topics;
 
+pub use copies::{Copies, CopiesConfig, CopyWait};
 pub(crate) use election::Candidacy;
 pub use flow::Flow;
 pub(crate) use flow::{CROWDED_BYTES_PER_SECOND, Pace};
@@ -73,6 +75,7 @@ struct Shared {
     is_lagging: AtomicBool,
     backed_up: Mutex<BTreeSet<u64>>,
     flow: Arc<Flow>,
+    copies: Copies,
 }
 
 impl Bus {
@@ -123,6 +126,11 @@ impl Bus {
     /// How far modules are ahead of the peers.
     pub fn flow(&self) -> &Arc<Flow> {
         &self.0.flow
+    }
+
+    /// Waits for writes to reach other nodes.
+    pub fn copies(&self) -> &Copies {
+        &self.0.copies
     }
 
     pub(crate) fn is_lagging(&self) -> bool {

@@ -12,6 +12,7 @@ use super::{Gate, Tag};
 use bytes::Bytes;
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
+use numax_crdt::Dot;
 use numax_limits::Reservation;
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -21,20 +22,27 @@ use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 use wasmtime_wasi_http::p2::body::HyperOutgoingBody;
 
 /// The tags of one body, filled by the guest's side and emptied by the sender's.
-#[derive(Debug, Default)]
-pub(crate) struct Tags(Mutex<Queue>);
+#[derive(Debug)]
+pub(crate) struct Tags {
+    queue: Mutex<Queue>,
+    /// The body of an outgoing request does not wait for copies.
+    is_response: bool,
+}
+
+/// What a frame waits for: the local log, and perhaps the copies of a batch.
+type FrameTag = (Tag, Option<Dot>);
 
 #[derive(Debug, Default)]
 struct Queue {
     /// Each write with the place behind its last byte.
-    writes: VecDeque<(u64, Tag)>,
+    writes: VecDeque<(u64, FrameTag)>,
     written: u64,
     sent: u64,
-    finish: Option<Tag>,
+    finish: Option<FrameTag>,
 }
 
 impl Queue {
-    fn write(&mut self, length: u64, tag: Tag) {
+    fn write(&mut self, length: u64, tag: FrameTag) {
         self.written += length;
         self.writes.push_back((self.written, tag));
     }
@@ -46,7 +54,7 @@ impl Queue {
     }
 
     /// The tag of the next bytes to be sent: that of the write that the last of them came with.
-    fn send(&mut self, length: u64) -> Option<Tag> {
+    fn send(&mut self, length: u64) -> Option<FrameTag> {
         self.sent += length;
         while let Some((end, tag)) = self.writes.front() {
             if *end >= self.sent {
@@ -63,14 +71,22 @@ fn length(bytes: &Bytes) -> u64 {
 }
 
 impl Tags {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        // Nothing in here can be half done: a queue that a panic left is as good as any.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn new(is_response: bool) -> Arc<Tags> {
+        Arc::new(Tags { queue: Mutex::default(), is_response })
     }
 
-    /// `finish` was called after the batch with this tag.
-    pub(crate) fn finish(&self, tag: Tag) {
-        self.queue().finish = Some(tag);
+    fn current(&self, gate: &Gate) -> FrameTag {
+        (gate.tag(), gate.needs_copies().filter(|_| self.is_response))
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        // Nothing in here can be half done: a queue that a panic left is as good as any.
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// `finish` was called just now.
+    pub(crate) fn finish(&self, gate: &Gate) {
+        self.queue().finish = Some(self.current(gate));
     }
 }
 
@@ -103,7 +119,7 @@ impl OutputStream for TagStream {
             return self.inner.write(bytes);
         }
         // Before the bytes themselves, because the other side may take them at once.
-        self.tags.queue().write(length, self.gate.tag());
+        self.tags.queue().write(length, self.tags.current(&self.gate));
         let result = self.inner.write(bytes);
         if result.is_err() {
             self.tags.queue().take_back(length);
@@ -234,12 +250,18 @@ impl Body for GateBody {
                     data.map_or(queue.finish, |data| queue.send(length(data)))
                 };
                 // No tag: the instance went away in the middle of its body.
-                let Some(tag) = tag else { return me.cut(cx) };
+                let Some((tag, written)) = tag else { return me.cut(cx) };
                 me.held = frame.and_then(|frame| me.keep_last(frame));
                 match me.gate.now(tag) {
-                    Some(true) => {}
+                    Some(true) if written.is_none() => {}
                     Some(false) => return me.cut(cx),
-                    None => me.wait = Some(Box::pin(me.gate.clone().wait_owned(tag))),
+                    _ if written.is_some() => {
+                        let gate = me.gate.clone();
+                        me.wait = Some(Box::pin(async move {
+                            gate.wait(tag).await && gate.confirm(written).await.is_ok()
+                        }));
+                    }
+                    _ => me.wait = Some(Box::pin(me.gate.clone().wait_owned(tag))),
                 }
             }
             if let Some(wait) = &mut me.wait {

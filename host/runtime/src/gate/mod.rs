@@ -5,10 +5,19 @@
 //! guests see the batch from then on, before it is durable. Each piece of output therefore carries the log position
 //! behind the last batch that its guest wrote or can have seen, and leaves when the log is durable up to there. So
 //! one fsync releases the output of all turns that it covers.
+//!
+//! With `copies` above 1, a response also waits until other nodes store the last batch that its guest wrote.
 
 pub(crate) mod body;
+mod copies;
 
+pub use copies::wait_for_copies;
+
+use crate::bus::Bus;
+use crate::error::TooFewCopies;
+use copies::CopyGate;
 use numax_crdt::Dot;
+use numax_policy::Policy;
 use numax_replica::Durable;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -25,6 +34,7 @@ pub struct Gate {
     durable: OnceLock<watch::Receiver<Durable>>,
     /// The last batch that this instance committed, until an answer names it.
     written: Mutex<Option<Dot>>,
+    copies: Option<Box<CopyGate>>,
 }
 
 /// Position behind the last batch before a piece of output.
@@ -34,6 +44,30 @@ impl Gate {
     /// A gate before any batch: everything passes.
     pub fn new() -> Arc<Gate> {
         Arc::default()
+    }
+
+    /// The gate of an instance, whose responses wait for the module's number of copies.
+    pub(crate) fn for_module(bus: &Bus, policy: &Policy) -> Arc<Gate> {
+        Arc::new(Gate { copies: CopyGate::new(bus, policy), ..Gate::default() })
+    }
+
+    /// The batch whose copies a part of a response body must wait for, if it is written now.
+    fn needs_copies(&self) -> Option<Dot> {
+        self.copies.as_ref().and_then(|_| *self.written.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Waits for the copies of a batch that is durable here. Returns their number, or none if no peer was needed.
+    pub(crate) async fn confirm(&self, written: Option<Dot>) -> Result<Option<usize>, TooFewCopies> {
+        match (&self.copies, written) {
+            // Boxed, since every request holds this future.
+            (Some(copies), Some(batch)) => Box::pin(copies.confirm(batch)).await.map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    /// Why the last wait for copies failed, if it did.
+    pub(crate) fn unconfirmed(&self) -> Option<TooFewCopies> {
+        self.copies.as_ref()?.failure()
     }
 
     /// The tag that output made now must carry.

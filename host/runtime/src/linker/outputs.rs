@@ -9,7 +9,6 @@ use crate::instance::{Data, Direct};
 use crate::wasi::WAITING;
 use http::HeaderMap;
 use http::header::CONTENT_LENGTH;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 use wasmtime::component::{Resource, ResourceType};
@@ -41,9 +40,10 @@ fn gated(
     handle: u32,
     length: Option<u64>,
     body: HyperOutgoingBody,
+    is_response: bool,
 ) -> Result<HyperOutgoingBody> {
     let room = data.session.memory.reserve(WAITING)?;
-    let tags = Arc::<Tags>::default();
+    let tags = Tags::new(is_response);
     data.outputs.bodies.insert(handle, tags.clone());
     data.outputs.bodiless.remove(&handle);
     Ok(GateBody::wrap(body, length, tags, data.session.gate().clone(), room))
@@ -62,7 +62,7 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
             && let Some(body) = head.body.take()
         {
             let (length, is_bodiless) = (announced(&head.headers), d.outputs.is_head || head.status == 304);
-            let body = gated(d, handle.rep(), length, body)?;
+            let body = gated(d, handle.rep(), length, body, true)?;
             if is_bodiless {
                 d.outputs.bodiless.insert(handle.rep());
             }
@@ -77,7 +77,7 @@ fn bodies(l: &mut Wraps<'_>) -> Result<()> {
             && let Some(body) = head.body.take()
         {
             let length = announced(&head.headers);
-            let body = gated(d, handle.rep(), length, body)?;
+            let body = gated(d, handle.rep(), length, body, false)?;
             d.table.get_mut(&request)?.body = Some(body);
         }
         Ok((made,))
@@ -107,7 +107,7 @@ type Trailers = Option<Resource<types::Trailers>>;
 fn finish(l: &mut Wraps<'_>) -> Result<()> {
     point!(l, "wasi:http/types", "[static]outgoing-body.finish", |d, body: Body, trailers: Trailers| {
         if let Some(tags) = d.outputs.bodies.remove(&body.rep()) {
-            tags.finish(d.session.gate().tag());
+            tags.finish(d.session.gate());
         }
         let is_bodiless = d.outputs.bodiless.remove(&body.rep());
         let r = match types::HostOutgoingBody::finish(&mut d.http(), body, trailers) {

@@ -188,6 +188,7 @@ impl Runtime {
         };
         // The exit code tells the caller that everything is safe; so it waits for that.
         if gate.wait(gate.tag()).await {
+            gate.confirm(gate.take_written()).await?;
             Ok(code)
         } else {
             Err(RunError::Commit("what the command wrote did not become durable".to_owned()))

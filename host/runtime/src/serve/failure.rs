@@ -1,7 +1,7 @@
 //! Logs failed requests, and links each 500 response to its log line.
 
 use super::reply::{failed, plain};
-use crate::error::RunError;
+use crate::error::{RunError, TooFewCopies};
 use crate::grant::ModuleGrant;
 use crate::runtime::FRAME;
 use http::header::CONTENT_TYPE;
@@ -38,7 +38,7 @@ impl FailureLog<'_> {
         match error {
             // The session logs a failed commit. A missing export means a 404 from a module that has only files.
             RunError::Commit(_) | RunError::NoExport { .. } => None,
-            RunError::Busy(_) => {
+            RunError::Busy(_) | RunError::Copies(TooFewCopies::Refused { .. }) => {
                 let requests = self.grant.turned_away()?;
                 tracing::warn!(module = self.grant.name(), requests, %error, "requests were turned away with 503");
                 None

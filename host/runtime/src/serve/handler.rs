@@ -106,6 +106,13 @@ impl ModuleHandler {
                 Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "the file cannot be read"),
             };
         }
+        if !head.method.is_safe()
+            && let copies = pool.runtime.backend().bus().copies()
+            && let wanted @ 2.. = copies.wanted(grant.policy())
+            && let Err(error) = Box::pin(copies.admit(wanted)).await
+        {
+            return FailureLog { grant, target: &head.uri }.respond(&error.into(), self.config.show_errors);
+        }
         let is_batch_missing = match batch::named(&head.headers).filter(|_| grant.policy().reaches_data()) {
             Some(named) => !batch::arrives(&**pool.runtime.backend(), named).await,
             None => false,

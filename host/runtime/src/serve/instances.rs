@@ -62,6 +62,8 @@ impl InstancePool {
         withdrawn: CancellationToken,
         readers: Readers,
     ) -> Arc<InstancePool> {
+        // If the module needs copies, this starts to probe the peers before its first request.
+        runtime.backend().bus().copies().wanted(module.grant().policy());
         let pool = Arc::new(InstancePool { module, runtime, withdrawn, readers, idle: Mutex::default() });
         pool.runtime.pools().register_idle(Arc::<InstancePool>::downgrade(&pool));
         pool

@@ -25,6 +25,9 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 use wasmtime_wasi_http::WasiBody;
 
+/// The response header that says how many nodes store the request's writes.
+const COPIES: &str = "numax-copies";
+
 /// The call of a guest, from its wait for an instance until it returns.
 type Call = Pin<Box<dyn Future<Output = Result<(), RunError>> + Send>>;
 
@@ -157,6 +160,7 @@ impl Invoker {
         if !gate.wait(tag).await {
             return Err(RunError::Commit("the log failed".to_owned()));
         }
+        let copies = gate.confirm(written).await?;
         let mut response = response.unwrap_or_else(|code| {
             if failures.grant.may_log(&[&code.to_string()]) {
                 tracing::warn!(module = failures.grant.name(), %code, "the guest answered with an error");
@@ -185,6 +189,10 @@ impl Invoker {
         if let Some(written) = written {
             batch::name(response.headers_mut(), written);
         }
+        if let Some(copies) = copies {
+            // This fails if the guest has filled the header map.
+            let _ = response.headers_mut().try_insert(COPIES, copies.into());
+        }
         let Some(mut running) = running else { return Ok(response) };
         if !has_body {
             running.ended = true;
@@ -206,7 +214,10 @@ async fn revoked(pool: &InstancePool, drain: Duration) -> RunError {
 async fn wait_for_empty_body(body: &mut WasiBody, gate: &Gate, limit: Duration) -> Result<(), RunError> {
     match timeout(limit, body.frame()).await {
         Ok(Some(Err(_))) if gate.failed() => Err(RunError::Commit("the log failed".to_owned())),
-        Ok(Some(Err(_))) => Err(RunError::Trap("the guest has not finished its answer".to_owned())),
+        Ok(Some(Err(_))) => Err(match gate.unconfirmed() {
+            Some(error) => error.into(),
+            None => RunError::Trap("the guest has not finished its answer".to_owned()),
+        }),
         Ok(_) => Ok(()),
         Err(_) => Err(RunError::Late(limit)),
     }

@@ -1,6 +1,6 @@
 //! Answers that the server gives by itself. They say what happened in a word; the details are in the log.
 
-use crate::error::RunError;
+use crate::error::{RunError, TooFewCopies};
 use crate::grant::{Cost, ModuleGrant};
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
@@ -68,6 +68,14 @@ pub(super) fn failed(error: &RunError) -> Response<WasiBody> {
         }
         RunError::Unavailable(_) => {
             plain(StatusCode::SERVICE_UNAVAILABLE, "the node cannot do this at present")
+        }
+        RunError::Copies(TooFewCopies::Unconfirmed { .. }) => {
+            plain(StatusCode::GATEWAY_TIMEOUT, &error.to_string())
+        }
+        RunError::Copies(TooFewCopies::Refused { .. }) => {
+            let mut response = plain(StatusCode::SERVICE_UNAVAILABLE, &error.to_string());
+            response.headers_mut().insert(header::RETRY_AFTER, header::HeaderValue::from_static("1"));
+            response
         }
         RunError::Denied(_) => plain(StatusCode::FORBIDDEN, "denied"),
         // It has files alone.

@@ -110,7 +110,7 @@ impl Session {
         role: Role,
     ) -> Session {
         grant.log_room().on(&backend);
-        let (gate, writer) = (Gate::new(), next_writer());
+        let (gate, writer) = (Gate::for_module(backend.bus(), grant.policy()), next_writer());
         let turn_memory = Reservation::new(node.pools.clone(), grant.account().clone());
         Session {
             memory: MemoryLimit::new(node.pools.clone(), grant.clone(), role),

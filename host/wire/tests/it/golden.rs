@@ -53,6 +53,8 @@ fn version_1_keeps_its_bytes() {
     check(Message::Digest(vec![9, 258]), "00 0003 02 0000000000000009 0000000000000102");
     check(Message::Vector(vector()), &format!("00 0004 {vv}"));
     check(Message::WantVector(vector()), &format!("00 8010 {vv}"));
+    check(Message::WantReceipt { batches: vector(), synced: true }, &format!("00 8030 {vv} 01"));
+    check(Message::Receipt { stored: vector(), available: false }, &format!("00 8031 {vv} 00"));
     check(Message::Inspect { id: 7, body: "{}".into() }, "02 8020 07 027b7d");
     check(Message::Inspected { id: 7, body: "{}".into() }, "02 8021 07 027b7d");
     check(Message::Push(vec![Bytes::from_static(b"ab"), Bytes::from_static(b"c")]), "01 0005 02 026162 0163");
