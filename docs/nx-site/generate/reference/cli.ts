@@ -25,7 +25,9 @@ function convertHelp(help: string, link: (subcommand: string) => string): { mark
       const options = entries(body).filter(([name]) => !['-h, --help', '-V, --version'].includes(name));
       parts.push(table([prose(heading), 'Description'], options.map(([name, text]) => [code(name), prose(text)])));
     } else {
-      parts.push(`${prose(heading)}:`, fence('sh', body.replace(/^ {2}/gm, '')));
+      // A remark beside an example becomes a comment, so that the line can be copied.
+      const examples = body.replace(/^ {2}/gm, '').replace(/(\S {3,})(?=\w)/g, '$1# ');
+      parts.push(`${prose(heading)}:`, fence('sh', examples));
     }
   }
   return { markdown: blocks(...parts), subcommands };
