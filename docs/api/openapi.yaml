@@ -1687,6 +1687,7 @@ components:
       - listeners
       - datastore
       - durability
+      - copies_wanted
       - log_budget
       properties:
         certificate_end_ms:
@@ -1701,6 +1702,16 @@ components:
           - string
           - 'null'
           description: The cluster name, if the node is in a cluster.
+        copies_available:
+          type:
+          - integer
+          - 'null'
+          description: Nodes that can store a write now, including this one. Null if only one copy is wanted.
+          minimum: 0
+        copies_wanted:
+          type: integer
+          description: The highest `copies` of the node and its modules.
+          minimum: 0
         datastore:
           type: string
           description: The datastore folder.
