@@ -30,6 +30,20 @@ impl Kind {
     pub const ALL: [Self; 7] =
         [Self::Counter, Self::PnCounter, Self::Register, Self::Map, Self::Set, Self::List, Self::Doc];
 
+    /// The segments of rich documents. They merge as rows of an unknown family, which is how numax 0.2.0 keeps and forwards them.
+    pub const DOC_SEGMENTS: Self = Self::Other(8);
+
+    /// The family under which users see these rows.
+    #[must_use]
+    pub fn public(self) -> Self {
+        if self == Self::DOC_SEGMENTS { Self::Doc } else { self }
+    }
+
+    /// The kinds of rows that hold this family's values.
+    pub fn stored(self) -> impl Iterator<Item = Self> {
+        std::iter::once(self).chain((self == Self::Doc).then_some(Self::DOC_SEGMENTS))
+    }
+
     /// Its number in the formats.
     pub fn number(self) -> u8 {
         match self {

@@ -51,7 +51,7 @@ pub const CROWDED_ROW: usize = 8 << 20;
 pub const MAX_TEXT_UPDATE: usize = 1 << 20;
 
 /// Bytes that a text takes in storage, with what is needed to merge (deleted units leave a trace) and updates that are
-/// not folded in yet. Beyond it, local insertions are refused; merging is not, or replicas would part. An editor holds
+/// not folded in yet. Beyond it, a local edit makes the document a rich one; merging does not. An editor holds
 /// a text in memory at [many times](crate::text::Document::memory) its stored bytes. The history of a whole scientific paper,
 /// 260,000 key strokes, takes 160 KiB.
 pub const MAX_TEXT: usize = 2 << 20;

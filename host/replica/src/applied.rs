@@ -98,6 +98,7 @@ impl Changes {
 
     /// Adds a change of a row that readers can see.
     pub(crate) fn add(&mut self, kind: Kind, key: &Key, row: Option<&Bytes>, op: OpKind) {
+        let (kind, op) = if kind == Kind::DOC_SEGMENTS { (Kind::Doc, OpKind::Edit) } else { (kind, op) };
         let removed = matches!(op, OpKind::Remove | OpKind::Clear);
         let entry = match kind {
             Kind::Map | Kind::Set => row.cloned(),

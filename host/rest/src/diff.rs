@@ -148,7 +148,7 @@ pub fn diff(
             };
             let (of_a, of_b) = (order != Ordering::Greater, order != Ordering::Less);
             let Some(key) = (if of_a { in_a.clone() } else { in_b.clone() }) else { break };
-            value(a, b, *kind, &key, &mut differences)?;
+            kind.stored().try_for_each(|kind| value(a, b, kind, &key, &mut differences))?;
             values += 1;
             progress(values);
             if !differences.is_empty() && !options.all {
@@ -200,7 +200,7 @@ fn value(a: &Store, b: &Store, kind: Kind, key: &Key, out: &mut Vec<Difference>)
             Verdict::Merge
         };
         out.push(Difference {
-            kind,
+            kind: kind.public(),
             key: key.clone(),
             row: if of_a.name.is_empty() { of_b.name.clone() } else { of_a.name.clone() },
             a: of_a.writes.clone(),

@@ -68,6 +68,7 @@ pub(crate) fn row_name(kind: Kind, sub: &[u8], facts: &RowFacts) -> String {
     match kind {
         Kind::Counter | Kind::PnCounter => format!("origin {}", origin()),
         Kind::Register | Kind::Heads => "value".to_string(),
+        Kind::DOC_SEGMENTS => format!("segment {}", hex::encode(name)),
         Kind::Map => format!("field {}", escape(name)),
         Kind::List => match Position::parse(name.clone()) {
             Some(id) => format!("element {id}"),
@@ -82,6 +83,7 @@ pub(crate) fn content(kind: Kind, value: &Bytes) -> String {
     match kind {
         Kind::Counter | Kind::PnCounter => {}
         Kind::Set => return "present".to_string(),
+        Kind::Doc | Kind::DOC_SEGMENTS => return format!("{} bytes", value.len()),
         _ => return format!("= {}", escape(value)),
     }
     let mut reader = Reader::new(value.clone());
@@ -130,7 +132,10 @@ pub(crate) fn rows(store: &Store, kind: Kind, key: &Key) -> Result<Vec<(Bytes, R
 pub fn inspect(store: &Store, key: &Key, kinds: &[Kind]) -> Result<Vec<Inspection>, RestError> {
     let mut found = Vec::new();
     for kind in kinds {
-        let rows: Vec<Row> = rows(store, *kind, key)?.into_iter().map(|(_, row)| row).collect();
+        let segments = if *kind == Kind::Doc { rows(store, Kind::DOC_SEGMENTS, key)? } else { Vec::new() };
+        let segments = segments.into_iter().filter(|(sub, _)| sub != HEAD);
+        let rows: Vec<Row> =
+            rows(store, *kind, key)?.into_iter().chain(segments).map(|(_, row)| row).collect();
         if !rows.is_empty() {
             let there = is_there(store, *kind, key)?;
             let value = there.then(|| Value::read(store, *kind, key)).transpose()?;

@@ -48,7 +48,9 @@ pub fn preview(bytes: &Bytes) -> String {
 /// The start of what one write says.
 pub fn content(kind: Kind, value: &Bytes) -> String {
     match kind {
-        Kind::Counter | Kind::PnCounter | Kind::Set => crate::inspect::content(kind, value),
+        Kind::Counter | Kind::PnCounter | Kind::Set | Kind::DOC_SEGMENTS => {
+            crate::inspect::content(kind, value)
+        }
         _ => preview(value),
     }
 }
@@ -114,7 +116,12 @@ fn value_preview(view: &StateView, kind: Kind, key: &Key) -> Result<String, Rest
             .map(|element| preview(&element.value))
             .collect(),
         _ => {
-            let bytes = if kind == Kind::Doc { numax_crdt::family::text::stored_bytes(&rows)? } else { 0 };
+            let bytes = if kind == Kind::Doc {
+                numax_crdt::family::text::stored_bytes(&rows)?
+                    + numax_yjs::stored_bytes(&view.value(Kind::DOC_SEGMENTS, key))?
+            } else {
+                0
+            };
             return Ok(match bytes > PREVIEW_DOCUMENT_BYTES {
                 true => format!("(a document of {})", size(bytes)),
                 false => clip(&Value::of(view, kind, key)?.shown(), PREVIEW),

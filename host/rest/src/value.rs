@@ -23,7 +23,7 @@ pub enum Value {
     Set(Vec<Bytes>),
     /// A list's elements, in order.
     List(Vec<(Position, Bytes)>),
-    /// A text.
+    /// A document: its text, or JSON if it has more than the unformatted part `text`.
     Text(String),
 }
 
@@ -57,7 +57,7 @@ impl Value {
                 let found = lists::list(&rows, &all, usize::MAX, &|_| false)?;
                 Self::List(found.into_iter().map(|element| (element.id, element.value)).collect())
             }
-            Kind::Doc => Self::Text(text(&rows)?),
+            Kind::Doc => Self::Text(document(view, key)?),
             Kind::Register | Kind::Heads | Kind::Other(_) => Self::Register(entries::get(&rows, kind, b"")?),
         })
     }
@@ -109,6 +109,25 @@ impl Value {
             Self::Text(text) => json!(text),
         }
     }
+}
+
+fn document(view: &StateView, key: &Key) -> Result<String, RestError> {
+    const MEMORY: usize = 256 << 20;
+    let (plain, segments) = (view.value(Kind::Doc, key), view.value(Kind::DOC_SEGMENTS, key));
+    if !numax_yjs::is_rich(&segments)? {
+        return text(&plain);
+    }
+    let mut rich = numax_yjs::RichDocument::default();
+    rich.refresh(&plain, &segments, Default::default())?;
+    Ok(match numax_replica::read_content(&rich, 0, MEMORY).and_then(|content| content.json()) {
+        Ok(parts) => match parts["text"][0]["insert"].as_str() {
+            Some(text) if parts == json!({ "text": [{ "insert": text }] }) => text.to_owned(),
+            _ if parts == json!({}) => String::new(),
+            _ => parts.to_string(),
+        },
+        // One such document must not fail a listing.
+        Err(error) => format!("({error})"),
+    })
 }
 
 fn text(rows: &dyn Rows) -> Result<String, RestError> {

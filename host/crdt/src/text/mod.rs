@@ -31,6 +31,7 @@ mod write;
 pub use document::Document;
 pub use error::EditError;
 pub use item::{Item, ItemId};
+pub use ranges::{Deletes, Ranges};
 pub use read::{UpdateError, check_update, read_state_vector};
 pub use ready::Ready;
 pub use state::State;

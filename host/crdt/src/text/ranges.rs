@@ -4,28 +4,31 @@ use std::collections::BTreeMap;
 
 /// Ranges `[start, end)` of one client's clocks: sorted, not empty, and apart from each other.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Ranges(Vec<(u32, u32)>);
+pub struct Ranges(Vec<(u32, u32)>);
 
 impl Ranges {
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (u32, u32)> {
+    /// The ranges, in order.
+    pub fn iter(&self) -> impl Iterator<Item = (u32, u32)> {
         self.0.iter().copied()
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether there are no ranges.
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(crate) fn len(&self) -> usize {
+    /// The number of ranges.
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// Bytes of memory.
-    pub(crate) fn memory(&self) -> usize {
+    pub fn memory(&self) -> usize {
         self.0.capacity() * size_of::<(u32, u32)>()
     }
 
     /// Builds the set from ranges in any order.
-    pub(crate) fn collect(mut ranges: Vec<(u32, u32)>) -> Self {
+    pub fn collect(mut ranges: Vec<(u32, u32)>) -> Self {
         ranges.retain(|(start, end)| start < end);
         ranges.sort_unstable();
         let mut out: Vec<(u32, u32)> = Vec::with_capacity(ranges.len());
@@ -38,7 +41,8 @@ impl Ranges {
         Self(out)
     }
 
-    pub(crate) fn union(&mut self, other: Self) {
+    /// Adds the ranges of `other`.
+    pub fn union(&mut self, other: Self) {
         if other.0.is_empty() {
             return;
         }
@@ -61,14 +65,15 @@ impl Ranges {
     }
 
     /// What of `[start, end)` is in it.
-    pub(crate) fn within(&self, start: u32, end: u32) -> impl Iterator<Item = (u32, u32)> {
+    pub fn within(&self, start: u32, end: u32) -> impl Iterator<Item = (u32, u32)> {
         let at = self.0.partition_point(|range| range.1 <= start);
         let from = self.0.iter().skip(at).take_while(move |range| range.0 < end);
         from.map(move |range| (range.0.max(start), range.1.min(end)))
     }
 
     /// What of it is not in `other`.
-    pub(crate) fn without(&self, other: &Self) -> Self {
+    #[must_use]
+    pub fn without(&self, other: &Self) -> Self {
         let mut out = Vec::new();
         for (mut start, end) in self.iter() {
             for (from, to) in other.within(start, end).chain([(end, end)]) {
@@ -80,14 +85,14 @@ impl Ranges {
     }
 
     /// Whether all of `[start, end)` is in it.
-    pub(crate) fn covers(&self, start: u32, end: u32) -> bool {
+    pub fn covers(&self, start: u32, end: u32) -> bool {
         let at = self.0.partition_point(|range| range.1 <= start);
         self.0.get(at).is_some_and(|range| range.0 <= start && end <= range.1)
     }
 }
 
 /// Deleted units by client.
-pub(crate) type Deletes = BTreeMap<u64, Ranges>;
+pub type Deletes = BTreeMap<u64, Ranges>;
 
 /// Adds deletions to others.
 pub(crate) fn add(deletes: &mut Deletes, other: Deletes) {

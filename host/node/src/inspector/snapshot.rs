@@ -191,7 +191,7 @@ impl Snapshot {
         }
         let writes = writes.iter().map(|write| (write.dot.to_string(), write_hash(write))).collect();
         let key = clip(&escape(key.as_bytes()), MAX_KEY);
-        Ok(Row { family: kind.config_name().to_owned(), key, name, content, hash, writes })
+        Ok(Row { family: kind.public().config_name().to_owned(), key, name, content, hash, writes })
     }
 }
 

@@ -113,7 +113,7 @@ impl<'a> Writer<'a> {
     /// The commit releases the text, so the writer never holds one text while it waits for another.
     fn write_text(&mut self, key: &Key, text: &str) -> Result<(), Problem> {
         self.step(|draft| {
-            if draft.text_read(key)? == text {
+            if !draft.text_is_rich(key)? && draft.text_read(key)? == text {
                 return Ok(());
             }
             draft.text_clear(key)?;

@@ -85,7 +85,8 @@ impl LocalBatch {
         }
         let text =
             |(key, update, writer)| LocalOp { kind: Kind::Doc, key, what: What::Text { update, writer } };
-        ops.extend(texts.into_iter().map(text));
+        let before_segments = ops.partition_point(|op| op.kind < Kind::Doc);
+        ops.splice(before_segments..before_segments, texts.into_iter().map(text));
         let local = std::mem::take(&mut draft.local).into_iter().collect();
         Self {
             writer: draft.writer,

@@ -14,6 +14,7 @@ mod folds;
 mod kv;
 mod list;
 mod page;
+mod rich;
 mod rows;
 mod text;
 mod usage;
@@ -29,6 +30,7 @@ use batch::Writes;
 pub(crate) use batch::{LocalOp, RowWrite, Takes, What};
 pub use list::{ListPage, Place};
 pub use page::Page;
+pub use rich::read_content;
 use usage::{Cost, Usage};
 
 use crate::{

@@ -5,10 +5,10 @@
 
 use bytes::Bytes;
 use numax_crdt::{
-    ApplyError, Key, Kind, Origin,
+    Key, Kind, Origin,
     family::text,
     limits::{MAX_TEXT, MAX_TEXT_UPDATE},
-    text::{Document, EditError, State, read_state_vector, write_state_vector},
+    text::{Document, EditError, ROOT, State, read_state_vector, write_state_vector},
 };
 
 use super::usage::stored_name;
@@ -34,15 +34,19 @@ const EMPTY: u64 = 4 << 10;
 const PIECE: usize = 128;
 /// The same for each byte of an update or a stored text that has as many items as it can.
 const UNFOLDED: u64 = 32;
+/// The same for each byte of a rich document that Yrs reads, usually.
+const UNFOLDED_RICH: u64 = 8;
 
 /// A text that the turn holds.
 #[derive(Debug)]
 pub(super) struct HeldText {
     hold: Hold,
     /// The document, once it was needed.
-    open: Option<Open>,
-    /// What its edits count.
+    pub(super) open: Option<Open>,
+    /// What its plain edits count.
     cost: Cost,
+    /// What its rich edits count, if it has any.
+    pub(super) segment_cost: Option<Cost>,
 }
 
 /// What a removal of so many units takes of the update.
@@ -73,9 +77,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`], as for every function here. [`DraftError::Busy`] when somebody else edits the text.
     pub fn text_insert(&mut self, key: &Key, index: u32, chunk: &str) -> Result<(), DraftError> {
-        let bytes = EDIT + chunk.len();
-        let grows = if chunk.is_empty() { 0 } else { bytes };
-        self.text_edit(key, bytes, grows, |document| document.insert(index, chunk))
+        self.text_replace(key, index, 0, chunk)
     }
 
     /// Removes `len` UTF-16 units from `index` on.
@@ -83,9 +85,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_remove(&mut self, key: &Key, index: u32, len: u32) -> Result<(), DraftError> {
-        let (bytes, size) = (removal_bytes(len), self.text_held(key)?.0.document.size());
-        let grows = if shrinks(key, &[len], size) || len == 0 { 0 } else { bytes };
-        self.text_edit(key, bytes, grows, |document| document.remove(index, len))
+        self.text_replace(key, index, len, "")
     }
 
     /// Puts `chunk` in the place of `len` UTF-16 units from `index` on: all of that, or nothing.
@@ -93,11 +93,39 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_replace(&mut self, key: &Key, index: u32, len: u32, chunk: &str) -> Result<(), DraftError> {
+        self.text_replace_part(key, ROOT, index, len, chunk)
+    }
+
+    /// The same in any part that is a text.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_replace_part(
+        &mut self,
+        key: &Key,
+        part: &str,
+        index: u32,
+        len: u32,
+        chunk: &str,
+    ) -> Result<(), DraftError> {
+        if part == ROOT && self.holds_plain(key)? && self.plain_replace(key, index, len, chunk)? {
+            return Ok(());
+        }
+        self.rich_replace(key, part, index, len, chunk)
+    }
+
+    /// Returns false if the edit needs a rich document.
+    fn plain_replace(&mut self, key: &Key, index: u32, len: u32, chunk: &str) -> Result<bool, DraftError> {
         if chunk.is_empty() {
-            return self.text_remove(key, index, len);
+            let (bytes, size) = (removal_bytes(len), self.text_held(key)?.0.document.size());
+            let grows = if shrinks(key, &[len], size) || len == 0 { 0 } else { bytes };
+            return self.text_edit(key, bytes, grows, |document| document.remove(index, len));
         }
         // Also if it removes more: nodes that replace the same at once remove it once, and each inserts.
         let grows = EDIT + chunk.len();
+        if len == 0 {
+            return self.text_edit(key, grows, grows, |document| document.insert(index, chunk));
+        }
         self.text_edit(key, grows + removal_bytes(len), grows, |document| document.replace(index, len, chunk))
     }
 
@@ -106,6 +134,9 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_clear(&mut self, key: &Key) -> Result<(), DraftError> {
+        if !self.holds_plain(key)? {
+            return self.rich_edit(key, true, |rich, _| rich.clearing());
+        }
         let size = self.text_held(key)?.0.document.size();
         if size == 0 {
             return Ok(());
@@ -116,12 +147,23 @@ impl Draft {
     /// Merges a Yjs update (version 1) of others.
     ///
     /// # Errors
-    /// [`DraftError::Invalid`] also when it is no update of a plain text, or builds on edits that are not there.
+    /// [`DraftError::Invalid`] also when it is malformed, exceeds a limit, or builds on edits that are not there.
     pub fn text_apply_update(&mut self, key: &Key, update: &[u8]) -> Result<(), DraftError> {
         allowed(key.as_bytes())?;
-        let state = State::read_update(update).map_err(|error| DraftError::Invalid(error.to_string()))?;
+        if self.holds_plain(key)? && self.plain_apply_update(key, update)? {
+            return Ok(());
+        }
+        self.rich_edit(key, false, |rich, client| rich.foreign_news(update, client))
+    }
+
+    /// Returns false if the update needs a rich document.
+    fn plain_apply_update(&mut self, key: &Key, update: &[u8]) -> Result<bool, DraftError> {
+        let Ok(state) = State::read_update(update) else { return Ok(false) };
         // Its deletions cut its items, and each piece is written with its neighbours.
         let bytes = EDIT + update.len().max(state.write_update().len());
+        if Cost::text(key.as_bytes(), bytes + EDIT).bytes() > MAX_TEXT_UPDATE {
+            return Ok(false);
+        }
         let document = &mut self.text_held(key)?.0.document;
         let (items, ranges) = document.news(&state);
         let frees = items == 0 && shrinks(key, &ranges, document.size());
@@ -139,7 +181,7 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_read(&mut self, key: &Key) -> Result<String, DraftError> {
-        self.text_look(key, Document::text)
+        self.text_read_part(key, ROOT)
     }
 
     /// How many UTF-16 units the text has.
@@ -147,7 +189,10 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_size(&mut self, key: &Key) -> Result<u32, DraftError> {
-        self.text_look(key, |document| document.size())
+        match self.text_look(key, |open| Ok(open.rich.is_none().then(|| open.document.size())))? {
+            Some(size) => Ok(size),
+            None => Ok(u32::try_from(self.text_read(key)?.encode_utf16().count()).unwrap_or(u32::MAX)),
+        }
     }
 
     /// How far each client's edits are known: a Yjs state vector.
@@ -155,7 +200,10 @@ impl Draft {
     /// # Errors
     /// See [`DraftError`].
     pub fn text_state_vector(&mut self, key: &Key) -> Result<Bytes, DraftError> {
-        self.text_look(key, |document| write_state_vector(document.clocks()).into())
+        self.text_look(key, |open| match &open.rich {
+            Some(rich) => Ok(write_state_vector(&rich.clocks()).into()),
+            None => Ok(write_state_vector(open.document.clocks()).into()),
+        })
     }
 
     /// What a replica with the Yjs state vector `since` lacks (none: everything), as a Yjs update (version 1).
@@ -166,9 +214,12 @@ impl Draft {
         let known = since.map(read_state_vector).transpose();
         let known =
             known.map_err(|_| DraftError::Invalid("the bytes are no Yjs state vector".to_string()))?;
-        self.text_look(key, |document| {
-            let state = document.state();
-            known.map_or_else(|| state.write_update(), |known| state.since(&known).write_update()).into()
+        self.text_look(key, |open| {
+            if let Some(rich) = &open.rich {
+                return rich.diff(&known.unwrap_or_default()).map(Bytes::from);
+            }
+            let state = open.document.state();
+            Ok(known.map_or_else(|| state.write_update(), |known| state.since(&known).write_update()).into())
         })
     }
 
@@ -186,8 +237,7 @@ impl Draft {
     pub fn texts_memory(&self) -> u64 {
         /// How many times a held text's key is in memory.
         const KEYS: u64 = 4;
-        let document =
-            |held: &HeldText| held.open.as_ref().map_or(0, |open| EMPTY + open.document.memory() as u64);
+        let document = |held: &HeldText| held.open.as_ref().map_or(0, |open| EMPTY + open.memory() as u64);
         self.texts.iter().map(|(key, held)| KEYS * key.as_bytes().len() as u64 + document(held)).sum()
     }
 
@@ -199,7 +249,7 @@ impl Draft {
     pub fn text_weight(&self, key: &Key, input: usize) -> Result<u64, DraftError> {
         allowed(key.as_bytes())?;
         let (memory, unread) = match self.texts.get(key).and_then(|held| held.open.as_ref()) {
-            Some(open) => (open.document.memory(), 0),
+            Some(open) => (open.memory(), 0),
             None => {
                 let (memory, read) = self.reader.shared.texts.kept_size(key).unwrap_or_default();
                 (
@@ -208,7 +258,9 @@ impl Draft {
                 )
             }
         };
-        Ok(unread.saturating_add(input as u64).saturating_mul(UNFOLDED).saturating_add(memory as u64))
+        let segments = self.committed(Kind::DOC_SEGMENTS, key, numax_yjs::stored_bytes)?;
+        let loaded = memory as u64 + segments * UNFOLDED_RICH;
+        Ok(unread.saturating_add(input as u64).saturating_mul(UNFOLDED).saturating_add(loaded))
     }
 
     /// Whether a text has to be loaded as a whole before it is used.
@@ -229,16 +281,15 @@ impl Draft {
 
     /// Takes a text that was waited for.
     pub fn admit(&mut self, Permit(hold): Permit) {
-        let held = HeldText { open: None, cost: Cost::default(), hold };
+        let held = HeldText { open: None, cost: Cost::default(), segment_cost: None, hold };
         self.texts.insert(held.hold.key().clone(), held);
     }
 
     /// The texts that the turn has written.
     pub(super) fn own_texts(&self) -> Vec<Key> {
-        let written = self
-            .texts
-            .iter()
-            .filter(|(_, held)| held.open.as_ref().is_some_and(|open| open.document.has_written()));
+        let written = self.texts.iter().filter(|(_, held)| {
+            held.open.as_ref().is_some_and(|open| open.document.has_written() || open.has_rich_edits())
+        });
         written.map(|(key, _)| key.clone()).collect()
     }
 
@@ -249,10 +300,12 @@ impl Draft {
         for (key, held) in std::mem::take(&mut self.texts) {
             let Some(mut open) = held.open else { continue };
             let written = open.document.take_written();
-            if written.is_empty() {
+            let for_segments = held.segment_cost.and_then(|cost| self.take_segments(&key, &mut open, cost));
+            if written.is_empty() && for_segments.is_none() {
                 held.hold.keep(open);
             } else {
-                let update = written.write_update();
+                let update =
+                    for_segments.filter(|_| written.is_empty()).unwrap_or_else(|| written.write_update());
                 self.usage.settle(held.cost, Cost::text(key.as_bytes(), update.len()));
                 ops.push((key, update.into(), open.writer));
                 holds.push(held.hold, open);
@@ -267,6 +320,7 @@ impl Draft {
     pub(super) fn drop_texts(&mut self) {
         for (_, held) in std::mem::take(&mut self.texts) {
             if let Some(open) = held.open
+                && !open.has_rich_edits()
                 && let Some(document) = open.document.rolled_back()
             {
                 held.hold.keep(Open { document, ..open });
@@ -289,14 +343,15 @@ impl Draft {
     }
 
     /// Edits a text that the turn holds. `bytes` is what that takes of the batch at most, and `grows` what it may add to the
-    /// stored text: with 0 it is held neither to the quota nor to the size of a text.
+    /// stored text: with 0 it is held neither to the quota nor to the size of a text. Returns false, without editing, if
+    /// the text would be too large for a plain document.
     fn text_edit(
         &mut self,
         key: &Key,
         bytes: usize,
         grows: usize,
         edit: impl FnOnce(&mut Document) -> Result<(), EditError>,
-    ) -> Result<(), DraftError> {
+    ) -> Result<bool, DraftError> {
         self.may_add(grows > 0)?;
         if grows > 0 {
             self.text_fits(key, 0)?;
@@ -323,22 +378,17 @@ impl Draft {
                 // What was removed since its rows were last folded is still in them, and not in the whole text.
                 let stored = self.text_held(key)?.0.document.stored_bytes().saturating_add(grows);
                 if stored > MAX_TEXT {
-                    return Err(DraftError::Invalid(format!(
-                        "text too large: {} would take {stored} bytes with its history, the limit is {MAX_TEXT}; remove \
-                         {} units or more at once, or go on under a new key",
-                        named(key),
-                        u64::from(SHRINKS) + stored_name(key.as_bytes()) as u64
-                    )));
+                    return Ok(false);
                 }
             }
             self.usage.replace(cost, new)?;
         }
-        let Some(held) = self.texts.get_mut(key) else { return Ok(()) };
-        let Some(open) = &mut held.open else { return Ok(()) };
+        let Some(held) = self.texts.get_mut(key) else { return Ok(true) };
+        let Some(open) = &mut held.open else { return Ok(true) };
         match edit(&mut open.document) {
             Ok(()) => {
                 held.cost = new;
-                Ok(())
+                Ok(true)
             }
             Err(error) => {
                 // Smaller than what was allowed a moment ago, or no more than it.
@@ -375,8 +425,13 @@ impl Draft {
         Ok(())
     }
 
+    /// Takes hold of a document, and says whether it is plain.
+    fn holds_plain(&mut self, key: &Key) -> Result<bool, DraftError> {
+        Ok(self.text_held(key)?.0.rich.is_none())
+    }
+
     /// The document of a text that the turn holds or takes hold of, and what its edits count.
-    fn text_held(&mut self, key: &Key) -> Result<(&mut Open, Cost), DraftError> {
+    pub(super) fn text_held(&mut self, key: &Key) -> Result<(&mut Open, Cost), DraftError> {
         self.text_hold(key)?;
         if self.texts.get(key).is_some_and(|held| held.open.is_none()) {
             let open = self.text_fresh(key)?;
@@ -391,15 +446,19 @@ impl Draft {
     }
 
     /// Looks at a text: the turn's own if it holds it, or else the committed one.
-    fn text_look<T>(&mut self, key: &Key, look: impl FnOnce(&mut Document) -> T) -> Result<T, DraftError> {
+    pub(super) fn text_look<T>(
+        &mut self,
+        key: &Key,
+        look: impl FnOnce(&mut Open) -> Result<T, numax_yjs::Error>,
+    ) -> Result<T, DraftError> {
         allowed(key.as_bytes())?;
         if self.texts.contains_key(key) {
-            return Ok(look(&mut self.text_held(key)?.0.document));
+            return Ok(look(self.text_held(key)?.0)?);
         }
         let mut open = self.text_fresh(key)?;
-        let result = look(&mut open.document);
+        let result = look(&mut open);
         self.reader.shared.texts.keep(key, open);
-        Ok(result)
+        Ok(result?)
     }
 
     /// The committed document: the one in memory brought up to date, or a new one.
@@ -409,38 +468,55 @@ impl Draft {
         let (writer, generation) = (shared.draw_origin(), shared.generation());
         let new = || Open {
             document: Document::new(shared.text_client(&writer)),
+            rich: None,
             writer,
             generation,
             version: text::Version(0),
             stored: 0,
         };
         let mut open = texts.take(key).filter(|open| open.writer == writer).unwrap_or_else(new);
-        if open.generation != generation {
+        if open.generation != generation && open.rich.is_some() {
+            open = new();
+        } else if open.generation != generation {
             // Versions start over. What is in the document is in the text.
             (open.generation, open.version) = (generation, text::Version(0));
         }
-        let read_on = |from| {
-            self.committed(Kind::Doc, key, |rows| {
-                let news = text::read_since(rows, from)?;
-                Ok::<_, ApplyError>((news, text::stored_bytes(rows)?))
-            })
-        };
-        let mut read = read_on(open.version);
-        if matches!(&read, Ok(((_, version), _)) if *version < open.version) {
+        let before = open.version;
+        let mut read = self.text_refresh(key, &mut open);
+        if read.is_ok() && open.version < before {
             // Some of what is in the document was rolled back.
             open = new();
-            read = read_on(open.version);
+            read = self.text_refresh(key, &mut open);
         }
-        let ((news, version), stored) = match read {
-            Ok(read) => read,
+        match read {
+            Ok(()) => Ok(open),
             Err(error) => {
                 if open.version > text::Version(0) {
                     texts.keep(key, open);
                 }
-                return Err(error);
+                Err(error)
             }
-        };
-        open.document.load(news);
-        Ok(Open { version, stored, ..open })
+        }
+    }
+
+    /// Reads what was committed since a document's version.
+    fn text_refresh(&self, key: &Key, open: &mut Open) -> Result<(), DraftError> {
+        let stored = self.committed(Kind::Doc, key, |rows| text::stored_bytes(rows))?;
+        if open.rich.is_none() {
+            let (news, version) =
+                self.committed(Kind::Doc, key, |rows| text::read_since(rows, open.version))?;
+            // Asked last, so that a plain document never has the version of a rich edit.
+            if version == open.version
+                || !self.committed(Kind::DOC_SEGMENTS, key, |rows| numax_yjs::is_rich(rows))?
+            {
+                open.document.load(news);
+                (open.version, open.stored) = (version, stored);
+                return Ok(());
+            }
+            (open.document, open.version) = (Document::new(0), text::Version(0));
+        }
+        open.version = self.rich_refresh(key, open.rich.get_or_insert_default(), open.version)?;
+        open.stored = stored;
+        Ok(())
     }
 }

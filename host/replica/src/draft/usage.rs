@@ -34,6 +34,9 @@ const MAX_REPLACED: usize = REPLACED_PER_BYTE * MAX_BATCH_BYTES;
 /// Bytes of memory for an operation beside its own: its place in a tree that may be half empty, and what allocations are rounded up by.
 const OP_MEMORY: usize = 256;
 
+/// Bytes of a segment's row for its name and headers.
+const SEGMENT_ROW: usize = 32;
+
 /// What a counter's totals take.
 const TOTALS: usize = 20;
 
@@ -104,6 +107,23 @@ impl Cost {
         Self::op(key, 0, 0, value.map_or(0, <[u8]>::len))
     }
 
+    /// The rows of a segment of a rich document.
+    pub(super) fn segment(key: &[u8], bytes: usize) -> Self {
+        let row = |value| Self::op(key, SEGMENT_ROW, 1, value);
+        (0..=(bytes + SEGMENT_ROW) / MAX_VALUE).fold(row(bytes), |sum, _| sum.plus(row(0)))
+    }
+
+    fn minus(self, other: Self) -> Self {
+        Self {
+            ops: self.ops.saturating_sub(other.ops),
+            bytes: self.bytes.saturating_sub(other.bytes),
+            dots: self.dots.saturating_sub(other.dots),
+            replaces: self.replaces.saturating_sub(other.replaces),
+            folds: self.folds.saturating_sub(other.folds),
+            names: self.names.saturating_sub(other.names),
+        }
+    }
+
     /// The cost of both.
     pub(super) fn plus(self, other: Self) -> Self {
         Self {
@@ -127,15 +147,7 @@ impl Usage {
     /// # Errors
     /// When the batch would be too large; nothing is counted then.
     pub(super) fn replace(&mut self, old: Cost, new: Cost) -> Result<(), DraftError> {
-        let sum = Cost {
-            ops: self.0.ops.saturating_sub(old.ops),
-            bytes: self.0.bytes.saturating_sub(old.bytes),
-            dots: self.0.dots.saturating_sub(old.dots),
-            replaces: self.0.replaces.saturating_sub(old.replaces),
-            folds: self.0.folds.saturating_sub(old.folds),
-            names: self.0.names.saturating_sub(old.names),
-        }
-        .plus(new);
+        let sum = self.0.minus(old).plus(new);
         let limits = [
             (sum.ops, MAX_BATCH_OPS, "operations"),
             (sum.bytes, MAX_BATCH_BYTES, "bytes"),
@@ -161,6 +173,25 @@ impl Usage {
     /// Counts the bytes that an operation has turned out to take in place of its bound.
     pub(super) fn settle(&mut self, bound: Cost, exact: Cost) {
         self.0.bytes = self.0.bytes.saturating_sub(bound.bytes).saturating_add(exact.bytes);
+    }
+
+    /// Counts `new` in place of `old`, where it is known to fit.
+    pub(super) fn recount(&mut self, old: Cost, new: Cost) {
+        self.0 = self.0.minus(old).plus(new);
+    }
+
+    /// What is left of the batch to compact a rich document.
+    pub(super) fn compaction_budget(&self, key: &[u8]) -> numax_yjs::Budget {
+        const ROWS: usize = 128;
+        /// A row has a dot for each node that wrote the same segment concurrently.
+        const DOTS: usize = 16;
+        const READ: usize = 8 << 20;
+        let rows = ROWS
+            .min(MAX_BATCH_OPS.saturating_sub(self.0.ops))
+            .min(MAX_BATCH_DOTS.saturating_sub(self.0.dots) / DOTS);
+        let taken = self.0.bytes + rows * Op::bound(key.len(), SEGMENT_ROW, DOTS, 0);
+        let read = READ.saturating_sub(self.0.replaces.saturating_sub(self.0.folds));
+        numax_yjs::Budget { read, write: MAX_BATCH_BYTES.saturating_sub(taken), rows }
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -119,10 +119,10 @@ impl StateView {
         for_each_row(&*self.rows, Table::Rows, |row, value| {
             let name = [&[Table::Rows as u8], &row[..]].concat();
             if let Some((kind, key, _)) = name::parse(&name)
-                && let Some(index) = Kind::ALL.iter().position(|family| *family == kind)
+                && let Some(index) = Kind::ALL.iter().position(|family| *family == kind.public())
             {
                 let current = Some((kind, key));
-                sizes[index].0 += u64::from(previous != current);
+                sizes[index].0 += u64::from(previous != current && kind != Kind::DOC_SEGMENTS);
                 sizes[index].1 += (row.len() + value.len()) as u64;
                 previous = current;
             }

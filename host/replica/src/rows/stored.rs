@@ -29,13 +29,20 @@ pub struct Keys {
 impl Keys {
     /// The names of their rows.
     pub(crate) fn ranges(&self) -> Vec<Range> {
+        match self.kind {
+            Some(family) => family.stored().flat_map(|kind| self.ranges_of(Some(kind))).collect(),
+            None => self.ranges_of(None),
+        }
+    }
+
+    fn ranges_of(&self, kind: Option<Kind>) -> Vec<Range> {
         let name = |key: &str| {
             let key = key.as_bytes();
-            Bytes::from(self.kind.map_or_else(|| name::local(key), |kind| name::key_prefix(kind, key)))
+            Bytes::from(kind.map_or_else(|| name::local(key), |kind| name::key_prefix(kind, key)))
         };
         let range = |from, to| Range { from, to, back: false };
         let (from, reserved) = (name(&self.start), name(RESERVED_PREFIX));
-        match self.kind {
+        match kind {
             _ if self.below && reserved.len() > from.len() && reserved.starts_with(&from) => {
                 let behind = range(past(&reserved).unwrap_or_default(), past(&from));
                 vec![range(from, Some(reserved)), behind]

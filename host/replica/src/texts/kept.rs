@@ -20,7 +20,7 @@ pub(super) struct Kept {
 }
 
 fn bytes(open: &Open) -> usize {
-    open.document.memory().max(LEAST)
+    open.memory().max(LEAST)
 }
 
 impl Kept {

@@ -6,6 +6,7 @@ use std::{
 };
 
 use numax_crdt::{Key, Origin, family::text::Version, text::Document};
+use numax_yjs::RichDocument;
 use tokio::sync::oneshot;
 
 use super::kept::Kept;
@@ -20,6 +21,8 @@ const SLOW_TO_FREE: usize = 2 << 20;
 #[derive(Debug)]
 pub(crate) struct Open {
     pub(crate) document: Document,
+    /// Once this is set, `document` only holds the plain edits that the open turn made before.
+    pub(crate) rich: Option<Box<RichDocument>>,
     /// Whose edits go into it.
     pub(crate) writer: Origin,
     /// The committed updates in it, of one generation of rows.
@@ -27,6 +30,16 @@ pub(crate) struct Open {
     pub(crate) version: Version,
     /// The bytes that the text took in storage when it was brought up to date.
     pub(crate) stored: u64,
+}
+
+impl Open {
+    pub(crate) fn memory(&self) -> usize {
+        self.document.memory() + self.rich.as_ref().map_or(0, |rich| rich.memory())
+    }
+
+    pub(crate) fn has_rich_edits(&self) -> bool {
+        self.rich.as_ref().is_some_and(|rich| rich.has_written())
+    }
 }
 
 /// All texts that somebody holds, waits for, or read not long ago.
@@ -88,6 +101,11 @@ impl Texts {
         self.max_kept_bytes / 2
     }
 
+    /// Bytes of memory that Yrs may take while it reads a rich document.
+    pub(crate) fn read_memory(&self) -> usize {
+        self.max_kept_bytes.saturating_mul(2)
+    }
+
     pub(crate) fn new(max_kept_bytes: usize) -> Self {
         Self { table: Mutex::default(), max_kept_bytes }
     }
@@ -135,7 +153,7 @@ impl Texts {
 
     /// The bytes in memory and in storage of one that is there.
     pub(crate) fn kept_size(&self, key: &Key) -> Option<(usize, u64)> {
-        self.table().kept.get(key).map(|open| (open.document.memory(), open.stored))
+        self.table().kept.get(key).map(|open| (open.memory(), open.stored))
     }
 
     /// Puts a document back to memory, without anything that is not committed.
@@ -145,7 +163,7 @@ impl Texts {
             return;
         }
         let gone = self.table().kept.put(key, open, self.max_kept_bytes);
-        if gone.iter().map(|open| open.document.memory()).sum::<usize>() > SLOW_TO_FREE {
+        if gone.iter().map(Open::memory).sum::<usize>() > SLOW_TO_FREE {
             // They may be another module's, and this may be the committer. Without a thread they are freed here.
             let _ = std::thread::Builder::new().name("numax-free".to_owned()).spawn(move || drop(gone));
         }
@@ -264,7 +282,14 @@ mod tests {
         document.insert(0, &"x".repeat(units)).unwrap();
         texts.keep(
             &key,
-            Open { document, writer: Origin::default(), generation: 0, version: Version(1), stored: 1 },
+            Open {
+                document,
+                rich: None,
+                writer: Origin::default(),
+                generation: 0,
+                version: Version(1),
+                stored: 1,
+            },
         );
         key
     }

@@ -48,7 +48,8 @@ impl Filter {
         }
         let Some(batch) = batch else { return self.takes_all_batches() };
         let writes = |op: &Op| {
-            self.key.as_ref().is_none_or(|key| *key == op.key) && self.kind.is_none_or(|kind| kind == op.kind)
+            self.key.as_ref().is_none_or(|key| *key == op.key)
+                && self.kind.is_none_or(|kind| kind == op.kind.public())
         };
         self.origin.as_ref().is_none_or(|origin| origin.matches(&batch.origin))
             && self.seq.as_ref().is_none_or(|seq| seq.contains(&batch.seq))

@@ -1,4 +1,4 @@
-//! `numax:runtime/docs`. Documents have one part in this version, a text.
+//! `numax:runtime/docs`.
 
 use super::bindings::host::common::{KeyPage, Range};
 use super::bindings::host::docs::Host;
@@ -9,20 +9,7 @@ use numax_crdt::Kind::Doc;
 use numax_crdt::limits::{MAX_KEY, MAX_TEXT, MAX_TEXT_UPDATE};
 use numax_policy::Capability;
 use numax_replica::{Draft, DraftError};
-use serde_json::json;
-
-/// The part that there is.
-const PART: &str = "text";
-
-fn is_text(part: &str) -> Answer<()> {
-    fits("part", part.len(), MAX_KEY)?;
-    match part {
-        PART => Ok(()),
-        _ => Err(SessionError::Invalid(format!(
-            "documents have the part {PART:?} only in this version, not {part:?}"
-        ))),
-    }
-}
+use numax_yjs::MAX_EDIT;
 
 fn units(text: &str) -> u32 {
     // A text ends long before.
@@ -35,8 +22,8 @@ fn common(one: impl Iterator<Item = char>, other: impl Iterator<Item = char>) ->
 }
 
 /// Makes a text that the turn holds read `new` by one insertion and one removal.
-fn set(draft: &mut Draft, key: &Key, new: &str) -> Result<(), DraftError> {
-    let old = draft.text_read(key)?;
+fn set(draft: &mut Draft, key: &Key, part: &str, new: &str) -> Result<(), DraftError> {
+    let old = draft.text_read_part(key, part)?;
     if old == new {
         return Ok(());
     }
@@ -46,7 +33,7 @@ fn set(draft: &mut Draft, key: &Key, new: &str) -> Result<(), DraftError> {
     let end = common(old.chars().rev(), new.chars().rev());
     let changed = |text: &str| text.get(..text.len() - end).unwrap_or_default().to_owned();
     let (gone, here) = (changed(old), changed(new));
-    draft.text_replace(key, at, units(&gone), &here)
+    draft.text_replace_part(key, part, at, units(&gone), &here)
 }
 
 impl Session {
@@ -72,34 +59,34 @@ impl Session {
 
 impl Host for Session {
     async fn get(&mut self, key: String, part: String) -> Answer<String> {
-        is_text(&part)?;
-        let text = self.read_doc(&key, move |d, key| d.text_read(key)).await?;
+        fits("part", part.len(), MAX_KEY)?;
+        let text = self.read_doc(&key, move |d, key| d.text_read_part(key, &part)).await?;
         self.give(text)
     }
 
     async fn json(&mut self, key: String) -> Answer<String> {
-        let text = self.read_doc(&key, move |d, key| d.text_read(key)).await?;
-        let parts = if text.is_empty() { json!({}) } else { json!({ PART: [{ "insert": text }] }) };
-        self.give(parts.to_string())
+        let json = self.read_doc(&key, Draft::text_json).await?;
+        self.give(json)
     }
 
     async fn set(&mut self, key: String, part: String, value: String) -> Answer<()> {
-        is_text(&part)?;
+        fits("part", part.len(), MAX_KEY)?;
         let key = self.writable(Doc, &key, value.len())?;
         // What it does not change shows what was there.
         self.authorise(Capability::Read(Doc.into()), key.as_str().unwrap_or_default(), Cost::Free)?;
-        self.edit(key, value.len(), move |d, key| set(d, key, &value)).await
+        self.edit(key, value.len(), move |d, key| set(d, key, &part, &value)).await
     }
 
     async fn insert(&mut self, key: String, part: String, index: u32, chunk: String) -> Answer<()> {
-        is_text(&part)?;
+        fits("part", part.len(), MAX_KEY)?;
         fits("chunk", chunk.len(), MAX_TEXT_UPDATE)?;
-        self.write_doc(&key, chunk.len(), move |d, key| d.text_insert(key, index, &chunk)).await
+        self.write_doc(&key, chunk.len(), move |d, key| d.text_replace_part(key, &part, index, 0, &chunk))
+            .await
     }
 
     async fn remove(&mut self, key: String, part: String, index: u32, length: u32) -> Answer<()> {
-        is_text(&part)?;
-        self.write_doc(&key, 0, move |d, key| d.text_remove(key, index, length)).await
+        fits("part", part.len(), MAX_KEY)?;
+        self.write_doc(&key, 0, move |d, key| d.text_replace_part(key, &part, index, length, "")).await
     }
 
     async fn clear(&mut self, key: String) -> Answer<()> {
@@ -113,7 +100,7 @@ impl Host for Session {
 
     async fn diff(&mut self, key: String, since: Option<Vec<u8>>) -> Answer<Vec<u8>> {
         let (key, bytes) = (self.readable(Doc, &key)?, since.as_ref().map_or(0, Vec::len));
-        // A document's own vector is smaller than the document.
+        // Enough for 150,000 clients.
         fits("state vector", bytes, MAX_TEXT)?;
         let _held = self.hold_bytes(bytes)?;
         let update = self.step_apart(key, bytes, move |d, key| d.text_diff(key, since.as_deref())).await?;
@@ -121,7 +108,7 @@ impl Host for Session {
     }
 
     async fn apply_update(&mut self, key: String, update: Vec<u8>) -> Answer<()> {
-        fits("text update", update.len(), MAX_TEXT_UPDATE)?;
+        fits("text update", update.len(), MAX_EDIT)?;
         self.write_doc(&key, update.len(), move |d, key| d.text_apply_update(key, &update)).await
     }
 

@@ -1,0 +1,197 @@
+//! Rich documents in a draft.
+//!
+//! A document is plain until an edit needs more: other content than the unformatted part `text`, or more space. From then on
+//! its edits are written as segments. Each such batch also has a plain update, usually an empty one. So key listings, watchers
+//! and versions work alike for both kinds.
+
+use std::{
+    cell::RefCell,
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use numax_crdt::{
+    Key, Kind,
+    family::text::Version,
+    text::{Document, EditError, ROOT},
+};
+use numax_yjs::{Content, Error, ReadLimits, RichDocument, RowChange, Update};
+use serde_json::json;
+
+use super::{Cost, Draft, DraftError, RowWrite, Takes};
+use crate::{rows::view::View, texts::Open};
+
+/// How long Yrs may take to put a document together. Only contrived documents come near this.
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Bytes of a turn's deletions that are repeated in its plain update, to free the plain text.
+const MAX_PLAIN_DELETIONS: usize = 64 << 10;
+
+impl From<Error> for DraftError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Unreadable(_) => Self::Unavailable(error.to_string()),
+            _ => Self::Invalid(error.to_string()),
+        }
+    }
+}
+
+/// Puts a rich document together within `memory` bytes. Blocks.
+///
+/// # Errors
+/// See [`Content::of`].
+pub fn read_content(document: &RichDocument, client: u64, memory: usize) -> Result<Content, Error> {
+    let start = Instant::now();
+    Content::of(document, client, &ReadLimits { memory, is_late: &|| start.elapsed() > READ_TIMEOUT })
+}
+
+impl Draft {
+    /// Whether a document is stored as a rich one.
+    ///
+    /// # Errors
+    /// See [`DraftError`], as for every function here.
+    pub fn text_is_rich(&mut self, key: &Key) -> Result<bool, DraftError> {
+        self.text_look(key, |open| Ok(open.rich.is_some()))
+    }
+
+    /// The text of a part, without formatting.
+    ///
+    /// # Errors
+    /// [`DraftError::Invalid`] also when the part is not a text.
+    pub fn text_read_part(&mut self, key: &Key, part: &str) -> Result<String, DraftError> {
+        let memory = self.reader.shared.texts.read_memory();
+        self.text_look(key, |open| match &open.rich {
+            Some(rich) => read_content(rich, 0, memory)?.text(part),
+            None if part == ROOT => Ok(open.document.text()),
+            None => Ok(String::new()),
+        })
+    }
+
+    /// The whole document as JSON.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_json(&mut self, key: &Key) -> Result<String, DraftError> {
+        let memory = self.reader.shared.texts.read_memory();
+        let parts = self.text_look(key, |open| match &open.rich {
+            Some(rich) => read_content(rich, 0, memory)?.json(),
+            None if open.document.size() == 0 => Ok(json!({})),
+            None => Ok(json!({ ROOT: [{ "insert": open.document.text() }] })),
+        })?;
+        Ok(parts.to_string())
+    }
+
+    /// Whether a Yjs update would change the document.
+    ///
+    /// # Errors
+    /// [`DraftError::Invalid`] also when the update is malformed.
+    pub fn text_has_news(&mut self, key: &Key, update: &[u8]) -> Result<bool, DraftError> {
+        self.look_as_rich(key, |rich| Ok(!rich.news(&Update::decode(update)?)?.is_empty()))
+    }
+
+    /// Checks a Yjs update of any size, and splits what is new in it. Apply the pieces in order, each in its own turn.
+    ///
+    /// # Errors
+    /// See [`text_apply_update`](Self::text_apply_update).
+    pub fn text_split_update(&mut self, key: &Key, update: &[u8]) -> Result<Vec<Bytes>, DraftError> {
+        let client = self.reader.shared.text_client(&self.reader.shared.draw_origin());
+        self.look_as_rich(key, |rich| rich.split(&rich.foreign_news(update, client)?))
+    }
+
+    fn look_as_rich<T>(
+        &mut self,
+        key: &Key,
+        look: impl FnOnce(&mut RichDocument) -> Result<T, Error>,
+    ) -> Result<T, DraftError> {
+        self.text_look(key, |open| match &mut open.rich {
+            Some(rich) => look(rich),
+            None => look(&mut RichDocument::from_plain(&open.document.state())?),
+        })
+    }
+
+    pub(super) fn rich_replace(
+        &mut self,
+        key: &Key,
+        part: &str,
+        index: u32,
+        len: u32,
+        chunk: &str,
+    ) -> Result<(), DraftError> {
+        let memory = self.reader.shared.texts.read_memory();
+        self.rich_edit(key, false, |rich, client| {
+            let edit = read_content(rich, client, memory)?.replace(part, index, len, chunk)?;
+            let news = rich.news(&edit)?;
+            // A peer has stored unplaceable items under this node's client id.
+            if edit.inserts() && !news.inserts() { Err(EditError::Contested.into()) } else { Ok(news) }
+        })
+    }
+
+    /// Adds the news that `edit` makes of the document and the node's client id. A plain document becomes rich only if that
+    /// succeeds. An edit that `clears` is exempt from the quota, and continues compaction even if nothing is left to delete.
+    pub(super) fn rich_edit(
+        &mut self,
+        key: &Key,
+        clears: bool,
+        edit: impl FnOnce(&mut RichDocument, u64) -> Result<Update, Error>,
+    ) -> Result<(), DraftError> {
+        let (shared, mut converted) = (self.reader.shared.clone(), None);
+        let (open, _) = self.text_held(key)?;
+        let rich = match &mut open.rich {
+            Some(rich) => rich,
+            None => converted.insert(Box::new(RichDocument::from_plain(&open.document.state())?)),
+        };
+        let news = edit(rich, shared.text_client(&open.writer))?;
+        if news.is_empty() && !clears {
+            return Ok(());
+        }
+        let size = rich.check(&news)?;
+        let grows = !clears && !rich.shrinks(&news);
+        self.may_add(grows)?;
+        let cost = Cost::segment(key.as_bytes(), size)
+            .plus(Cost::text(key.as_bytes(), 4 + size.min(MAX_PLAIN_DELETIONS)));
+        let Some(held) = self.texts.get_mut(key) else { return Ok(()) };
+        self.usage.replace(held.segment_cost.unwrap_or_default(), cost)?;
+        held.segment_cost = Some(cost);
+        if let Some(open) = &mut held.open {
+            open.rich.get_or_insert_with(|| converted.unwrap_or_default()).add(news);
+        }
+        Ok(())
+    }
+
+    /// Adds the rows of a rich document's edits and compactions to the batch. If there are any, returns the plain update for them.
+    pub(super) fn take_segments(&mut self, key: &Key, open: &mut Open, reserved: Cost) -> Option<Vec<u8>> {
+        let rich = open.rich.as_mut()?;
+        // The rich document has a copy.
+        open.document = Document::new(0);
+        let deletions = Some(rich.plain_deletions()).filter(|update| update.size() <= MAX_PLAIN_DELETIONS);
+        let plain = deletions.unwrap_or_default().encode();
+        let write = |RowChange { name, value, replaces }| {
+            (name, RowWrite { takes: Takes::All, put: value, replaces })
+        };
+        let mut writes = BTreeMap::new();
+        // A compaction can write a segment that it has just removed. The later change counts.
+        writes.extend(rich.commit(&mut self.usage.compaction_budget(key.as_bytes())).into_iter().map(write));
+        if writes.is_empty() {
+            return None;
+        }
+        let rows = writes.iter().map(|(name, write)| Cost::row(key.as_bytes(), name, write));
+        self.usage.recount(reserved, rows.fold(Cost::text(key.as_bytes(), plain.len()), Cost::plus));
+        self.values.insert((Kind::DOC_SEGMENTS, key.clone()), writes);
+        Some(plain)
+    }
+
+    /// Brings a rich document from version `known` up to date.
+    pub(super) fn rich_refresh(
+        &self,
+        key: &Key,
+        rich: &mut RichDocument,
+        known: Version,
+    ) -> Result<Version, DraftError> {
+        let rich = RefCell::new(rich);
+        self.access(|access| {
+            let [plain, segments] = [Kind::Doc, Kind::DOC_SEGMENTS].map(|kind| View::new(access, kind, key));
+            rich.borrow_mut().refresh(&plain, &segments, known)
+        })
+    }
+}
