@@ -143,11 +143,11 @@ export const lists = {
   set: (key, id, x) => write('lists', key, present(key, id), x),
 };
 
-/** A text is a list of characters. */
-function text(key, part = 'text') {
-  const characters = names('docs', key).sort().map((at) => Memory.here.read('docs', key, at));
-  return part === 'text' ? characters.join('') : refuse(`documents have the part text only in this version, not ${part}`);
-}
+/** A text is a list of characters. Each is named by its position, a space and its part. */
+const partOf = (name) => name.slice(name.indexOf(' ') + 1);
+const parts = (key) => [...new Set(names('docs', key).map(partOf))].sort(order);
+const characters = (key, part) => names('docs', key).filter((name) => partOf(name) === part).sort();
+const text = (key, part) => characters(key, part).map((name) => Memory.here.read('docs', key, name)).join('');
 
 /** The number of characters that are so many UTF-16 units long. */
 function count(whole, units) {
@@ -156,32 +156,36 @@ function count(whole, units) {
   return [...before].length;
 }
 
-function splice(key, start, end, chunk) {
-  const taken = names('docs', key).sort();
+function splice(key, part, start, end, chunk) {
+  const taken = characters(key, part).map((name) => name.split(' ')[0]);
   let at = taken[start - 1];
   for (const character of fitting('an edit', chunk, MAX.value)) {
     at = Memory.here.position(at, taken[start]);
-    Memory.here.write('docs', key, at, character);
+    Memory.here.write('docs', key, `${at} ${part}`, character);
   }
-  for (const gone of taken.slice(start, end)) Memory.here.write('docs', key, gone);
+  for (const gone of taken.slice(start, end)) Memory.here.write('docs', key, `${gone} ${part}`);
 }
 
-const edit = (key, old, index, length, chunk) => splice(key, count(old, index), count(old, index + length), chunk);
+function edit(key, part, index, length, chunk) {
+  const old = text(key, part);
+  splice(key, part, count(old, index), count(old, index + length), chunk);
+}
+
 const noYjs = () => refuse('a node in memory has no Yjs updates; test with numax run', 'unavailable');
 
 export const docs = {
   get: text,
-  json: (key) => JSON.stringify(text(key) ? { text: [{ insert: text(key) }] } : {}),
+  json: (key) => JSON.stringify(Object.fromEntries(parts(key).map((part) => [part, [{ insert: text(key, part) }]]))),
   set(key, part, value) {
     const [old, wanted] = [[...text(key, part)], [...value]];
     let [head, tail] = [0, 0];
     while (head < Math.min(old.length, wanted.length) && old[head] === wanted[head]) head += 1;
     while (tail < Math.min(old.length, wanted.length) - head && old.at(-1 - tail) === wanted.at(-1 - tail)) tail += 1;
-    splice(key, head, old.length - tail, wanted.slice(head, wanted.length - tail).join(''));
+    splice(key, part, head, old.length - tail, wanted.slice(head, wanted.length - tail).join(''));
   },
-  insert: (key, part, index, chunk) => edit(key, text(key, part), index, 0, chunk),
-  remove: (key, part, index, length) => edit(key, text(key, part), index, length, ''),
-  clear: (key) => docs.set(key, 'text', ''),
+  insert: (key, part, index, chunk) => edit(key, part, index, 0, chunk),
+  remove: (key, part, index, length) => edit(key, part, index, length, ''),
+  clear: (key) => parts(key).forEach((part) => docs.set(key, part, '')),
   keys: (within) => page(keys('docs', within)),
   stateVector: noYjs,
   diff: noYjs,

@@ -216,23 +216,30 @@ class Lists(Fields):
 
 
 characters = Fields("docs")
-"""A text is a list of characters."""
+"""A text is a list of characters. Each is named by its position, a space and its part."""
 
 
-def text(key: str, part: str = "text") -> str:
-    found = characters.get_many(key, characters.names(key))
-    return "".join(found) if part == "text" else refuse(f"documents have the part text only in this version, not {part!r}")
+def positions(key: str) -> dict[str, list[str]]:
+    parts: dict[str, list[str]] = {}
+    for name in characters.names(key):
+        at, _, part = name.partition(" ")
+        parts.setdefault(part, []).append(at)
+    return parts
 
 
-def splice(key: str, start: int, end: int, chunk: str) -> None:
-    taken = ["", *characters.names(key), ""]
+def text(key: str, part: str) -> str:
+    return "".join(characters.get_many(key, [f"{at} {part}" for at in positions(key).get(part, [])]))
+
+
+def splice(key: str, part: str, start: int, end: int, chunk: str) -> None:
+    taken = ["", *positions(key).get(part, []), ""]
     fit("an edit", chunk, MAX_VALUE)
     for at in taken[start + 1 : end + 1]:
-        Memory.here.write("docs", key, at, None)
+        Memory.here.write("docs", key, f"{at} {part}", None)
     at = taken[start]
     for character in chunk:
         at = Memory.here.position(at, taken[end + 1])
-        Memory.here.write("docs", key, at, character)
+        Memory.here.write("docs", key, f"{at} {part}", character)
 
 
 def edit(key: str, part: str, index: int, length: int, chunk: str = "") -> None:
@@ -240,14 +247,19 @@ def edit(key: str, part: str, index: int, length: int, chunk: str = "") -> None:
     ends = [0, *accumulate(1 if character <= "\uffff" else 2 for character in text(key, part))]
     if index not in ends or index + length not in ends:
         refuse("an index is not between two characters of the text")
-    splice(key, ends.index(index), ends.index(index + length), chunk)
+    splice(key, part, ends.index(index), ends.index(index + length), chunk)
 
 
-def set_text(key: str, part: str = "text", new: str = "") -> None:
+def set_text(key: str, part: str, new: str) -> None:
     old = text(key, part)
     head = len(os.path.commonprefix([old, new]))
     tail = len(os.path.commonprefix([old[head:][::-1], new[head:][::-1]]))
-    splice(key, head, len(old) - tail, new[head : len(new) - tail])
+    splice(key, part, head, len(old) - tail, new[head : len(new) - tail])
+
+
+def clear_texts(key: str) -> None:
+    for part in positions(key):
+        set_text(key, part, "")
 
 
 def no_yjs(*_: Any) -> NoReturn:
@@ -285,9 +297,9 @@ counters, pn_counters = tallies(Fields("counters"), 0, 2**64 - 1), tallies(Field
 registers, local = singles(Fields("registers")), singles(Fields("local"))
 maps, sets, lists = Fields("maps"), Fields("sets"), Lists("lists")
 docs = SimpleNamespace(
-    get=text, set=set_text, clear=set_text, remove=edit, keys=characters.keys, state_vector=no_yjs, diff=no_yjs, apply_update=no_yjs,
+    get=text, set=set_text, clear=clear_texts, remove=edit, keys=characters.keys, state_vector=no_yjs, diff=no_yjs, apply_update=no_yjs,
     insert=lambda key, part, index, chunk: edit(key, part, index, 0, chunk),
-    json=lambda key: json.dumps({"text": [{"insert": text(key)}]} if text(key) else {}),
+    json=lambda key: json.dumps({part: [{"insert": text(key, part)}] for part in sorted(positions(key))}),
 )
 turn = SimpleNamespace(lock_here=lambda name: None, commit=lambda: Memory.here.commit(), rollback=lambda: Memory.here.rollback())
 """One call at a time runs on nodes in memory, so a lock is always free."""

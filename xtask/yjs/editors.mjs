@@ -156,18 +156,16 @@ editors[0].text.insert(1, '-');
 const cut = await converge(editors);
 assert.ok(cut.text.startsWith('\ufffd-\ufffd'), JSON.stringify(cut.text.slice(0, 5)));
 
-// What is not plain text, or comes before what it builds on, is refused with a reason, and the node is as before.
+// What comes before what it builds on is refused with a reason, and the node is as before.
 const other = new Y.Doc();
 const updates = [];
 other.on('update', (update) => updates.push(update));
 other.getText('text').insert(0, 'one');
 other.getText('text').insert(3, 'two');
 other.getText('text').insert(0, 'bold', { bold: true });
-other.getMap('map').set('a', 1);
 for (const [update, why] of [
   [updates[1], 'builds on edits'],
-  [updates[2], 'formatting'],
-  [Y.encodeStateAsUpdate(other), 'only the plain text'],
+  [updates[2], 'builds on edits'],
 ]) {
   const [answer] = await tell(nodes[0], text('apply-update', hex(update)));
   assert.equal(answer.fails, 'invalid');

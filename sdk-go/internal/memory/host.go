@@ -111,7 +111,7 @@ func init() {
 	docs.Memory.Get, docs.Memory.Json, docs.Memory.Set, docs.Memory.Keys = text, docJSON, setText, doc.keys
 	docs.Memory.Insert = func(key, part string, index uint32, chunk string) { edit(key, part, index, 0, chunk) }
 	docs.Memory.Remove = func(key, part string, index, length uint32) { edit(key, part, index, length, "") }
-	docs.Memory.Clear = func(key string) { setText(key, "text", "") }
+	docs.Memory.Clear = clearDoc
 	docs.Memory.StateVector = func(string) []byte { panic(noYjs) }
 	docs.Memory.Diff = func(string, types.Option[[]byte]) []byte { panic(noYjs) }
 	docs.Memory.ApplyUpdate = func(string, []byte) { panic(noYjs) }

@@ -223,29 +223,49 @@ func present(key, id string) string {
 	return id
 }
 
+// positions lists the characters of each part. A character is named by its position, a space and its part.
+func positions(key string) map[string][]string {
+	parts := map[string][]string{}
+	for _, name := range doc.names(key) {
+		at, part, _ := strings.Cut(name, " ")
+		parts[part] = append(parts[part], at)
+	}
+	return parts
+}
+
 func text(key, part string) string {
-	require(part == "text", "documents have the part text only in this version, not %q", part)
-	return string(slices.Concat(each(of(key, doc.read))(doc.names(key))...))
+	var characters []byte
+	for _, at := range positions(key)[part] {
+		characters = append(characters, doc.read(key, at+" "+part)...)
+	}
+	return string(characters)
 }
 
 func docJSON(key string) string {
-	if doc.size(key) == 0 {
-		return "{}"
+	parts := map[string][]map[string]string{}
+	for part := range positions(key) {
+		parts[part] = []map[string]string{{"insert": text(key, part)}}
 	}
-	quoted, _ := json.Marshal(text(key, "text")) // every string has a form in JSON
-	return fmt.Sprintf(`{"text":[{"insert":%s}]}`, quoted)
+	encoded, _ := json.Marshal(parts) // every string has a form in JSON
+	return string(encoded)
 }
 
-func splice(key string, start, end int, chunk string) {
+func clearDoc(key string) {
+	for part := range positions(key) {
+		setText(key, part, "")
+	}
+}
+
+func splice(key, part string, start, end int, chunk string) {
 	require(len(chunk) <= maxValue, "an edit has at most %d bytes", maxValue)
-	taken := slices.Concat([]string{""}, doc.names(key), []string{""})
+	taken := slices.Concat([]string{""}, positions(key)[part], []string{""})
 	for _, at := range taken[start+1 : end+1] {
-		Here.write(row{doc, key}, at, nil, Here.time())
+		Here.write(row{doc, key}, at+" "+part, nil, Here.time())
 	}
 	at := taken[start]
 	for _, character := range chunk {
 		at = Here.position(at, taken[end+1])
-		Here.write(row{doc, key}, at, []byte(string(character)), Here.time())
+		Here.write(row{doc, key}, at+" "+part, []byte(string(character)), Here.time())
 	}
 }
 
@@ -257,7 +277,7 @@ func edit(key, part string, index, length uint32, chunk string) {
 	}
 	start, end := slices.Index(ends, int(index)), slices.Index(ends, int(index)+int(length))
 	require(start >= 0 && end >= 0, "an index is not between two characters of the text")
-	splice(key, start, end, chunk)
+	splice(key, part, start, end, chunk)
 }
 
 func setText(key, part, value string) {
@@ -268,5 +288,5 @@ func setText(key, part, value string) {
 	for tail < min(len(old), len(wanted))-head && old[len(old)-1-tail] == wanted[len(wanted)-1-tail] {
 		tail++
 	}
-	splice(key, head, len(old)-tail, string(wanted[head:len(wanted)-tail]))
+	splice(key, part, head, len(old)-tail, string(wanted[head:len(wanted)-tail]))
 }

@@ -7836,16 +7836,15 @@ pub mod numax {
                 }
             }
         }
-        /// Documents that many edit at once: Yjs documents, so that editors in browsers can be replicas themselves. In this version a document
-        /// holds plain text in the part `text`; another part, formatting and other content are `invalid`. An index counts UTF-16 code units,
-        /// as Yjs and browsers do.
+        /// Documents that many edit at once: Yjs documents, so that editors in browsers can be replicas themselves. A document holds any Yjs
+        /// content. A part is a top-level type, such as `getText("title")`. `get`, `set`, `insert` and `remove` are `invalid` on a part that
+        /// is not a text. An index counts UTF-16 code units, as Yjs and browsers do. An embedded object counts as one, and reads as U+FFFC.
         ///
         /// From its first edit on a turn holds the document: other turns that edit it wait until this one ends, and fail with
         /// `unavailable` after 10 s or when two wait for each other.
         ///
-        /// A document takes at most 2 MiB as it is stored, with the traces of what was removed, and the edits of one turn 1 MiB. An edit that
-        /// passes either is `invalid`; one that only removes is not held to the first if it removes all that is left, or 12 units or
-        /// more (an update: for each range of ids that it newly deletes) and one for each byte of its name, four for one of over 512.
+        /// A document takes at most 32 MiB, with the traces of what was removed. The edits of one turn may take 1 MiB, and a single update
+        /// 3 MiB. An edit that exceeds a limit is `invalid`. A full document still accepts removals.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod docs {
             #[used]
@@ -8015,7 +8014,7 @@ pub mod numax {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// The whole document as JSON: its parts by name, each text as a list of Quill's operations.
+            /// The whole document as JSON: its parts by name, each text as a list of Quill's operations, each XML element as `name`, `attrs` and `children`.
             #[allow(async_fn_in_trait)]
             pub fn json(key: &str) -> ::core::result::Result<_rt::String, Error> {
                 unsafe {

@@ -94,7 +94,7 @@ interfaces! {
         set(key: &str, part: &str, value: &str) -> () = Of("docs", key).set_text(part, value);
         insert(key: &str, part: &str, index: u32, chunk: &str) -> () = Of("docs", key).edit(part, index, 0, chunk);
         remove(key: &str, part: &str, index: u32, length: u32) -> () = Of("docs", key).edit(part, index, length, "");
-        clear(key: &str) -> () = set(key, "text", "");
+        clear(key: &str) -> () = Of("docs", key).clear_texts();
         state_vector(_key: &str) -> Bytes = no_yjs();
         diff(_key: &str, _since: Option<&[u8]>) -> Bytes = no_yjs();
         apply_update(_key: &str, _update: &[u8]) -> () = no_yjs();

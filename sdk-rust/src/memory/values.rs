@@ -193,10 +193,23 @@ impl Of<'_> {
         Ok(self)
     }
 
-    /// A text is a list of characters.
+    /// A text is a list of characters. Each is named by its position, a space and its part.
+    fn positions(self, part: &str) -> Result<Vec<String>> {
+        let position = |name: &String| name.split_once(' ').filter(|it| it.1 == part).map(|it| it.0.into());
+        Ok(self.names()?.iter().filter_map(position).collect())
+    }
+
+    fn parts(self) -> Result<std::collections::BTreeSet<String>> {
+        Ok(self.names()?.iter().filter_map(|name| Some(name.split_once(' ')?.1.into())).collect())
+    }
+
     pub fn text(self, part: &str) -> Result<String> {
-        require(part == "text", "documents have the part text only in this version")?;
-        Ok(String::from_utf8_lossy(&each(&self.names()?, |at| self.bytes(at))?.concat()).into())
+        let characters = each(&self.positions(part)?, |at| self.bytes(&format!("{at} {part}")))?;
+        Ok(String::from_utf8_lossy(&characters.concat()).into())
+    }
+
+    pub fn clear_texts(self) -> Result {
+        self.parts()?.iter().try_for_each(|part| self.set_text(part, ""))
     }
 
     pub fn json(self) -> Result<String> {
@@ -204,14 +217,20 @@ impl Of<'_> {
             '"' | '\\' | ..' ' => format!("\\u{:04x}", u32::from(c)),
             _ => c.into(),
         };
-        let text: String = self.text("text")?.chars().map(escaped).collect();
-        Ok(if text.is_empty() { "{}".into() } else { format!(r#"{{"text":[{{"insert":"{text}"}}]}}"#) })
+        let escape = |text: &str| text.chars().map(escaped).collect::<String>();
+        let mut parts = Vec::new();
+        for part in self.parts()? {
+            parts.push(format!(r#""{}":[{{"insert":"{}"}}]"#, escape(&part), escape(&self.text(&part)?)));
+        }
+        Ok(format!("{{{}}}", parts.join(",")))
     }
 
-    fn splice(self, start: usize, end: usize, chunk: &str) -> Result {
+    fn splice(self, part: &str, start: usize, end: usize, chunk: &str) -> Result {
         fit("an edit", chunk.len(), MAX_VALUE)?;
-        let taken = [vec![String::new()], self.names()?, vec![String::new()]].concat();
-        let write = |at: &str, value| here(|node| node.write((self.0, self.1.to_owned()), at, value, false));
+        let taken = [vec![String::new()], self.positions(part)?, vec![String::new()]].concat();
+        let write = |at: &str, value| {
+            here(|node| node.write((self.0, self.1.to_owned()), &format!("{at} {part}"), value, false))
+        };
         taken[start + 1..=end].iter().for_each(|at| write(at, None));
         let mut at = taken[start].clone();
         for character in chunk.chars() {
@@ -226,7 +245,7 @@ impl Of<'_> {
         let units: Vec<_> = self.text(part)?.encode_utf16().collect();
         let count = |end: u32| Some(String::from_utf16(units.get(..end as usize)?).ok()?.chars().count());
         match (count(index), count(index.saturating_add(length))) {
-            (Some(start), Some(end)) => self.splice(start, end, chunk),
+            (Some(start), Some(end)) => self.splice(part, start, end, chunk),
             _ => Err(Error::Invalid("an index is not between two characters of the text".into())),
         }
     }
@@ -235,6 +254,6 @@ impl Of<'_> {
         let (old, new) = (Vec::from_iter(self.text(part)?.chars()), Vec::from_iter(value.chars()));
         let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
         let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();
-        self.splice(head, old.len() - tail, &String::from_iter(&new[head..new.len() - tail]))
+        self.splice(part, head, old.len() - tail, &String::from_iter(&new[head..new.len() - tail]))
     }
 }

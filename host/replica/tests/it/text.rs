@@ -13,6 +13,12 @@ fn read(node: &Node, name: &str) -> String {
     node.draft().text_read(&key(name)).unwrap()
 }
 
+fn makes_rich(node: &Node, edit: impl FnOnce(&mut Draft) -> Result<(), DraftError>) -> bool {
+    let mut draft = node.draft();
+    edit(&mut draft).unwrap();
+    draft.text_is_rich(&key("t")).unwrap()
+}
+
 fn busy<T: std::fmt::Debug>(result: Result<T, DraftError>) -> Busy {
     match result {
         Err(DraftError::Busy(busy)) => busy,
@@ -288,10 +294,6 @@ fn limits_refuse_the_call_and_leave_the_text_as_it_was() {
     invalid(draft.text_read(&key("__nx/t")));
     let chunk = "x".repeat(limits::MAX_TEXT_UPDATE);
     assert!(invalid(draft.text_insert(&key("t"), 0, &chunk)).contains("in one turn"));
-    assert!(
-        invalid(draft.text_apply_update(&key("t"), &vec![0; limits::MAX_TEXT_UPDATE + 1]))
-            .contains("too large")
-    );
     // Many small edits are counted by what they come to.
     for n in 0..30_000 {
         draft.text_insert(&key("t"), n, "y").unwrap();
@@ -300,23 +302,7 @@ fn limits_refuse_the_call_and_leave_the_text_as_it_was() {
     let batch = draft.take();
     assert!(node.group(vec![Request::Commit(batch)]).results[0].is_ok());
 
-    let mut size = 30_000;
     let chunk = "z".repeat(limits::MAX_TEXT_UPDATE - 1000);
-    let refused = loop {
-        let mut draft = node.draft();
-        match draft.text_insert(&key("t"), 0, &chunk) {
-            Ok(()) => size += chunk.len(),
-            Err(error) => break error.to_string(),
-        }
-        let batch = draft.take();
-        assert!(node.group(vec![Request::Commit(batch)]).results[0].is_ok());
-        assert!(size < 2 * limits::MAX_TEXT, "there is no limit");
-    };
-    assert!(refused.contains("text too large"), "{refused}");
-    assert!(size > limits::MAX_TEXT / 2, "{size}");
-    let mut draft = node.draft();
-    draft.text_remove(&key("t"), 5, 10).unwrap();
-    assert_eq!(draft.text_size(&key("t")).unwrap() as usize, size - 10);
     // Four texts of a megabyte fill a batch.
     let mut draft = node.draft();
     for n in 0..3 {
@@ -368,12 +354,13 @@ fn what_a_turn_adds_to_a_text_counts_as_its_memory() {
 }
 
 #[test]
-fn a_full_text_that_is_made_smaller_takes_insertions_at_once() {
+fn a_full_text_that_is_made_smaller_stays_plain() {
     let mut node = Node::new(1);
     let chunk = "x".repeat(limits::MAX_TEXT_UPDATE - 500);
     let full = |draft: &mut Draft| {
-        let refused = invalid(draft.text_insert(&key("t"), 0, &"y".repeat(2000)));
-        assert!(refused.contains("text too large: \"t\" would take 20"), "{refused}");
+        assert!(!draft.text_is_rich(&key("t")).unwrap());
+        draft.text_insert(&key("t"), 0, &"y".repeat(2000)).unwrap();
+        assert!(draft.text_is_rich(&key("t")).unwrap());
     };
     node.commit(|draft| draft.text_insert(&key("t"), 0, &chunk).unwrap());
     node.commit(|draft| draft.text_insert(&key("t"), 0, &chunk).unwrap());
@@ -502,8 +489,8 @@ fn an_editor_makes_a_full_text_smaller() {
     let theirs = Node::new(2).commit(|draft| draft.text_insert(&key("t"), 0, &"y".repeat(2_000)).unwrap());
     node.ingest(vec![theirs.bytes.clone()]);
     let (short, long) = (removals(&node, [(5, 11)]), removals(&node, [(5, 5_000)]));
-    assert!(invalid(node.draft().text_remove(&key("t"), 5, 11)).contains("text too large"));
-    assert!(invalid(node.draft().text_apply_update(&key("t"), &short)).contains("text too large"));
+    assert!(makes_rich(&node, |draft| draft.text_remove(&key("t"), 5, 11)));
+    assert!(makes_rich(&node, |draft| draft.text_apply_update(&key("t"), &short)));
     node.commit(|draft| draft.text_apply_update(&key("t"), &long).unwrap());
     // What a replacement removes needs no room.
     node.commit(|draft| draft.text_replace(&key("t"), 0, 5_000, "room").unwrap());
@@ -558,7 +545,7 @@ fn what_is_hidden_counts_for_the_size_of_a_text() {
     assert_eq!(node.ingest(vec![batch.encode()]).applied, 1);
     node.commit(|draft| draft.text_insert(&key("t"), 0, &chunk).unwrap());
     assert_eq!(read(&node, "t").len(), chunk.len());
-    assert!(invalid(node.draft().text_insert(&key("t"), 0, &chunk)).contains("text too large"));
+    assert!(makes_rich(&node, |draft| draft.text_insert(&key("t"), 0, &chunk)));
 }
 
 fn hex(parts: &[&str]) -> Vec<u8> {

@@ -8,7 +8,7 @@ use super::transport::Transport;
 use crate::session::live::Edit;
 use crate::session::{Session, SessionError};
 use bytes::Bytes;
-use numax_crdt::text::{EditError, State, UpdateError, read_state_vector};
+use numax_crdt::text::EditError;
 use numax_crdt::{Key, Kind};
 use numax_live::{Cursor, Frame};
 use numax_replica::{Draft, DraftError, WriterId};
@@ -208,8 +208,26 @@ impl Drop for Editor {
     }
 }
 
-/// Commits an update as one turn of the module.
+/// Commits an update. A large one is checked as a whole, and then takes several turns.
 async fn commit(mut session: Session, key: &Key, update: Bytes) -> Result<WriterId, SessionError> {
+    let bytes = update.len();
+    let pieces = match bytes > numax_yjs::PIECE {
+        true => {
+            session
+                .step_apart(key.clone(), bytes, move |draft, key| draft.text_split_update(key, &update))
+                .await?
+        }
+        false => vec![update],
+    };
+    let _held = (pieces.len() > 1).then(|| session.hold_bytes(bytes)).transpose()?;
+    for piece in pieces {
+        commit_turn(&mut session, key, piece).await?;
+    }
+    Ok(session.writer())
+}
+
+/// Commits an update as one turn of the module.
+async fn commit_turn(session: &mut Session, key: &Key, update: Bytes) -> Result<(), SessionError> {
     let bytes = update.len();
     let key = session.writable(Kind::Doc, key.as_str().unwrap_or_default(), bytes)?;
     let weight =
@@ -220,16 +238,10 @@ async fn commit(mut session: Session, key: &Key, update: Bytes) -> Result<Writer
         session.edit(key, bytes, move |draft, key| draft.text_apply_update(key, &update)).await?;
     }
     session.commit().await.map_err(|error| SessionError::Unavailable(error.to_string()))?;
-    Ok(session.writer())
+    Ok(())
 }
 
 /// Whether an update would change the document. One that a client has loaded from its own storage does not.
 fn has_new_edits(draft: &mut Draft, key: &Key, update: &[u8]) -> Result<bool, DraftError> {
-    let invalid = |error: UpdateError| DraftError::Invalid(error.to_string());
-    let vector = draft.text_state_vector(key)?;
-    let deletions = State::read_update(&draft.text_diff(key, Some(&vector))?).map_err(invalid)?;
-    let mut merged =
-        State::read_update(update).map_err(invalid)?.since(&read_state_vector(&vector).map_err(invalid)?);
-    merged.merge(deletions.clone());
-    Ok(merged != deletions)
+    draft.text_has_news(key, update)
 }

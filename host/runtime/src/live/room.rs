@@ -35,8 +35,7 @@ pub(super) fn topic(key: &Key) -> String {
 
 /// The Yjs update of a change, as a message.
 fn update(notice: &Notice<'_>) -> Option<Bytes> {
-    let op = notice.batch()?.ops.iter().find(|op| op.kind == Kind::Doc && op.key == notice.change.key)?;
-    Some(Frame::Update(op.put.as_ref()?.value.clone()).encode())
+    Some(Frame::Update(numax_yjs::update_in(&notice.batch()?.ops, &notice.change.key)?).encode())
 }
 
 impl Room {

@@ -252,7 +252,7 @@ async fn a_trap_and_a_client_that_leaves_let_go_of_the_text() {
 }
 
 #[tokio::test]
-async fn what_is_no_update_of_a_plain_text_is_refused_by_name() {
+async fn what_is_no_update_is_refused_by_name() {
     let mut node = Node::new();
     let server = families(&node, "texts-refused").await;
     told!(&server, ["docs.insert", "t", "text", 0, "base"] => null);
@@ -261,12 +261,8 @@ async fn what_is_no_update_of_a_plain_text_is_refused_by_name() {
         ("", "the bytes are no Yjs update (version 1): cut or continued at byte 0"),
         ("000000", "the bytes are no Yjs update (version 1): cut or continued at byte 2"),
         (
-            "0101010006",
-            "the update holds formatting; only the plain text of getText(\"text\") can be shared here",
-        ),
-        (
-            "0101010007",
-            "the update holds nested types; only the plain text of getText(\"text\") can be shared here",
+            "01010100070001000100",
+            "the parents or neighbours of the update's items form a cycle; no Yjs editor writes that",
         ),
         ("0101010084090501780000", "the bytes are no Yjs update (version 1): cut or continued at byte 10"),
         (
@@ -298,18 +294,12 @@ async fn the_limits_of_texts_are_answers() {
     assert!(why.ends_with("the limit is 1048576; write the rest in another turn"), "{why}");
     assert_eq!((&turn[0], &turn[1]["fails"]), (&Value::Null, &json!("invalid")));
     told!(&server, ["docs.insert", "t", "text", 0, (long(MIB - 200))] => null);
-    let full = tell(&server, json!([["docs.insert", "t", "text", 0, long(1000)]])).await;
-    assert_eq!(full[0]["fails"], "invalid");
-    let why = full[0]["why"].as_str().unwrap();
-    assert!(
-        why.starts_with("text too large: \"t\" would take") && why.contains("the limit is 2097152"),
-        "{why}"
-    );
-    // A full text can still be made smaller, and grows again then.
+    // The document outgrows the plain format.
+    told!(&server, ["docs.insert", "t", "text", 0, (long(1000))] => null);
     told!(&server, ["docs.remove", "t", "text", 0, (MIB - 200)] => null);
     told!(&server, ["docs.insert", "t", "text", 0, (long(MIB - 300))] => null);
     let text = tell(&server, json!([["docs.get", "t", "text"]])).await;
-    assert_eq!(text[0].as_str().map(str::len), Some(2 * MIB - 500));
+    assert_eq!(text[0].as_str().map(str::len), Some(2 * MIB + 500));
 }
 
 #[tokio::test]

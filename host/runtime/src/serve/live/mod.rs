@@ -21,10 +21,10 @@ use http::header::{CACHE_CONTROL, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, 
 use http::{HeaderValue, Response, StatusCode, Version, request, response};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use numax_crdt::limits::MAX_TEXT_UPDATE;
 use numax_http::websocket::{self, WebSocket};
 use numax_http::{Client, Exchange, Takeover};
 use numax_limits::{LivePool, WeakMap};
+use numax_yjs::MAX_DOCUMENT;
 use std::sync::Arc;
 use tokio::io::AsyncReadExt;
 use tokio_util::sync::CancellationToken;
@@ -90,7 +90,7 @@ impl Live {
             return busy(RunError::out_of_memory(pool.runtime.pools().total_memory()));
         };
 
-        let max_message = if plan.edit.is_some() { MAX_TEXT_UPDATE } else { MAX_BODY };
+        let max_message = if plan.edit.is_some() { MAX_DOCUMENT } else { MAX_BODY };
         let (stop, last_id) = (self.stop.child_token(), last_event_id(&request));
         let mut connection = Connection::new(guest, hub, plan, pool);
         let serve: Takeover = Box::new(move |stream| {

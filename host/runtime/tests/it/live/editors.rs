@@ -7,7 +7,7 @@ use bytes::Bytes;
 use numax_live::{Cursor, Frame};
 use yrs::sync::{Message, SyncMessage};
 use yrs::updates::{decoder::Decode, encoder::Encode};
-use yrs::{Doc, GetString, Map, ReadTxn, Text, Transact, Update};
+use yrs::{Doc, GetString, ReadTxn, Text, Transact, Update};
 
 struct Editor {
     doc: Doc,
@@ -120,10 +120,9 @@ async fn bad_input_closes_only_its_connection_and_changes_nothing() {
     let server = start(&node).await;
     let mut good = Editor::join(&server, "doc", Doc::new()).await;
     good.write("kept").await;
-    let (doc, rich) = (Doc::new(), Doc::new());
+    let doc = Doc::new();
     let (first, second) = (append(&doc, "first"), append(&doc, "second"));
-    rich.get_or_insert_map("map").insert(&mut rich.transact_mut(), "a", 1);
-    let rich = rich.transact().encode_state_as_update_v1(&Default::default());
+    let own_parent = Bytes::from_static(&[1, 1, 1, 0, 7, 0, 1, 0, 1, 0]);
     let cursor = Cursor { client: 1, clock: 1, state: Some("{".to_owned()) };
     for (message, code, reason) in [
         (Bytes::new(), 4400, "not a y-websocket message"),
@@ -133,9 +132,9 @@ async fn bad_input_closes_only_its_connection_and_changes_nothing() {
         (Frame::Update(first.slice(..first.len() - 3)).encode(), 4400, "Yjs update"),
         (Frame::SyncRequest("junk".into()).encode(), 4400, "state vector"),
         (Frame::SyncResponse(second).encode(), 4400, "builds on edits"),
-        (Frame::Update(rich.into()).encode(), 4400, "plain text"),
+        (Frame::Update(own_parent).encode(), 4400, "cycle"),
         (Frame::Cursors(vec![cursor]).encode(), 4400, "awareness state"),
-        (vec![0; (1 << 20) + 1].into(), 4413, "1048576 bytes"),
+        (vec![0; (32 << 20) + 1].into(), 4413, "33554432 bytes"),
     ] {
         let mut socket = open(&server, "doc", UPGRADE).await;
         socket.send(message).await;
@@ -148,15 +147,15 @@ async fn bad_input_closes_only_its_connection_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_full_document_refuses_more_text() {
+async fn a_large_update_is_taken_and_a_full_document_refuses_more() {
     let node = Node::new();
     let server = start(&node).await;
     let mut editor = Editor::join(&server, "doc", Doc::new()).await;
-    for _ in 0..3 {
-        editor.write(&"x".repeat(800_000)).await;
+    for bytes in [5 << 20, 28 << 20] {
+        editor.write(&"x".repeat(bytes)).await;
     }
     assert_eq!(editor.socket.closed().await.0, 4413);
-    assert_eq!(stored(&node).len(), 1_600_000);
+    assert_eq!(stored(&node).len(), 5 << 20);
 }
 
 #[tokio::test]
