@@ -94,7 +94,7 @@ fn a_plain_document_is_formatted_while_another_node_edits_it() {
 fn concurrent_compactions_crashes_and_state_transfers_lose_nothing() {
     for seed in 0..3 {
         let (mut nodes, mut wanted) = ([1, 2, 3].map(Node::new), json!({}));
-        let editors = [1, 2, 3].map(Doc::with_client_id);
+        let (editors, mut follower) = ([1, 2, 3].map(Doc::with_client_id), Node::new(4));
         for step in 0..400 {
             let random = |salt: u64, below: u64| (mix((seed << 32) + (step << 8) + salt) % below) as usize;
             let at = random(0, 3);
@@ -105,16 +105,17 @@ fn concurrent_compactions_crashes_and_state_transfers_lose_nothing() {
             apply(node, &set(&editors[at], &field, value));
             match random(4, 50) {
                 0 => *node = node.crash(Survives::SyncedOnly).unwrap(),
-                1 => node.take_state(other, 4096),
-                2..10 if node.pull(other).is_err() => node.take_state(other, 1 << 20),
+                1 => {
+                    follower.take_state(&mut nodes[0], 4096);
+                    assert!(content(&follower) == content(&nodes[0]), "seed {seed}, step {step}");
+                }
+                2..10 => node.pull(other).unwrap(),
                 _ => {}
             }
         }
-        for pair in [[0, 1], [0, 2], [1, 0], [2, 0]] {
-            let [node, other] = nodes.get_disjoint_mut(pair).unwrap();
-            node.take_state(other, 1 << 20);
-        }
-        for node in &nodes {
+        exchange(&mut nodes.each_mut());
+        follower.take_state(&mut nodes[0], 1 << 20);
+        for node in nodes.iter().chain([&follower]) {
             assert_eq!((&content(node)["map"], node.hash()), (&wanted, nodes[0].hash()), "seed {seed}");
         }
         let (size, live) = (stored(&nodes[0]), wanted.to_string().len() as u64);
