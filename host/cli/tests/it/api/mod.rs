@@ -1,6 +1,7 @@
 //! The API, and the commands that use it, against real nodes.
 
 mod access;
+mod copies;
 mod curl;
 #[cfg(feature = "dashboard")]
 mod dashboard;

@@ -138,6 +138,14 @@ impl wasip2::exports::http::incoming_handler::Guest for Web {
                 std::hint::black_box(());
             },
             "/visits" => answer(out, 200, &numax::Counter("visits").get().expect("get").to_string()),
+            // Writes after the response headers. The body is the query.
+            "/visit-late" => {
+                let (response, body) = response(200, Some(query.len()));
+                ResponseOutparam::set(out, Ok(response));
+                incr("visits");
+                write(&body.write().expect("write"), query.as_bytes());
+                OutgoingBody::finish(body, None).expect("finish");
+            }
             "/visit" => {
                 incr("visits");
                 answer(out, 200, "");
