@@ -2,6 +2,7 @@
 
 use crate::deeds::Deeds;
 use crate::families::{Call, set, with_rows};
+use crate::flow::is_held_back;
 use crate::net::{Fate, Pair};
 use crate::node::{Asker, Life, Running};
 use crate::oracle::TURNS;
@@ -58,11 +59,11 @@ impl World<'_> {
                     self.schedule.put(self.now, What::Dial { node, life, to, expected, tries: 0 });
                 }
             }
-            Effect::MemberChanged(_)
-            | Effect::Copied { .. }
-            | Effect::Deliver { .. }
-            | Effect::PeerReady { .. }
-            | Effect::CaughtUp => {}
+            Effect::Copied { request, copies } => self.copied(node, request, copies),
+            Effect::Deliver { module, node: from, topic, payload } => {
+                self.delivered((node, life), (from, module), &topic, &payload)
+            }
+            Effect::MemberChanged(_) | Effect::PeerReady { .. } | Effect::CaughtUp => {}
             Effect::Report(report) => self.report(node, &report),
         }
     }
@@ -84,6 +85,11 @@ impl World<'_> {
     }
 
     fn send(&mut self, node: usize, link: LinkId, message: &Message) {
+        match message {
+            Message::Receipt { stored, .. } => self.inspect_receipt(node, link, stored),
+            Message::Ack { last, .. } => self.inspect_ack(node, *last),
+            _ => {}
+        }
         let frame = encode(message);
         self.stats.frames += 1;
         let before = self.net.bytes;
@@ -196,8 +202,17 @@ impl World<'_> {
 
     /// A guest runs a turn, if its node runs.
     pub(crate) fn turn(&mut self, node: usize, calls: &[Call], trap: bool) {
+        let life = self.nodes.get(node).and_then(|node| node.life.as_ref());
+        if let Some(life) = life.filter(|life| self.plan.flow && is_held_back(life)).map(|life| life.number) {
+            self.stats.held_back += 1;
+            let at = self.soon(node, 50, 500);
+            return self.schedule.put(at, What::Again { node, life, calls: calls.to_vec(), trap });
+        }
         self.turns += 1;
         let number = self.turns;
+        if self.plan.flow {
+            self.publish_for(node, number);
+        }
         // Of a disk that has lost rows only what it gives away is looked at.
         let Some(life) =
             self.nodes.get(node).filter(|node| !node.storage.rotten).and_then(|node| node.life.as_ref())
@@ -360,6 +375,7 @@ impl World<'_> {
             self.stats.acknowledged += 1;
             let fsync = self.config.durability == Durability::Fsync;
             dot.into_iter().for_each(|dot| self.oracle.acknowledged(node, dot, fsync));
+            dot.into_iter().for_each(|dot| self.await_copies(node, dot));
             if let Some(dot) = dot.filter(|_| self.plan.acks) {
                 self.step(node, Event::WantAck(dot));
             }

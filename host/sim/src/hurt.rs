@@ -116,6 +116,7 @@ impl World<'_> {
             self.crash(node, Crash::Process, 1);
         }
         self.oracle.left(node);
+        self.copies.disk_lost(node);
     }
 
     /// Lets a process stand still. Who hears nothing of it for long enough takes its connections for broken.
@@ -209,6 +210,7 @@ impl World<'_> {
         let Some(machine) = self.nodes.get_mut(node) else { return };
         machine.replace_disk(disk);
         self.oracle.replaced(node, promised);
+        self.copies.disk_lost(node);
         if self.quiet {
             // What only the old disk had is gone.
             self.count_what_is_there();

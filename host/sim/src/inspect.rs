@@ -273,6 +273,7 @@ impl World<'_> {
                 Err(error) => self.oracle.violation("state", format!("node {node} cannot be read: {error}")),
             }
             self.oracle.complete(node, &vector);
+            self.inspect_confirmed(node, &vector);
         }
         if hashes.windows(2).any(|pair| pair.first() != pair.last()) {
             self.oracle.violation("convergence", "equal vectors, but not equal states".into());

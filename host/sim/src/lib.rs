@@ -13,9 +13,11 @@
 #![cfg_attr(not(test), warn(clippy::indexing_slicing))]
 
 mod act;
+mod copies;
 mod damage;
 pub mod deeds;
 pub mod families;
+mod flow;
 mod hurt;
 mod inspect;
 mod look;
@@ -53,6 +55,8 @@ pub fn run(plan: &Plan) -> Outcome {
 pub enum Bug {
     /// In the replica's core.
     Core(Planted),
+    /// In the protocol's receipts.
+    Cluster(numax_cluster::Planted),
     /// In the protocol: what a push lost stays lost.
     NoAntiEntropy,
     /// In the protocol: rows that differ under equal vectors stay so.
@@ -73,6 +77,7 @@ pub fn run_with(plan: &Plan, bug: Option<Bug>) -> Outcome {
         piece_bytes: 700,
         ingest_bytes: 20_000,
         backlog_bytes: 20_000,
+        synced_copies: plan.copies.is_some_and(|copies| copies.synced),
         ..numax_cluster::Config::default()
     };
     let mut config = CoreConfig {
@@ -89,6 +94,7 @@ pub fn run_with(plan: &Plan, bug: Option<Bug>) -> Outcome {
     let mut continued_twice = false;
     match bug {
         Some(Bug::Core(planted)) => config.planted = Some(planted),
+        Some(Bug::Cluster(planted)) => protocol.planted = Some(planted),
         Some(Bug::NoAntiEntropy) => protocol.sync_interval_ms = 1 << 40,
         Some(Bug::ContinuedTwice) => continued_twice = true,
         Some(Bug::Apart) => protocol.compare_after_ms = 1 << 40,

@@ -27,8 +27,8 @@ struct Arguments {
     /// 50.
     #[arg(long, value_parser = clap::value_parser!(u64).range(2..=1000))]
     nodes: Option<u64>,
-    /// What to favour: mix, calm, crash, network, clock, disk, restore, churn, join, twins or week; `members` for
-    /// membership alone; rolling, partition50 or partition200 to measure a large cluster.
+    /// What to favour: mix, calm, crash, network, clock, disk, restore, churn, join, twins, week, copies or flow;
+    /// `members` for membership alone; rolling, partition50 or partition200 to measure a large cluster.
     #[arg(long, default_value = "mix", value_parser = wanted)]
     scenario: Wanted,
     /// How long `members` watches each cluster without a crash.

@@ -63,6 +63,13 @@ impl Storage {
         self.with(self.disk.snapshot(), self.rows.snapshot())
     }
 
+    /// The batches that a process would find after a crash now; none if the datastore would not open.
+    pub fn after_crash(&self, how: Crash, config: &CoreConfig, unix_ms: u64) -> VersionVector {
+        let Self { disk, rows, .. } = self.copy().crash(how);
+        let core = Core::recover(config, &(Arc::new(disk) as _), &(Arc::new(rows) as _), unix_ms);
+        core.map(|core| core.rows_vector().clone()).unwrap_or_default()
+    }
+
     /// The same with other contents, with the faults of one machine.
     fn with(&self, disk: MemDisk, rows: MemGenerations) -> Self {
         let faults = disk.faults().clone();

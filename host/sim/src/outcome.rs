@@ -14,6 +14,12 @@ pub struct Stats {
     pub turns: u64,
     /// Turns acknowledged.
     pub acknowledged: u64,
+    /// Waits that got all their copies.
+    pub confirmed: u64,
+    /// Times that flow control delayed a turn.
+    pub held_back: u64,
+    /// Published messages that reached another node.
+    pub delivered: u64,
     /// Batches applied, on all nodes.
     pub applied: u64,
     /// Batches that nodes received, with all copies.
@@ -43,6 +49,9 @@ impl Stats {
         self.operations += other.operations;
         self.turns += other.turns;
         self.acknowledged += other.acknowledged;
+        self.confirmed += other.confirmed;
+        self.held_back += other.held_back;
+        self.delivered += other.delivered;
         self.applied += other.applied;
         self.received += other.received;
         self.frames += other.frames;
@@ -82,7 +91,16 @@ impl fmt::Display for Stats {
             self.repairs,
             self.transfers,
             self.forgotten,
-        )
+        )?;
+        let optional = [
+            (self.confirmed, "waits for copies confirmed"),
+            (self.held_back, "delays by flow control"),
+            (self.delivered, "messages delivered"),
+        ];
+        optional
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .try_for_each(|(count, what)| write!(f, ", {count} {what}"))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::plan::{Crash, Entry, Header, Step};
 use crate::{Bug, Outcome, Plan, Planted, Scenario, run, run_with};
+use numax_cluster::Planted as InCluster;
 use numax_replica::Durability;
 use std::path::Path;
 use std::sync::Mutex;
@@ -74,7 +75,7 @@ pub struct PlantedBug {
 }
 
 /// Every planted bug.
-pub const PLANTED: [PlantedBug; 30] = [
+pub const PLANTED: [PlantedBug; 37] = [
     planted("old-origin", Bug::Core(Planted::OldOrigin), Scenario::Restore, 40),
     planted("continued-twice", Bug::ContinuedTwice, Scenario::Restore, 60),
     planted("stubborn", Bug::Core(Planted::Stubborn), Scenario::Twins, 40),
@@ -105,6 +106,13 @@ pub const PLANTED: [PlantedBug; 30] = [
     planted("bare-clock", Bug::Core(Planted::BareClock), Scenario::Clock, 40),
     planted("any-clock", Bug::AnyClock, Scenario::Clock, 40),
     planted("no-anti-entropy", Bug::NoAntiEntropy, Scenario::Network, 40),
+    planted("unwritten-receipt", Bug::Core(Planted::UnwrittenReceipt), Scenario::Copies, 60),
+    planted("unsynced-receipt", Bug::Core(Planted::UnsyncedReceipt), Scenario::Copies, 60),
+    planted("transfer-receipt", Bug::Core(Planted::TransferReceipt), Scenario::Copies, 60),
+    planted("pending-receipt", Bug::Cluster(InCluster::PendingReceipt), Scenario::Copies, 60),
+    planted("stale-receipt", Bug::Cluster(InCluster::StaleReceipt), Scenario::Copies, 60),
+    planted("counted-twice", Bug::Cluster(InCluster::CountedTwice), Scenario::Copies, 60),
+    planted("wrong-request", Bug::Cluster(InCluster::WrongRequest), Scenario::Copies, 60),
 ];
 
 const fn planted(name: &'static str, bug: Bug, scenario: Scenario, within: u64) -> PlantedBug {

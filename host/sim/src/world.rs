@@ -1,5 +1,7 @@
 //! The loop: takes what happens next and lets it happen.
 
+use crate::copies::Ledger;
+use crate::flow::{Messages, is_held_back};
 use crate::net::Net;
 use crate::node::{Asker, Life, Node};
 use crate::oracle::{Oracle, Survives};
@@ -37,6 +39,8 @@ pub(crate) struct World<'a> {
     pub(crate) nodes: Vec<Node>,
     pub(crate) net: Net,
     pub(crate) oracle: Oracle,
+    pub(crate) copies: Ledger,
+    pub(crate) messages: Messages,
     pub(crate) trace: Trace,
     pub(crate) stats: Stats,
     /// Faults are over.
@@ -69,6 +73,8 @@ impl<'a> World<'a> {
             nodes: plan.nodes.iter().enumerate().map(node).collect(),
             net: Net::new(plan.net.clone(), plan.seed),
             oracle: Oracle::new(plan.nodes.len(), plan.twins),
+            copies: Ledger::default(),
+            messages: Messages::default(),
             trace: Trace::default(),
             stats: Stats::default(),
             quiet: false,
@@ -287,6 +293,7 @@ impl<'a> World<'a> {
             Crash::Process => Survives::Applied,
         };
         self.oracle.ended(node, survives);
+        self.copies.crashed(node, how);
         self.cut_all(node, Some(node));
         let at = if self.quiet { self.now + 1 } else { self.now + down };
         self.schedule.put(at, What::Start { node });
@@ -399,13 +406,24 @@ impl<'a> World<'a> {
     }
 
     /// Once all have everything, no writer may be held back for long: the protocol's own time-outs would hide nodes that wait for each other.
+    /// Copies and messages must work again within the same time.
     fn all_is_acknowledged(&mut self) -> bool {
-        let waits = |life: &Life| life.cluster.slowest_peer().is_some_and(|peer| !peer.allowances.is_empty());
-        let Some(node) = self.nodes.iter().position(|node| node.life.as_ref().is_some_and(waits)) else {
+        let waits = |life: &Life| {
+            life.cluster.slowest_peer().is_some_and(|peer| !peer.allowances.is_empty())
+                || (self.plan.flow && is_held_back(life))
+        };
+        let held_back = self.nodes.iter().position(|node| node.life.as_ref().is_some_and(waits));
+        let (kind, detail) = if let Some(node) = held_back {
+            ("flow", format!("node {node} waits for peers that have all its batches"))
+        } else if let Some(node) = self.node_without_copies() {
+            ("copies", format!("node {node} gets too few receipts from healthy peers"))
+        } else if let Some(node) = self.node_without_listeners() {
+            ("messages", format!("the messages of node {node} do not reach all nodes"))
+        } else {
             return true;
         };
         if *self.agreed.get_or_insert(self.now) + ACKS_MS * self.plan.slower < self.now {
-            self.oracle.violation("flow", format!("node {node} waits for peers that have all its batches"));
+            self.oracle.violation(kind, detail);
         }
         false
     }

@@ -1,7 +1,8 @@
 //! What goes wrong in the run of a seed: one function for each kind of fault.
 
-use super::{Crash, Part, Plan, Scenario, Step, mesh, one_of};
+use super::{CopiesPlan, Crash, Part, Plan, Scenario, Step, mesh, never, one_of};
 use crate::net::{NetFaults, Pair};
+use numax_replica::Durability;
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
@@ -35,6 +36,11 @@ const KINDS: [Kind; 18] = [
 
 /// Adds faults: in a mixed run a random subset, otherwise the scenario's, now and then without one of them.
 pub(super) fn add(plan: &mut Plan, scenario: Scenario, rng: &mut ChaCha8Rng) {
+    match scenario {
+        Scenario::Copies => return copies(plan, rng),
+        Scenario::Flow => return flow(plan, rng),
+        _ => {}
+    }
     let mut chosen = 0;
     for (index, (point, per_mille, add)) in KINDS.into_iter().enumerate() {
         let last = !KINDS.iter().skip(index + 1).any(|(other, ..)| *other == scenario);
@@ -47,6 +53,37 @@ pub(super) fn add(plan: &mut Plan, scenario: Scenario, rng: &mut ChaCha8Rng) {
             chosen += 1;
             let often = one_of(rng, &[30, 100, 100, 300]);
             add(plan, often, rng);
+        }
+    }
+}
+
+/// Turns that wait for copies, with crashes and half of the other faults that can lose a batch or a receipt.
+fn copies(plan: &mut Plan, rng: &mut ChaCha8Rng) {
+    // Only this setting leaves applied batches unwritten.
+    if rng.random_range(0..5) == 0 {
+        plan.durability = Durability::None;
+    }
+    let synced = plan.durability == Durability::Fsync || rng.random_range(0..3) == 0;
+    plan.copies = Some(CopiesPlan { count: rng.random_range(2..=3), synced });
+    for add in
+        [clones, comings_and_goings, frames, partitions, full_disks, bad_syncs, slow_syncs, restores, joins]
+    {
+        if rng.random() {
+            add(plan, 50, rng);
+        }
+    }
+    crashes(plan, 100, rng);
+}
+
+/// Flow control and messages. Links may break but lose no single frame, which the window of messages relies on.
+fn flow(plan: &mut Plan, rng: &mut ChaCha8Rng) {
+    (plan.flow, plan.acks, plan.op_log_budget) = (true, true, never());
+    frames(plan, 100, rng);
+    plan.net.loss = 0;
+    slow_syncs(plan, 100, rng);
+    for add in [partitions, pauses, crashes, full_disks] {
+        if rng.random() {
+            add(plan, 50, rng);
         }
     }
 }

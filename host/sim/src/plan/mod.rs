@@ -47,11 +47,15 @@ pub enum Scenario {
     Twins,
     /// A week of a small cluster: nights off, days away, restarts, drifting clocks, and a few turns an hour.
     Week,
+    /// Turns wait for copies while disks are lost or restored, power fails and links break.
+    Copies,
+    /// Guests obey flow control and publish messages, among peers that stall, crash or are cut off.
+    Flow,
 }
 
 impl Scenario {
     /// All scenarios with the names they have on the command line.
-    pub const ALL: [(&'static str, Self); 11] = [
+    pub const ALL: [(&'static str, Self); 13] = [
         ("mix", Self::Mix),
         ("calm", Self::Calm),
         ("crash", Self::Crash),
@@ -63,6 +67,8 @@ impl Scenario {
         ("join", Self::Join),
         ("twins", Self::Twins),
         ("week", Self::Week),
+        ("copies", Self::Copies),
+        ("flow", Self::Flow),
     ];
 
     /// Its name on the command line.
@@ -283,6 +289,16 @@ pub struct NodePlan {
     pub newer: u32,
 }
 
+/// The copies that each turn waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CopiesPlan {
+    /// How many, including the writer's.
+    pub count: usize,
+    /// Whether peers must sync them. Unless the plan's durability is `fsync`, this stands for peers with a weaker setting.
+    pub synced: bool,
+}
+
 /// A whole run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -317,6 +333,12 @@ pub struct Plan {
     /// Writers ask for acknowledgements, as those do that write much.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub acks: bool,
+    /// Turns wait while flow control holds their node back, and each publishes a message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub flow: bool,
+    /// What turns wait for after their commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<CopiesPlan>,
     /// For how long steps are taken, in milliseconds. Then all faults end and the nodes must come to agree.
     pub active_ms: u64,
     /// How bad the network is.
@@ -362,6 +384,8 @@ impl Plan {
             slower: 1,
             twins: false,
             acks: false,
+            flow: false,
+            copies: None,
             active_ms: 0,
             net: NetFaults::default(),
             entries: Vec::new(),

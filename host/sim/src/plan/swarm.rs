@@ -21,6 +21,8 @@ impl Plan {
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x706c_616e);
         // Small clusters more often: most of what can go wrong needs three nodes, and they are fast.
         let most = rng.random_range(3..=10);
+        // These two open a disk for each receipt, or relay megabytes over each link.
+        let most = if matches!(scenario, Scenario::Copies | Scenario::Flow) { most.min(5) } else { most };
         let nodes = nodes.unwrap_or_else(|| rng.random_range(3..=most));
         let durability = match rng.random_range(0..10) {
             0..5 => Durability::default(),
@@ -40,6 +42,8 @@ impl Plan {
             slower: 1,
             twins: scenario == Scenario::Twins,
             acks: seed.is_multiple_of(3),
+            flow: false,
+            copies: None,
             active_ms: rng.random_range(15_000..40_000),
             net: NetFaults::default(),
             entries: Vec::new(),

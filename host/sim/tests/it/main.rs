@@ -39,6 +39,8 @@ fn some_seeds_of_each_scenario_are_clean() {
                 outcome.stats.acknowledged > 0 && outcome.events > 100,
                 "{name}, seed {seed}: nothing happened"
             );
+            assert_eq!(outcome.stats.confirmed > 0, scenario == Scenario::Copies, "{name}, seed {seed}");
+            assert_eq!(outcome.stats.delivered > 0, scenario == Scenario::Flow, "{name}, seed {seed}");
             if scenario == Scenario::Week {
                 let stats = outcome.stats;
                 assert!(stats.simulated_ms >= 7 * 86_400_000 && stats.transfers > 0, "{seed}: {stats}");
