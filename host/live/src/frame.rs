@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use numax_crdt::CodecError;
 use numax_crdt::codec::{Reader, put_bytes, put_varint};
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 /// Bytes of one awareness state: enough for a name, a selection and a small picture.
@@ -94,15 +95,18 @@ impl Cursor {
     fn decode(reader: &mut Reader) -> Result<Cursor, CodecError> {
         let (client, clock) = (reader.varint("client id")?, reader.varint("awareness clock")?);
         let text = reader.bytes("awareness state", MAX_STATE)?;
-        let state = match serde_json::from_slice(&text).ok().filter(|_| client.max(clock) <= MAX_NUMBER) {
-            Some(Value::Null) => None,
-            Some(Value::Object(_)) => Some(String::from_utf8_lossy(&text).into_owned()),
+        // Only the syntax is checked: a JavaScript string can hold half of a surrogate pair, and a `Value` cannot.
+        let json = str::from_utf8(&text).ok().filter(|json| serde_json::from_str::<IgnoredAny>(json).is_ok());
+        let state = match json.filter(|_| client.max(clock) <= MAX_NUMBER) {
+            Some(json) if json.trim() == "null" => None,
+            Some(json) if json.trim().starts_with('{') => Some(json.to_owned()),
             _ => return Err(CodecError::Malformed { what: "awareness state" }),
         };
         Ok(Cursor { client, clock, state })
     }
 
-    /// Sets `user.name`, which editors show beside the cursor. Returns None if the state becomes too large.
+    /// Sets `user.name`, which editors show beside the cursor. Returns None if the state becomes too large,
+    /// or cannot be rewritten.
     pub fn named(self, name: &str) -> Option<Cursor> {
         let Some(text) = self.state.as_ref().filter(|_| !name.is_empty()) else { return Some(self) };
         let mut state: Value = serde_json::from_str(text).ok()?;
@@ -112,5 +116,17 @@ impl Cursor {
         }
         let text = state.to_string();
         (text.len() <= MAX_STATE).then_some(Cursor { state: Some(text), ..self })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn half_an_emoji_in_an_awareness_state_is_accepted() {
+        let state = Some(r#"{"user":{"initial":"\ud83d"}}"#.to_owned());
+        let frame = Frame::Cursors(vec![Cursor { client: 1, clock: 1, state }]);
+        assert_eq!(Frame::decode(frame.encode()).unwrap(), frame);
     }
 }
