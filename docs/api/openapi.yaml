@@ -1563,6 +1563,11 @@ components:
           items:
             type: string
           description: Any of `command`, `http` and `reactive`. Empty while the module is not loaded.
+        live_connections:
+          type: integer
+          format: int64
+          description: The number of open live connections.
+          minimum: 0
         memory:
           type: integer
           format: int64

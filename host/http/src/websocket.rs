@@ -117,10 +117,26 @@ impl WebSocket {
     ///
     /// # Errors
     /// If the client has left or reads too slowly.
-    pub async fn send(&mut self, mut message: Bytes, is_text: bool) -> io::Result<()> {
+    pub async fn send(&mut self, message: Bytes, is_text: bool) -> io::Result<()> {
+        self.send_prefixed(&[], message, is_text).await
+    }
+
+    /// Sends a short prefix and a message as one message, without copying more than the first fragment.
+    ///
+    /// # Errors
+    /// As [`WebSocket::send`].
+    pub async fn send_prefixed(
+        &mut self,
+        prefix: &[u8],
+        mut message: Bytes,
+        is_text: bool,
+    ) -> io::Result<()> {
         let mut kind = if is_text { Data::Text } else { Data::Binary };
         loop {
-            let part = message.split_to(message.len().min(FRAGMENT));
+            let mut part = message.split_to(message.len().min(FRAGMENT));
+            if kind != Data::Continue && !prefix.is_empty() {
+                part = [prefix, &part].concat().into();
+            }
             let frame = Frame::message(part, OpCode::Data(kind), message.is_empty());
             self.0.send(Message::Frame(frame)).await.map_err(io::Error::other)?;
             if message.is_empty() {

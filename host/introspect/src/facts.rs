@@ -122,6 +122,9 @@ pub struct ModuleFacts {
     pub routes: Vec<String>,
     /// The current number of instances.
     pub instances: u64,
+    /// The number of open live connections.
+    #[serde(default)]
+    pub live_connections: u64,
     /// The memory of all instances, in bytes.
     pub memory: u64,
     /// The number of HTTP responses in each status class, 1xx to 5xx.

@@ -55,6 +55,8 @@ pub struct Usage {
     pub open_files: u64,
     /// Requests, running or queued.
     pub requests: u64,
+    /// Live connections.
+    pub live_connections: u64,
 }
 
 impl Account {
@@ -92,6 +94,7 @@ impl Account {
             memory: self.shared.memory.load(Relaxed),
             open_files: self.shared.open_files.load(Relaxed),
             requests: self.shared.requests.load(Relaxed),
+            live_connections: self.shared.live_connections.load(Relaxed),
         }
     }
 

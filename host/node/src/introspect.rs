@@ -383,6 +383,7 @@ impl Modules {
             reloads: status.reloads,
             routes: routes.into_iter().flatten().map(ToString::to_string).collect(),
             instances: counters.instances,
+            live_connections: counters.live_connections,
             memory: counters.memory,
             answers: counters.answers,
             commits: counters.commits,

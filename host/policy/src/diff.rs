@@ -131,7 +131,7 @@ fn words<T: ToString>(entries: Vec<&T>) -> Vec<String> {
 
 /// Where folders count from is a change only if both policies `have_folders`.
 fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> {
-    let Http { reuse, files, routes: _ } = &policy.http;
+    let Http { reuse, files, yjs, routes: _ } = &policy.http;
     let unset = || "unset".to_owned();
     let quota = |limit: Option<u64>| limit.map_or_else(unset, |limit| limit.to_string());
     // The one comment that has a meaning.
@@ -143,6 +143,7 @@ fn settings(policy: &Policy, have_folders: bool) -> Vec<(&'static str, String)> 
         ("base of fs", quote(if from_project { ".." } else { "." })),
         ("wasi", quote(if policy.wasi == WasiVersion::P2 { "0.2" } else { "0.3" })),
         ("http.files", files.as_ref().map_or_else(unset, |folder| quote(&folder.to_string_lossy()))),
+        ("http.yjs", sorted(yjs.iter().map(|route| quote(&route.to_string())).collect())),
         ("http.reuse.max", reuse.max.to_string()),
         ("http.reuse.idle", format!("{:?}", reuse.idle)),
         ("storage.copies", policy.copies.map_or_else(unset, |copies| copies.to_string())),

@@ -32,7 +32,7 @@ use crate::toml_reader::{Section, Value, read};
 use crate::toml_report::{Issue, TomlError};
 
 const ROOT: &[&str] = &["version", "wasi", "capabilities", "http", "quotas", "storage", "events"];
-const HTTP: &[&str] = &["routes", "reuse", "files"];
+const HTTP: &[&str] = &["routes", "reuse", "files", "yjs"];
 /// What may stand under `[capabilities]`, beside the names of [`Values`].
 const CAPABILITIES: &[&str] = &["keyvalue", "cluster", "messaging", "network", "random", "time", "env", "fs"];
 /// The same in the words of the first generation. Its families stood under `crdt`.
@@ -287,6 +287,20 @@ fn http(section: &Section<'_>) -> Http {
             check_length(&value, &route.to_string());
             http.routes.push(route);
         }
+    }
+    for value in section.get("yjs").into_iter().flat_map(|v| v.list_up_to(MAX_SHORT)) {
+        let Some(route) = pattern(&value) else { continue };
+        let text = route.to_string();
+        if !text.starts_with('/') || !text.ends_with("/*") {
+            value.report(
+                format!("`{}` must start with / and end with /*, such as /doc/*", value.name()),
+                None,
+            );
+        } else if !http.routes.iter().any(|served| served.covers(&route)) {
+            value.report(format!("`{}` must be within `http.routes`", value.name()), None);
+        }
+        check_length(&value, &text);
+        http.yjs.push(route);
     }
     if let Some(value) = section.get("files")
         && let Some(word) = value.string()

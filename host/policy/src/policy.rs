@@ -67,6 +67,8 @@ pub struct Http {
     /// Folder of the module's project with files that the node serves by itself. `numax build` copies it to where
     /// [`Policy::files`] says.
     pub files: Option<PathBuf>,
+    /// Paths of documents, such as `/doc/*`. The node accepts the sockets of hocuspocus providers at `/doc`.
+    pub yjs: Vec<KeyPattern>,
 }
 
 impl Default for Http {
@@ -75,6 +77,7 @@ impl Default for Http {
             routes: vec![KeyPattern::parse("/*").unwrap_or_else(|_| KeyPattern::any())],
             reuse: Reuse::default(),
             files: None,
+            yjs: Vec::new(),
         }
     }
 }

@@ -94,6 +94,7 @@ pub fn schema() -> Value {
     ];
     let http = [
         ("routes", short(names("Paths that reach the module; a trailing * makes a prefix", MAX_PATH))),
+        ("yjs", short(names("Paths of documents, such as /doc/*; hocuspocus connects to /doc", MAX_PATH))),
         ("reuse", table("Whether an instance serves several requests", reuse)),
         ("files", typed("string", "A folder of the project that the node serves itself")),
     ];

@@ -36,7 +36,9 @@ pub use deterministic::Deterministic;
 pub use error::{ImportReport, ImportStatus, LoadError, RunError, StartError, TooFewCopies};
 pub use gate::wait_for_copies;
 pub use grant::{AuditLog, ModuleCounters, ModuleGrant};
-pub use module::{Artifact, Engine, EngineConfig, Module, ModuleKind, ModuleOptions};
+pub use module::{
+    Artifact, DocumentAccess, Engine, EngineConfig, Module, ModuleKind, ModuleOptions, Permission,
+};
 pub use numax_engine::{Allocation, CountingAllocator, Preinit, Preinitialised, compile_for_parent};
 pub use numax_limits::{Guarantee, Quota, QuotaUse};
 pub use prerelease::WIT as PRERELEASE_WIT;

@@ -17,6 +17,8 @@ pub(super) fn facts(page: &mut Page, modules: &[ModuleFacts]) {
         page.sample(&[("module", module), ("sha256", sha256)], 1);
     }
     page.gauge("numax_module_instances", "Instances.").by("module", each(|module| module.instances));
+    page.gauge("numax_live_connections", "Open live connections.")
+        .by("module", each(|module| module.live_connections));
     page.gauge("numax_module_memory_bytes", "Memory of all instances.")
         .by("module", each(|module| module.memory));
     let help = "CPU time of all calls, including host calls.";

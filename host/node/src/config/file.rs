@@ -139,6 +139,7 @@ fn module(value: &Value<'_>, folder: &Path, guaranteed: &mut u64) -> Option<Modu
         guarantee_percent: section.get("guarantee_percent").and_then(|value| guarantee(&value, guaranteed)),
         env: section.get("env").map(|value| env(&value)).unwrap_or_default(),
         version: None,
+        is_built_in: false,
     })
 }
 

@@ -95,6 +95,8 @@ pub struct ModuleConfig {
     pub env: Vec<(String, String)>,
     /// The id of the upload, for a module that came through the API.
     pub version: Option<String>,
+    /// True for the module of `http.yjs`, which has no files.
+    pub is_built_in: bool,
 }
 
 impl ModuleConfig {
@@ -110,6 +112,7 @@ impl ModuleConfig {
             guarantee_percent: None,
             env: Vec::new(),
             version: None,
+            is_built_in: false,
         }
     }
 

@@ -267,6 +267,12 @@ settings! {
         ["http", "trusted_proxies", "NX_HTTP_TRUSTED_PROXIES", "--http-trusted-proxies", "NETWORKS"];
     /// Log one line for each request: true, false
     http_access_log: bool = "false", ["http", "access_log", "NX_HTTP_ACCESS_LOG", "--http-access-log", "BOOL"];
+    /// Routes that serve Yjs documents without a module, such as /doc/*; --yjs is short for /*
+    http_yjs: Vec<String>, ["http", "yjs", "NX_HTTP_YJS", "--http-yjs", "ROUTES"];
+    /// URL of the backend that decides who may open those documents, or `anybody`; required beyond loopback
+    http_ask: Option<String>, ["http", "ask", "NX_HTTP_ASK", "--http-ask", "URL"];
+    /// Other origins whose pages may open those documents, such as `https://app.example.com`, or * for all
+    http_origins: Vec<String>, ["http", "origins", "NX_HTTP_ORIGINS", "--http-origins", "ORIGINS"];
 
     /// Maximum number of instances across all modules; by default, one module can use up to 80% of them
     max_instances: NonZeroU32 = "1000", ["guests", "max_instances", "NX_MAX_INSTANCES", "--max-instances", "N"];

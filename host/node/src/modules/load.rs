@@ -15,7 +15,7 @@ use super::ModuleError;
 use super::guarded::{establish, granted_folders, guarded};
 use crate::config::{LogFormat, ModuleConfig, NodeConfig};
 use crate::signing::{Subject, Verifier};
-use crate::{Node, NodeError};
+use crate::{Node, NodeError, Yjs};
 
 /// A load that takes longer is spoken of.
 const SOON: Duration = Duration::from_millis(200);
@@ -209,6 +209,11 @@ async fn load_and_hash(
     stopped: Vec<ModuleConfig>,
 ) -> Result<(Module, String), ModuleError> {
     let (engine, config, name) = (engine.clone(), config.clone(), config.name());
+    if config.is_built_in {
+        let artifact = Yjs::new(node)?.into_artifact(options)?;
+        let hash = sha256(artifact.bytes());
+        return Ok((blocking(move || artifact.load(&engine)).await??, hash));
+    }
     let structured_log = node.log_format.value == LogFormat::Json;
     let (verifier, node) = (Verifier::new(node), node.clone());
     let loading = blocking(move || {

@@ -1,18 +1,20 @@
 //! Opt-in telemetry. Unless it is enabled, no task runs and nothing is sampled or sent.
 
-mod endpoint;
 mod mean;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::Request;
+use hyper::header::CONTENT_TYPE;
 use numax_introspect::{RuntimeIntrospection, TelemetryReport};
 use tokio::time::{Instant, sleep};
 
 use crate::config::{ConfigError, NodeConfig, Source};
-use endpoint::Endpoint;
+use crate::endpoint::{Endpoint, Error};
 pub(crate) use mean::Mean;
 
+const TIMEOUT: Duration = Duration::from_secs(10);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 const MIN_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -57,6 +59,17 @@ impl Telemetry {
         Ok(Some(Self { endpoint, interval: interval.value }))
     }
 
+    async fn post(&self, report: &TelemetryReport) -> Result<(), Error> {
+        let request = Request::post(self.endpoint.target())
+            .header(CONTENT_TYPE, "application/json")
+            .body(serde_json::to_string(report)?)?;
+        let sent = tokio::time::timeout(TIMEOUT, self.endpoint.send(request)).await;
+        match sent.map_err(|_| format!("no response within {TIMEOUT:?}"))?? {
+            (status, _) if status.is_success() => Ok(()),
+            (status, _) => Err(format!("the response was {status}").into()),
+        }
+    }
+
     /// Samples the peer count, and sends a report at the end of each interval. Never returns.
     pub(crate) async fn run(self, node: impl RuntimeIntrospection, peers: Arc<Mean>) {
         let endpoint = self.endpoint.authority();
@@ -67,7 +80,7 @@ impl Telemetry {
                 sleep(left.min(SAMPLE_INTERVAL)).await;
                 peers.add(connected_peers(&node));
             }
-            if let Err(error) = self.endpoint.post(&report(&node, &peers)).await {
+            if let Err(error) = self.post(&report(&node, &peers)).await {
                 tracing::warn!(endpoint, %error, "the telemetry report was not delivered; check the collector");
             }
         }

@@ -56,6 +56,9 @@ timeout = "10s"
 keep_alive_timeout = "2m"
 trusted_proxies = ["127.0.0.1", "10.0.0.0/8"]
 access_log = true
+yjs = ["/doc/*"]
+ask = "anybody"
+origins = ["https://app.example.com"]
 [guests]
 max_instances = 100
 max_memory = "1GiB"

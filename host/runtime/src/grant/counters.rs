@@ -73,6 +73,8 @@ pub struct ModuleCounters {
     pub answers: [u64; 5],
     /// Requests that are running or queued now.
     pub requests: u64,
+    /// Live connections that are open now.
+    pub live_connections: u64,
     /// Instances that it has now.
     pub instances: u64,
     /// Bytes of memory that they have.
@@ -92,6 +94,7 @@ impl ModuleGrant {
             cpu: self.module.processors.spent(),
             answers: self.module.counters.answers.each_ref().map(get),
             requests: usage.requests,
+            live_connections: usage.live_connections,
             instances: usage.instances,
             memory: usage.memory,
         }

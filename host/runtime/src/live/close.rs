@@ -6,8 +6,8 @@ use numax_http::websocket::ReceiveError;
 /// A WebSocket close code with its reason. Clients should reconnect unless the code is between 4400 and 4499.
 #[derive(Debug)]
 pub(crate) struct Close {
-    pub(super) code: u16,
-    pub(super) reason: String,
+    pub(crate) code: u16,
+    pub(crate) reason: String,
 }
 
 impl Close {
@@ -16,6 +16,7 @@ impl Close {
     pub(crate) const RESTART: u16 = 1012;
     pub(crate) const TRY_LATER: u16 = 1013;
     pub(crate) const INVALID: u16 = 4400;
+    pub(crate) const UNAUTHORIZED: u16 = 4401;
     pub(crate) const FORBIDDEN: u16 = 4403;
     pub(super) const TOO_LARGE: u16 = 4413;
 

@@ -32,6 +32,12 @@ impl Context {
         is_durable.then_some(result).ok_or_else(|| SessionError::Unavailable("the log failed".to_owned()))
     }
 
+    /// Waits until all that this node has now is durable on the module's `copies` nodes. That includes the writes of other
+    /// nodes: after a failover, an unconfirmed edit is often here already. Returns false if the log has failed.
+    pub(super) async fn wait_for_copies(&self) -> bool {
+        crate::gate::wait_for_copies(&**self.runtime.backend(), self.grant.load_full().policy()).await
+    }
+
     pub(super) fn reserve(&self, bytes: usize) -> Result<Reservation, SessionError> {
         let mut memory = Reservation::new(self.runtime.pools().clone(), self.grant.load().account().clone());
         memory.resize(bytes as u64).then_some(memory).ok_or_else(no_memory)

@@ -1,15 +1,18 @@
-//! One y-websocket connection to a document.
+//! One editor's connection to a document, by y-websocket or hocuspocus.
 
 use super::channel::{Next, Reader};
 use super::close::Close;
+use super::confirmer::Confirmer;
 use super::hub::Hub;
 use super::room::Room;
 use super::transport::Transport;
 use crate::session::live::Edit;
 use crate::session::{Session, SessionError};
 use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use numax_crdt::text::EditError;
 use numax_crdt::{Key, Kind};
+use numax_live::hocuspocus::{Address, Reply, Request};
 use numax_live::{Cursor, Frame};
 use numax_replica::{Draft, DraftError, WriterId};
 use std::sync::Arc;
@@ -37,6 +40,8 @@ pub(crate) struct Editor {
     writer: Option<WriterId>,
     /// Whether the client owes the response to a sync request.
     is_syncing: bool,
+    /// Only hocuspocus has receipts.
+    confirmer: Option<Box<Confirmer>>,
 }
 
 impl Editor {
@@ -53,15 +58,22 @@ impl Editor {
             yjs_client: None,
             writer: None,
             is_syncing: false,
+            confirmer: client.is_hocuspocus().then(Box::default),
         };
-        editor.request_sync(hub, client).await?;
+        if client.is_hocuspocus() {
+            client.send_binary(Reply::Authenticated { write: editor.access.write }.encode()).await?;
+        } else {
+            editor.request_sync(hub, client).await?;
+        }
         editor.send_cursors(hub, client).await?;
         Ok(editor)
     }
 
     /// Waits until there is something to send. Cancel-safe.
     pub(crate) async fn ready(&mut self) {
+        let receipts = OptionFuture::from(self.confirmer.as_deref_mut().map(Confirmer::ready));
         tokio::select! {
+            Some(()) = receipts => {}
             () = self.updates.ready() => {}
             () = self.cursors.ready() => {}
         }
@@ -75,6 +87,10 @@ impl Editor {
         client: &mut Transport,
     ) -> Result<(), Close> {
         let could_write = std::mem::replace(&mut self.access, access).write;
+        if client.is_hocuspocus() && self.access.write != could_write {
+            // A new connection gives the provider its scope, and resets its count of unsaved edits.
+            return Err(Close::new(Close::RESTART, "the access to a document has changed; reconnect"));
+        }
         if self.access.write && !could_write { self.request_sync(hub, client).await } else { Ok(()) }
     }
 
@@ -93,6 +109,10 @@ impl Editor {
     }
 
     async fn send_events(&mut self, hub: &Hub, client: &mut Transport) -> Result<(), Close> {
+        if let Some(confirmer) = &mut self.confirmer {
+            Box::pin(confirmer.send(client)).await?;
+            self.start_confirming(hub)?;
+        }
         match self.updates.take(self.writer) {
             Some(Next::Event(update)) => client.send_binary(update).await?,
             Some(Next::Missed) => Box::pin(self.send_diff(hub, None, Frame::Update, client)).await?,
@@ -112,43 +132,71 @@ impl Editor {
         message: Bytes,
         client: &mut Transport,
     ) -> Result<(), Close> {
-        let invalid = |error| Close::new(Close::INVALID, format!("not a y-websocket message: {error}"));
-        match Frame::decode(message).map_err(invalid)? {
+        let frame = Frame::decode(message.clone()).map_err(|error| {
+            let reason = match Address::split(message).and_then(|(_, payload)| Request::decode(&payload)) {
+                Ok(Request::Token(_)) => "this URL is one y-websocket document; hocuspocus connects to the path before /* in http.yjs".to_owned(),
+                _ => format!("not a y-websocket message: {error}"),
+            };
+            Close::new(Close::INVALID, reason)
+        })?;
+        if matches!(frame, Frame::SyncResponse(_)) {
+            self.is_syncing = false;
+        }
+        match &frame {
             Frame::SyncRequest(vector) => {
-                self.send_diff(hub, Some(vector), Frame::SyncResponse, client).await?
-            }
-            Frame::SyncResponse(update) => {
-                self.is_syncing = false;
-                // A read-only client may have edits of others that have not reached this node yet.
-                if self.access.write {
-                    self.write(hub, update).await?;
+                self.send_diff(hub, Some(vector.clone()), Frame::SyncResponse, client).await?;
+                if client.is_hocuspocus() {
+                    // The provider expects a receipt for each of its requests. Its response earns that receipt.
+                    self.request_sync(hub, client).await?;
                 }
             }
-            Frame::Update(update) if !self.access.write => {
+            // A read-only client may have edits of others that have not reached this node yet.
+            Frame::SyncResponse(_) if !self.access.write && !client.is_hocuspocus() => {}
+            Frame::SyncResponse(update) | Frame::Update(update) if !self.access.write => {
+                let update = update.clone();
                 if self.read(hub, update.len(), move |draft, key| has_new_edits(draft, key, &update)).await? {
+                    if client.is_hocuspocus() {
+                        return client.send_binary(Reply::NotSaved.encode()).await;
+                    }
                     return Err(Close::new(
                         Close::FORBIDDEN,
                         "this connection is read-only; the edit was not saved",
                     ));
                 }
             }
-            Frame::Update(update) => match self.write(hub, update).await {
-                // The sync response will contain this edit together with those that it builds on.
-                Err(SessionError::Invalid(reason)) if reason == EditError::Missing.to_string() => {
-                    self.request_sync(hub, client).await?;
+            Frame::SyncResponse(update) => match self.write(hub, update.clone()).await {
+                // The client may have received an edit from another node, but not yet what it builds on.
+                Err(error) if is_gap(&error) && client.is_hocuspocus() => {
+                    return Err(Close::new(Close::TRY_LATER, EditError::Missing.to_string()));
                 }
+                result => result?,
+            },
+            Frame::Update(update) => match self.write(hub, update.clone()).await {
+                // The sync response will contain this edit together with those that it builds on.
+                Err(error) if is_gap(&error) => self.request_sync(hub, client).await?,
                 result => result?,
             },
             Frame::Cursors(cursors) => self.set_cursor(cursors),
             Frame::CursorQuery => self.send_cursors(hub, client).await?,
         }
-        Ok(())
+        if let Some(confirmer) = &mut self.confirmer {
+            confirmer.count(&frame);
+        }
+        self.start_confirming(hub)
     }
 
-    fn set_cursor(&mut self, cursors: Vec<Cursor>) {
+    /// While a sync response is due, some counted edits may not be committed.
+    fn start_confirming(&mut self, hub: &Hub) -> Result<(), Close> {
+        match &mut self.confirmer {
+            Some(confirmer) if !self.is_syncing => confirmer.start(hub),
+            _ => Ok(()),
+        }
+    }
+
+    fn set_cursor(&mut self, cursors: &[Cursor]) {
         self.yjs_client = self.yjs_client.or(cursors.first().map(|cursor| cursor.client));
-        let own = cursors.into_iter().find(|cursor| Some(cursor.client) == self.yjs_client);
-        if let Some(cursor) = own.and_then(|cursor| cursor.named(&self.access.name)) {
+        let own = cursors.iter().find(|cursor| Some(cursor.client) == self.yjs_client);
+        if let Some(cursor) = own.and_then(|cursor| cursor.clone().named(&self.access.name)) {
             self.room.set_cursor(cursor, Some(self.connection));
         }
     }
@@ -195,6 +243,11 @@ impl Editor {
         }
         Ok(())
     }
+}
+
+/// Whether an update was refused because it builds on edits that this node lacks.
+fn is_gap(error: &SessionError) -> bool {
+    matches!(error, SessionError::Invalid(reason) if *reason == EditError::Missing.to_string())
 }
 
 impl Drop for Editor {

@@ -78,6 +78,11 @@ impl Hub {
         self.context.reserve(bytes)
     }
 
+    /// Counts a message as the module's memory until its last copy is dropped.
+    pub(crate) fn counted(&self, message: Bytes) -> Result<Bytes, SessionError> {
+        self.context.counted(message)
+    }
+
     async fn start_changes(&self) -> Result<(), SessionError> {
         let start = || async {
             let replica =

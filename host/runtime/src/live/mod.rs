@@ -6,6 +6,7 @@
 mod changes;
 mod channel;
 mod close;
+mod confirmer;
 mod context;
 mod editor;
 mod feed;

@@ -1,13 +1,16 @@
-//! Sends events over a WebSocket or as server-sent events.
+//! Sends events over a WebSocket, over one document's share of a WebSocket, or as server-sent events.
 
 use super::close::Close;
 use bytes::{Buf, Bytes};
 use numax_http::Io;
 use numax_http::websocket::WebSocket;
 use numax_live::Frame;
+use numax_live::hocuspocus::Address;
 use serde_json::json;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 /// How long a client has to take its close message.
@@ -26,6 +29,12 @@ pub(crate) struct Transport {
 enum Protocol {
     WebSocket(Box<WebSocket>),
     EventStream(Box<dyn Io>),
+    /// One document of a hocuspocus socket.
+    Hocuspocus {
+        address: Arc<Address>,
+        input: mpsc::Receiver<Bytes>,
+        output: mpsc::Sender<(Arc<Address>, Bytes)>,
+    },
 }
 
 impl Transport {
@@ -37,6 +46,18 @@ impl Transport {
         Transport::new(Protocol::EventStream(stream))
     }
 
+    pub(crate) fn hocuspocus(
+        address: Arc<Address>,
+        input: mpsc::Receiver<Bytes>,
+        output: mpsc::Sender<(Arc<Address>, Bytes)>,
+    ) -> Transport {
+        Transport::new(Protocol::Hocuspocus { address, input, output })
+    }
+
+    pub(crate) fn is_hocuspocus(&self) -> bool {
+        matches!(self.protocol, Protocol::Hocuspocus { .. })
+    }
+
     fn new(protocol: Protocol) -> Transport {
         Transport { protocol, last_sent: Instant::now(), is_within_event: false }
     }
@@ -45,6 +66,9 @@ impl Transport {
     pub(crate) async fn receive(&mut self) -> Result<Bytes, Close> {
         match &mut self.protocol {
             Protocol::WebSocket(socket) => Ok(socket.receive().await?),
+            Protocol::Hocuspocus { input, .. } => {
+                input.recv().await.ok_or_else(|| Close::new(Close::GONE, ""))
+            }
             Protocol::EventStream(stream) => {
                 stream.read_u8().await?;
                 Err(Close::new(Close::INVALID, "an event stream takes no input"))
@@ -65,7 +89,16 @@ impl Transport {
         self.send("", body, true).await
     }
 
-    pub(super) async fn send_binary(&mut self, message: Bytes) -> Result<(), Close> {
+    /// Sends a payload to one hocuspocus provider on a WebSocket.
+    pub(crate) async fn send_to(&mut self, address: &Address, payload: Bytes) -> Result<(), Close> {
+        self.last_sent = Instant::now();
+        if let Protocol::WebSocket(socket) = &mut self.protocol {
+            socket.send_prefixed(&address.encode(), payload, false).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn send_binary(&mut self, message: Bytes) -> Result<(), Close> {
         self.send("", message, false).await
     }
 
@@ -74,6 +107,10 @@ impl Transport {
         self.last_sent = Instant::now();
         match &mut self.protocol {
             Protocol::WebSocket(socket) => socket.send(message, is_text).await?,
+            // If the socket has closed, `receive` reports that after the last queued edit.
+            Protocol::Hocuspocus { address, output, .. } => {
+                drop(output.send((address.clone(), message)).await)
+            }
             Protocol::EventStream(stream) => {
                 self.is_within_event = true;
                 stream.write_all_buf(&mut Buf::chain(prefix.as_bytes(), message).chain(&b"\n\n"[..])).await?;
@@ -90,7 +127,7 @@ impl Transport {
             // y-websocket reconnects after 30 s without a message, and browsers hide control frames from it.
             _ if is_editor => self.send_binary(Frame::Cursors(Vec::new()).encode()).await,
             Protocol::WebSocket(socket) => Ok(socket.keep_alive().await?),
-            Protocol::EventStream(_) => self.send(":", Bytes::new(), true).await,
+            _ => self.send(":", Bytes::new(), true).await,
         }
     }
 
@@ -103,6 +140,7 @@ impl Transport {
         let closing = async {
             match self.protocol {
                 Protocol::WebSocket(mut socket) => socket.close(code, &reason).await,
+                Protocol::Hocuspocus { .. } => Ok(()),
                 Protocol::EventStream(mut stream) => {
                     let (retry, event) =
                         (rand::random_range(RETRY_MS), json!({ "closed": code, "reason": reason }));

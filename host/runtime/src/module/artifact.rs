@@ -3,7 +3,7 @@
 use super::engine::Engine;
 use super::inspect;
 use super::state::ModuleState;
-use super::{Exports, Inner, Module, ModuleOptions};
+use super::{DocumentAccess, Exports, Inner, Module, ModuleOptions};
 use crate::error::{ImportReport, LoadError};
 use crate::grant::ModuleGrant;
 use crate::instance::LegacySettings;
@@ -27,6 +27,8 @@ pub struct Artifact {
     files: Option<PathBuf>,
     /// Whether its policy is signed.
     signed: bool,
+    /// Takes the place of the guest.
+    documents: Option<Arc<dyn DocumentAccess>>,
     /// With a name.
     options: ModuleOptions,
 }
@@ -84,7 +86,29 @@ impl Artifact {
             NotWasm::TooLarge(detail) => LoadError::TooLarge { module, detail },
             NotWasm::Corrupt(detail) => LoadError::Corrupt { module, detail },
         })?;
-        Ok(Artifact { component, path: None, surface, policy, files: None, signed: false, options })
+        Ok(Artifact {
+            component,
+            path: None,
+            surface,
+            policy,
+            files: None,
+            signed: false,
+            documents: None,
+            options,
+        })
+    }
+
+    /// A module that runs no code, and connects editors to the documents that `access` grants.
+    ///
+    /// # Errors
+    /// As [`Artifact::new`].
+    pub fn without_guest(
+        access: Arc<dyn DocumentAccess>,
+        policy: Policy,
+        options: ModuleOptions,
+    ) -> Result<Artifact, LoadError> {
+        const EMPTY_COMPONENT: &[u8] = b"\0asm\x0d\0\x01\0";
+        Ok(Artifact { documents: Some(access), ..Artifact::new(EMPTY_COMPONENT.to_vec(), policy, options)? })
     }
 
     /// Says whether its policy is signed. Then no link may lead to its folders: the signature would not cover where to.
@@ -146,6 +170,9 @@ impl Artifact {
         }
         if imports.iter().any(|import| !import.links()) {
             return Err(LoadError::Imports { module, imports });
+        }
+        if self.documents.is_some() {
+            return Ok(());
         }
         if let Some(folder) = &self.files {
             // Pages may be all that there is.
@@ -248,21 +275,27 @@ impl Artifact {
         let folders = crate::wasi::folders::open(&self.options.name, &self.policy, self.signed)?;
         engine.folder_disks().add(&self.options.name, &self.policy);
         let uses_spin_headers = super::spin::uses_headers(&self.component);
-        let may_use_live = memchr::memmem::find(&self.component, b"numax:runtime/live").is_some();
+        let may_use_live = self.documents.is_some()
+            || memchr::memmem::find(&self.component, b"numax:runtime/live").is_some();
         let source = &mut Source::new(
             std::mem::take(&mut self.component),
             self.path.clone(),
             self.options.queued.clone(),
         );
-        let (exports, cached) =
-            if self.is_legacy() { self.link_legacy(engine, source) } else { self.link(engine, source) }?;
-        let Artifact { surface, policy, files, options, .. } = self;
+        let (exports, cached) = if self.documents.is_some() {
+            (Exports::default(), false)
+        } else if self.is_legacy() {
+            self.link_legacy(engine, source)?
+        } else {
+            self.link(engine, source)?
+        };
+        let Artifact { surface, policy, files, documents, options, .. } = self;
         let ModuleOptions { name, env, mut args, before, guarantee, .. } = options;
         if surface.core && args.is_empty() {
             args.push(name.clone());
         }
         let mut kind = exports.kind();
-        kind.http |= files.is_some();
+        kind.http |= files.is_some() || documents.is_some();
         let env = env.into_iter().filter(|(variable, _)| policy.env_allowed(variable)).collect();
         let grant = ModuleGrant::new(name, policy, engine.config().deterministic.clone())
             .with_guarantee(guarantee)
@@ -286,6 +319,7 @@ impl Artifact {
             cached,
             uses_spin_headers,
             may_use_live,
+            documents,
             engine: engine.clone(),
             exports,
         };

@@ -1,6 +1,7 @@
 //! Modules: a component, its policy, and what its exports make of it.
 
 mod artifact;
+mod documents;
 mod engine;
 mod engine_config;
 mod exports;
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use wasmtime_wasi::filesystem::WasiFilesystemCtx;
 
 pub use artifact::Artifact;
+pub use documents::{DocumentAccess, Permission};
 pub use engine::Engine;
 pub use engine_config::EngineConfig;
 pub(crate) use exports::Exports;
@@ -92,6 +94,7 @@ struct Inner {
     cached: bool,
     uses_spin_headers: bool,
     may_use_live: bool,
+    documents: Option<Arc<dyn DocumentAccess>>,
     code: blake3::Hash,
     engine: Engine,
     exports: Exports,
@@ -157,6 +160,11 @@ impl Module {
     /// False if it cannot make `live` calls. Then the server need not keep a copy of each request.
     pub(crate) fn may_use_live(&self) -> bool {
         self.inner.may_use_live
+    }
+
+    /// What handles its requests, if it has no guest.
+    pub(crate) fn documents(&self) -> Option<&dyn DocumentAccess> {
+        self.inner.documents.as_deref()
     }
 
     /// Whether it reads the request headers that Spin adds.

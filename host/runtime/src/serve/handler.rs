@@ -98,6 +98,10 @@ impl ModuleHandler {
             return FailureLog { grant, target: request.uri() }.respond(&error, self.config.show_errors);
         }
         let (head, body) = request.into_parts();
+        if live::is_hocuspocus(pool, &head) {
+            let (request, worker) = (Box::new(head), &self.live_worker);
+            return self.live.hold_hocuspocus(Candidate { request, client, exchange, pool, worker });
+        }
         if let Some(folder) = pool.module.files()
             && let Some(file) = files::respond(folder, &head, pool.readers.clone()).await
         {
@@ -120,7 +124,10 @@ impl ModuleHandler {
         exchange.set_activity(Activity::Application);
         let saved =
             (pool.module.may_use_live() && head.method == Method::GET).then(|| Box::new(head.clone()));
-        let mut response = self.invoker.invoke(pool, Request::from_parts(head, body), client.is_https).await;
+        let mut response = match pool.module.documents() {
+            Some(access) => Box::pin(live::documents::respond(access, head, client)).await,
+            None => self.invoker.invoke(pool, Request::from_parts(head, body), client.is_https).await,
+        };
         if let Some(request) = saved {
             let candidate = Candidate { request, client, exchange, pool, worker: &self.live_worker };
             response = Box::pin(self.live.hold(candidate, response)).await;

@@ -19,6 +19,9 @@ pub(crate) struct ServeArgs {
     /// Set an environment variable for the modules whose policy grants it (repeatable)
     #[arg(long, value_name = "NAME=VALUE")]
     pub env: Vec<String>,
+    /// Serve Yjs documents at every path, to y-websocket and hocuspocus clients, without a module
+    #[arg(long)]
+    pub yjs: bool,
     #[command(flatten)]
     pub settings: SettingsArgs,
     /// Reload a module when its component or policy file changes
@@ -38,7 +41,7 @@ pub(crate) struct RunArgs {
     /// Run reproducibly: the same seed always writes the same datastore log
     ///
     /// Ids, clocks and random numbers are derived from the seed. The node has no listener and no peers.
-    #[arg(long, requires = "seed", conflicts_with = "watch")]
+    #[arg(long, requires = "seed", conflicts_with_all = ["watch", "yjs"])]
     pub deterministic: bool,
     /// Seed for a deterministic run
     #[arg(long, value_name = "N", requires = "deterministic")]
@@ -47,7 +50,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "FILE", requires = "deterministic")]
     pub input: Option<PathBuf>,
     /// Run commands on a running node: the URL of its API, or its datastore directory
-    #[arg(long, value_name = "URL|DIR", requires = "modules", conflicts_with_all = ["deterministic", "watch", "--datastore-path"])]
+    #[arg(long, value_name = "URL|DIR", requires = "modules", conflicts_with_all = ["deterministic", "watch", "yjs", "--datastore-path"])]
     pub node: Option<PathBuf>,
     #[command(flatten)]
     pub auth: AuthArgs,

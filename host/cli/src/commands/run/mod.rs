@@ -12,7 +12,7 @@ pub(crate) mod session;
 pub(crate) mod signals;
 
 use numax_node::config::{Inputs, LogLevel, ModuleConfig, NodeConfig, load, unknown_variables};
-use numax_node::has_uploads;
+use numax_node::{Yjs, has_uploads};
 
 use crate::exit::Failure;
 use crate::{logging, settings};
@@ -21,7 +21,17 @@ pub(crate) use args::{RunArgs, ServeArgs};
 use session::{Lifetime, Plan};
 
 pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
-    let (inputs, mut config, modules) = prepare(&args.common, args.seed.is_none())?;
+    let (inputs, mut config, mut modules) = prepare(&args.common, args.seed.is_none())?;
+    // A one-off command must not start the server that `numax.toml` describes.
+    let is_one_off = || {
+        let named = &args.common.modules;
+        let only_commands = !named.is_empty() && named.iter().all(|path| modules::is_command(path));
+        only_commands || !args.print.is_empty() || args.seed.is_some() || args.node.is_some()
+    };
+    let mentions_yjs = config.http_yjs.explicit() || config.http_ask.explicit();
+    if args.common.yjs || mentions_yjs && !is_one_off() {
+        add_yjs(&config, &mut modules)?;
+    }
     let has_listener = config.api_listen.value.or(config.dashboard_listen.value).is_some();
     let is_managed = has_listener || has_uploads(&config.datastore.value);
     if modules.is_empty() && !config.clustered() && !is_managed && args.print.is_empty() {
@@ -50,9 +60,16 @@ pub(crate) fn run(args: RunArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn serve(args: &ServeArgs) -> Result<(), Failure> {
-    let (_, config, modules) = prepare(args, true)?;
+    let (_, config, mut modules) = prepare(args, true)?;
+    add_yjs(&config, &mut modules)?;
     let plan = Plan { modules, watch: args.watch, lifetime: Lifetime::UntilSignal };
     block_on(session::run(&config, plan, print::PrintArgs::default()))
+}
+
+/// Adds the built-in module that serves documents, if the settings ask for it.
+fn add_yjs(config: &NodeConfig, modules: &mut Vec<ModuleConfig>) -> Result<(), Failure> {
+    modules.extend(Yjs::module(config).map_err(Failure::usage)?);
+    modules::distinct(modules)
 }
 
 /// Loads the configuration, starts logging and finds the modules.
@@ -63,6 +80,10 @@ fn prepare(args: &ServeArgs, inherit_env: bool) -> Result<(Inputs, NodeConfig, V
         inputs.flags.insert("--log-level", vec![level.to_string()]);
     }
     let mut config = load(&inputs).map_err(settings::failure)?;
+    if args.yjs && config.http_yjs.value.is_empty() {
+        inputs.flags.insert("--http-yjs", vec!["/*".to_owned()]);
+        config = load(&inputs).map_err(settings::failure)?;
+    }
     logging::start(config.log_level.value, config.log_format.value);
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let modules = modules::wanted(args, &config, inherit_env)?;

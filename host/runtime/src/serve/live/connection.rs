@@ -5,6 +5,7 @@ use crate::live::{Close, Editor, Follower, Hub, Subscription, Transport};
 use crate::serve::instances::InstancePool;
 use crate::session::live::Plan;
 use bytes::Bytes;
+use numax_live::hocuspocus::Request;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::{Arc, LazyLock, Weak};
@@ -118,7 +119,18 @@ impl Connection {
         self.recheck_at.min(*EPOCH + Duration::from_secs(seconds))
     }
 
-    async fn receive(&self, role: &mut Role, message: Bytes, client: &mut Transport) -> Result<(), Close> {
+    async fn receive(
+        &mut self,
+        role: &mut Role,
+        message: Bytes,
+        client: &mut Transport,
+    ) -> Result<(), Close> {
+        if client.is_hocuspocus()
+            && let Ok(Request::Token(token)) = Request::decode(&message)
+        {
+            self.guest.set_token(&token)?;
+            return self.recheck(role, client, MAX_RETRIES).await;
+        }
         match role {
             Role::Editor(editor) => editor.receive(&self.hub, message, client).await,
             Role::Follower(_) if self.plan.send => {

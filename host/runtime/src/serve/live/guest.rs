@@ -1,19 +1,22 @@
 //! Repeats the request of a live connection to the latest version of its module.
 
+use super::{documents, origin};
 use crate::live::{Close, text};
 use crate::serve::admit::Admission;
 use crate::serve::instances::InstancePool;
 use crate::serve::invoke::Invoker;
 use crate::serve::kept::Holding;
 use crate::serve::reply::{body_of, forbidden};
+use crate::serve::router::climbs;
 use crate::serve::routes::Routes;
 use crate::session::live::Plan;
 use bytes::Bytes;
-use http::header::{CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING, UPGRADE};
+use http::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING, UPGRADE};
 use http::request::Parts;
-use http::{HeaderName, Method, Request, StatusCode};
+use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use numax_http::Client;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +28,24 @@ pub(super) const MAX_BODY: usize = 64 << 10;
 /// How long a guest may take to finish such a body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// What browsers escape in a path, and what would change the meaning of a document's name there.
+const ESCAPED: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'%')
+    .add(b'<')
+    .add(b'>')
+    .add(b'?')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'}');
+
+/// Characters of a refusal's body that a hocuspocus provider receives.
+const MAX_REASON: usize = 200;
+
 /// What one worker thread needs to invoke guests.
 pub(in crate::serve) struct Worker {
     pub(in crate::serve) index: usize,
@@ -34,6 +55,7 @@ pub(in crate::serve) struct Worker {
 }
 
 /// A saved request, and the module that accepted it.
+#[derive(Clone)]
 pub(super) struct Guest {
     pub(super) worker: Arc<Worker>,
     module: usize,
@@ -49,6 +71,28 @@ impl Guest {
         let headers = request.headers.iter().filter(|(name, _)| !skipped.contains(name));
         let headers = headers.map(|(name, value)| (name.clone(), value.as_bytes().into())).collect();
         Guest { worker, module, client, target: request.uri.to_string(), headers }
+    }
+
+    /// The request for one document of a hocuspocus socket: `/doc?query` becomes `/doc/NAME?query`.
+    pub(super) fn for_document(&self, name: &str) -> Result<Guest, Close> {
+        let name = utf8_percent_encode(name, ESCAPED).to_string();
+        if climbs(&name) {
+            return Err(Close::new(Close::INVALID, "a document's name must have no segment `..`"));
+        }
+        let (path, query) = self.target.split_at(self.target.find('?').unwrap_or(self.target.len()));
+        Ok(Guest { target: format!("{}/{name}{query}", path.trim_end_matches('/')), ..self.clone() })
+    }
+
+    /// Sends a hocuspocus token as `Authorization: Bearer TOKEN` from now on, unless it is empty.
+    pub(super) fn set_token(&mut self, token: &[u8]) -> Result<(), Close> {
+        if HeaderValue::from_bytes(token).is_err() {
+            return Err(Close::new(Close::INVALID, "a token must have no control characters"));
+        }
+        if !token.is_empty() {
+            self.headers.retain(|(name, _)| name != AUTHORIZATION);
+            self.headers.push((AUTHORIZATION, [b"Bearer ", token].concat().into()));
+        }
+        Ok(())
     }
 
     /// Bytes of the saved request.
@@ -76,11 +120,45 @@ impl Guest {
         self.route().map(|(pool, _)| pool)
     }
 
+    async fn get(&self, pool: &Arc<InstancePool>, request: Request<WasiBody>) -> Response<WasiBody> {
+        match pool.module.documents() {
+            Some(access) => documents::respond(access, request.into_parts().0, self.client).await,
+            None => self.worker.invoker.invoke(pool, request, self.client.is_https).await,
+        }
+    }
+
+    /// Makes the first request for a document of a hocuspocus socket. Returns the plan, and the version that made it.
+    pub(super) async fn open_document(&self) -> Result<(Plan, Arc<InstancePool>), Close> {
+        let (pool, request) = self.route()?;
+        let Some(_permit) = self.worker.admission.try_permit(pool.module.grant()) else {
+            return Err(Close::new(Close::TRY_LATER, "the module has too many requests; try again"));
+        };
+        let ((request, body), began) = (request.into_parts(), std::time::Instant::now());
+        let (mut head, body) = self.get(&pool, Request::from_parts(request.clone(), body)).await.into_parts();
+        pool.module.grant().answered(head.status.as_u16(), began.elapsed());
+        let body = read_body(body).await.unwrap_or_default();
+        let is_origin_allowed = origin::is_allowed(&request, &head.headers, true);
+        // A page of another origin must not read what a guest responds to the user's cookies.
+        let is_readable = is_origin_allowed || pool.module.documents().is_some();
+        let reason = match String::from_utf8_lossy(&body).trim() {
+            text if is_readable && !text.is_empty() => format!("{}: {text:.MAX_REASON$}", head.status),
+            _ => head.status.to_string(),
+        };
+        match (head.status.as_u16(), head.extensions.remove::<Plan>()) {
+            (200..300, _) if !is_origin_allowed => Err(Close::new(Close::FORBIDDEN, origin::REFUSAL)),
+            (200..300, Some(plan)) if plan.edit.is_some() => Ok((plan, pool)),
+            (200..300, _) => {
+                Err(Close::new(Close::FORBIDDEN, "the module did not call live.edit for this document"))
+            }
+            (429 | 500.., _) => Err(Close::new(Close::TRY_LATER, reason)),
+            _ => Err(Close::new(Close::FORBIDDEN, reason)),
+        }
+    }
+
     /// Repeats the GET request. Returns None if the guest cannot decide now.
     pub(super) async fn recheck(&self) -> Result<Option<Plan>, Close> {
         let (pool, request) = self.route()?;
-        let (mut head, body) =
-            self.worker.invoker.invoke(&pool, request, self.client.is_https).await.into_parts();
+        let (mut head, body) = self.get(&pool, request).await.into_parts();
         // Dropping the body early would cancel the guest.
         read_body(body).await;
         match (head.status.as_u16(), head.extensions.remove::<Plan>()) {

@@ -1,7 +1,9 @@
 //! Turns the response of a guest that made `live` calls into a WebSocket or an event stream.
 
 mod connection;
+pub(super) mod documents;
 mod guest;
+mod hocuspocus;
 mod origin;
 
 pub(super) use guest::Worker;
@@ -18,20 +20,27 @@ use bytes::{Bytes, BytesMut};
 use connection::Connection;
 use guest::{BAD_BODY, Guest, MAX_BODY, read_body};
 use http::header::{CACHE_CONTROL, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
-use http::{HeaderValue, Response, StatusCode, Version, request, response};
+use http::{HeaderValue, Method, Response, StatusCode, Version, request, response};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use numax_http::websocket::{self, WebSocket};
 use numax_http::{Client, Exchange, Takeover};
-use numax_limits::{LivePool, WeakMap};
+use numax_limits::{LivePermit, LivePool, Reservation, WeakMap};
 use numax_yjs::MAX_DOCUMENT;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::io::AsyncReadExt;
 use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::WasiBody;
 
 /// Bytes that an HTTP/2 event stream buffers.
 const STREAM_BUFFER: usize = 4 << 10;
+
+/// Bytes of a message on a hocuspocus socket before the guest has granted any document.
+const MAX_UNAUTHORISED: usize = 512 << 10;
+
+const BAD_HANDSHAKE: &str =
+    "a WebSocket handshake needs a valid Sec-WebSocket-Key and Sec-WebSocket-Version: 13";
 
 /// The live connections of one server.
 pub(super) struct Live {
@@ -58,6 +67,61 @@ impl Live {
         Arc::new(Live { limit, permits, hubs: WeakMap::default(), stop })
     }
 
+    fn admit(
+        &self,
+        pool: &InstancePool,
+        guest: &Guest,
+    ) -> Result<(Arc<Hub>, LivePermit, Reservation), RunError> {
+        let grant = pool.module.grant();
+        let Some(permit) = self.permits.try_acquire(grant.account()) else {
+            grant.exceeded(Quota::Connections);
+            return Err(RunError::Busy(format!("{} live connections", self.limit)));
+        };
+        let hub = self.hubs.get(grant.identity(), || Hub::new(&pool.runtime, grant));
+        let memory = hub
+            .reserve(guest.size())
+            .map_err(|_| RunError::out_of_memory(pool.runtime.pools().total_memory()))?;
+        Ok((hub, permit, memory))
+    }
+
+    /// Accepts a request for which [`is_hocuspocus`] is true. Access and origin are checked later, for each document.
+    pub(super) fn hold_hocuspocus(&self, candidate: Candidate<'_>) -> Response<WasiBody> {
+        let Candidate { request, client, exchange, pool, worker } = candidate;
+        let mut response = Response::new(WasiBody::default());
+        *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+        if websocket::accept(&request.headers, response.headers_mut()).is_none() {
+            return plain(StatusCode::BAD_REQUEST, BAD_HANDSHAKE);
+        }
+        let guest = Guest::new(worker.clone(), pool.module.grant().identity(), &request, client);
+        let (hub, permit, memory) = match self.admit(pool, &guest) {
+            Ok(admitted) => admitted,
+            Err(error) => {
+                return FailureLog { grant: pool.module.grant(), target: &request.uri }.respond(&error, false);
+            }
+        };
+        let (stop, permits, is_authorised) =
+            (self.stop.child_token(), self.permits.clone(), Arc::<AtomicBool>::default());
+        let shared = hocuspocus::Shared { guest, hub, permits, is_authorised: is_authorised.clone() };
+        exchange.take_over(Box::new(move |stream| {
+            Box::pin(async move {
+                let mut buffer = memory.another();
+                let reserve = Box::new(move |bytes: usize| {
+                    (bytes <= MAX_UNAUTHORISED || is_authorised.load(Relaxed)) && buffer.resize(bytes as u64)
+                });
+                let mut client = Transport::websocket(WebSocket::new(stream, MAX_DOCUMENT, reserve).await);
+                let mut socket = hocuspocus::Socket::new(shared);
+                let close = tokio::select! {
+                    Err(close) = socket.run(&mut client) => close,
+                    () = stop.cancelled() => Close::new(Close::RESTART, "the node is shutting down"),
+                };
+                drop(socket);
+                client.close(close).await;
+                drop((permit, memory));
+            })
+        }));
+        response
+    }
+
     /// Holds the connection if the guest has asked for that. Any other response is returned unchanged.
     pub(super) async fn hold(
         &self,
@@ -78,16 +142,12 @@ impl Live {
             return plain(status, reason);
         }
 
-        let grant = pool.module.grant();
-        let busy = |error| FailureLog { grant, target: &request.uri }.respond(&error, false);
-        let Some(permit) = self.permits.try_acquire(grant.account()) else {
-            grant.exceeded(Quota::Connections);
-            return busy(RunError::Busy(format!("{} live connections", self.limit)));
-        };
-        let hub = self.hubs.get(grant.identity(), || Hub::new(&pool.runtime, grant));
-        let guest = Guest::new(worker.clone(), grant.identity(), &request, client);
-        let Ok(memory) = hub.reserve(guest.size()) else {
-            return busy(RunError::out_of_memory(pool.runtime.pools().total_memory()));
+        let guest = Guest::new(worker.clone(), pool.module.grant().identity(), &request, client);
+        let (hub, permit, memory) = match self.admit(pool, &guest) {
+            Ok(admitted) => admitted,
+            Err(error) => {
+                return FailureLog { grant: pool.module.grant(), target: &request.uri }.respond(&error, false);
+            }
         };
 
         let max_message = if plan.edit.is_some() { MAX_DOCUMENT } else { MAX_BODY };
@@ -118,6 +178,15 @@ impl Live {
     }
 }
 
+/// Whether a request opens a WebSocket at the root of one of the module's `http.yjs` routes.
+pub(super) fn is_hocuspocus(pool: &InstancePool, request: &request::Parts) -> bool {
+    let routes = &pool.module.grant().policy().http().yjs;
+    routes.iter().any(|route| route.start().trim_end_matches('/') == request.uri.path().trim_end_matches('/'))
+        && request.method == Method::GET
+        && request.version == Version::HTTP_11
+        && websocket::is_requested(&request.headers)
+}
+
 /// Sets the status and headers that open the connection, or says why it is refused.
 fn negotiate(
     request: &request::Parts,
@@ -127,16 +196,14 @@ fn negotiate(
 ) -> Result<(), (StatusCode, &'static str)> {
     let headers = &mut response.headers;
     if !origin::is_allowed(request, headers, is_websocket) {
-        let reason = "the page has another origin; to allow it, the module must name it in Access-Control-Allow-Origin";
-        return Err((StatusCode::FORBIDDEN, reason));
+        return Err((StatusCode::FORBIDDEN, origin::REFUSAL));
     }
     for name in [CONTENT_LENGTH, CONTENT_ENCODING, CONTENT_TYPE] {
         headers.remove(name);
     }
     if is_websocket {
         response.status = StatusCode::SWITCHING_PROTOCOLS;
-        let reason = "a WebSocket handshake needs a valid Sec-WebSocket-Key and Sec-WebSocket-Version: 13";
-        return websocket::accept(&request.headers, headers).ok_or((StatusCode::BAD_REQUEST, reason));
+        return websocket::accept(&request.headers, headers).ok_or((StatusCode::BAD_REQUEST, BAD_HANDSHAKE));
     }
     if plan.edit.is_some() {
         return Err((

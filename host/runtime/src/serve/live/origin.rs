@@ -6,6 +6,10 @@ use http::uri::Authority;
 use http::{HeaderMap, Uri};
 use std::net::IpAddr;
 
+/// Why a request is refused if [`is_allowed`] is false.
+pub(super) const REFUSAL: &str =
+    "the page has another origin; to allow it, the module must name it in Access-Control-Allow-Origin";
+
 /// Whether the page that sent a request may use the live connection that `response` opens.
 pub(super) fn is_allowed(request: &Parts, response: &HeaderMap, is_websocket: bool) -> bool {
     let Some(origin) = request.headers.get(ORIGIN) else { return true };

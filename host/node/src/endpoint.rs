@@ -1,27 +1,28 @@
-//! Posts a report over HTTP or HTTPS. Redirects are not followed, so the node contacts only the configured host.
+//! Sends requests to a URL from the settings. Redirects are not followed, so the node contacts only the configured host.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use http_body_util::BodyExt;
-use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::header::HOST;
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
-use numax_introspect::TelemetryReport;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
-const TIMEOUT: Duration = Duration::from_secs(10);
+/// Bytes of a response body that are kept.
+const MAX_BODY: usize = 64 << 10;
 
-type Error = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type Error = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Debug)]
 pub(super) struct Endpoint {
-    tls: bool,
+    /// None for plain HTTP.
+    tls: Option<OnceCell<Arc<ClientConfig>>>,
     host: ServerName<'static>,
     port: u16,
     authority: String,
@@ -44,7 +45,7 @@ impl Endpoint {
         };
         let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
         Some(Self {
-            tls,
+            tls: tls.then(OnceCell::new),
             host: host.trim_matches(['[', ']']).to_owned().try_into().ok()?,
             port,
             authority: authority.to_owned(),
@@ -57,24 +58,18 @@ impl Endpoint {
         &self.authority
     }
 
-    pub(super) async fn post(&self, report: &TelemetryReport) -> Result<(), Error> {
-        let request = Request::post(&self.target)
-            .header(HOST, &self.authority)
-            .header(CONTENT_TYPE, "application/json")
-            .body(serde_json::to_string(report)?)?;
-        let sent = tokio::time::timeout(TIMEOUT, self.send(request)).await;
-        match sent.map_err(|_| format!("no response within {TIMEOUT:?}"))?? {
-            status if status.is_success() => Ok(()),
-            status => Err(format!("the response was {status}").into()),
-        }
+    /// The path and query.
+    pub(super) fn target(&self) -> &str {
+        &self.target
     }
 
-    async fn send(&self, request: Request<String>) -> Result<StatusCode, Error> {
+    /// Returns the status and the start of the body. The caller sets the timeout.
+    pub(super) async fn send(&self, mut request: Request<String>) -> Result<(StatusCode, Vec<u8>), Error> {
+        request.headers_mut().insert(HOST, self.authority.parse()?);
         let stream = TcpStream::connect((&*self.host.to_str(), self.port)).await?;
-        if !self.tls {
-            return exchange(stream, request).await;
-        }
-        let connector = tokio::task::spawn_blocking(tls_connector).await??;
+        let Some(tls) = &self.tls else { return exchange(stream, request).await };
+        let load = || async { Ok::<_, Error>(tokio::task::spawn_blocking(tls_config).await??) };
+        let connector = TlsConnector::from(tls.get_or_try_init(load).await?.clone());
         exchange(connector.connect(self.host.clone(), stream).await?, request).await
     }
 }
@@ -82,23 +77,25 @@ impl Endpoint {
 async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     request: Request<String>,
-) -> Result<StatusCode, Error> {
+) -> Result<(StatusCode, Vec<u8>), Error> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let response = sender.send_request(request).await?;
-    let (status, mut body) = (response.status(), response.into_body());
+    let (status, mut body, mut kept) = (response.status(), response.into_body(), Vec::new());
     // A collector may roll the request back if its client leaves before the end of the response.
-    while body.frame().await.transpose()?.is_some() {}
-    Ok(status)
+    while let Some(frame) = body.frame().await {
+        kept.extend(frame?.into_data().unwrap_or_default().iter().take(MAX_BODY - kept.len()));
+    }
+    Ok((status, kept))
 }
 
 /// Trusts the system's certificate authorities. Blocking.
-fn tls_connector() -> Result<TlsConnector, rustls::Error> {
+fn tls_config() -> Result<Arc<ClientConfig>, rustls::Error> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    Ok(Arc::new(config).into())
+    Ok(Arc::new(config))
 }
