@@ -8,6 +8,7 @@ import { parser } from '@lezer/markdown';
 import { yCollab, yUndoManagerKeymap } from 'y-codemirror.next';
 import { WebsocketProvider } from 'y-websocket';
 import { Doc } from 'yjs';
+import { showPeople } from './people.js';
 
 /** @param {string} selector */
 const $ = (selector) => /** @type {HTMLInputElement} */ (document.querySelector(selector));
@@ -20,7 +21,7 @@ const { awareness } = provider;
 const view = new EditorView({
   parent: $('#editor'),
   extensions: [
-    yCollab(doc.getText('text'), awareness), // numax stores the part named "text"
+    yCollab(doc.getText('text'), awareness),
     keymap.of([...yUndoManagerKeymap, ...defaultKeymap]),
     new Language(defineLanguageFacet(), parser),
     syntaxHighlighting(classHighlighter),
@@ -29,23 +30,6 @@ const view = new EditorView({
     EditorView.contentAttributes.of({ 'aria-label': 'Document' }),
   ],
 });
-
-function announceName() {
-  const name = $('#name').value.trim() || 'Guest';
-  const hue = [...name].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 137) % 360, 0);
-  sessionStorage.setItem('name', name);
-  awareness.setLocalStateField('user', { name, color: `oklch(52% .16 ${hue})`, colorLight: `oklch(65% .16 ${hue} / .3)` });
-}
-
-function showPeople() {
-  const users = [...awareness.getStates().values()].flatMap((state) => state.user ?? []);
-  $('#people').replaceChildren(...users.map((user) => {
-    const item = document.createElement('li');
-    item.textContent = user.name;
-    item.style.backgroundColor = user.color;
-    return item;
-  }));
-}
 
 let node = 'Node';
 let hasEdited = false;
@@ -73,8 +57,5 @@ doc.on('update', (/** @type {Uint8Array} */ _update, /** @type {unknown} */ orig
 addEventListener('beforeunload', (event) => {
   if (hasEdited && (!provider.synced || !navigator.onLine || provider.ws?.bufferedAmount)) event.preventDefault();
 });
-awareness.on('change', showPeople);
-$('#name').value = sessionStorage.getItem('name') ?? `Guest ${doc.clientID % 100}`;
-$('#name').oninput = announceName;
-announceName();
+showPeople(awareness);
 view.focus();

@@ -14,6 +14,29 @@ const stored = async (data) => split((await numax('get', 'editor:notes', '--data
 const warnsOnClose = (page) => page.evaluate(() => !dispatchEvent(new Event('beforeunload', { cancelable: true })));
 const cursors = async (page) => (await page.locator('.cm-ySelectionInfo').allTextContents()).sort();
 
+/** The TipTap page shows "Saved" only for edits on two nodes, and moves to another node when its own is killed. */
+async function checkTipTap(cluster, a, b) {
+  const html = (page) => page.evaluate(async () => (await import('./tiptap.js')).editor.getHTML());
+  await Promise.all([a, b].map((page) => page.click('text=Rich text')));
+  await allShow([a, b], status, 'Saved');
+  await cluster.partitioned(async () => {
+    await a.click('.tiptap');
+    await a.click('[aria-label=Bold]');
+    await a.keyboard.insertText('apart');
+    await allShow([a], html, /apart/);
+    await a.waitForTimeout(500);
+    assert.notEqual(await status(a), 'Saved');
+    assert.ok(await warnsOnClose(a));
+  });
+  await allShow([a], status, 'Saved');
+  const footer = await a.textContent('footer');
+  await cluster.nodes[cluster.urls.findIndex((url) => footer.endsWith(new URL(url).host))].kill();
+  await a.keyboard.insertText(', moved');
+  await allShow([a, b], html, '<p><strong>apart, moved</strong></p>');
+  await allShow([a, b], status, 'Saved');
+  assert.ok(!(await warnsOnClose(a)));
+}
+
 test('three browsers share a document across a partition, a SIGKILL and reloads', withLogs(async (t) => {
   const cluster = await new Cluster().start(copyExample('collaborative_editor'));
   const pages = await openPages(t, cluster.urls);
@@ -65,4 +88,6 @@ test('three browsers share a document across a partition, a SIGKILL and reloads'
   await allShow(['a', 'b', 'c'], stored, expected);
 
   await printLatency('editor edit', { sender: a, event: 'beforeinput', receiver: b, edit: (word) => a.keyboard.insertText(word) });
+
+  await checkTipTap(cluster, a, b);
 }));

@@ -45,14 +45,15 @@ export const withLogs = (body) => (t) => body(t).catch((error) => {
 });
 
 export class Process {
-  constructor(args) {
+  constructor(args, program = NUMAX) {
+    this.program = program;
     this.args = args;
     processes.push(this);
   }
 
   async start() {
     this.log = '';
-    this.child = spawn(NUMAX, this.args, { cwd: home });
+    this.child = spawn(this.program, this.args, { cwd: home });
     this.exited = once(this.child, 'exit');
     for (const output of [this.child.stdout, this.child.stderr]) output.on('data', (text) => (this.log += text));
     await eventually(() => {
@@ -106,12 +107,12 @@ export class Cluster {
     this.module = basename(project);
     const component = (await numax('build', project)).split('\n').at(-1);
     const peers = [];
-    for (const data of ['a', 'b', 'c']) {
-      const [http, port] = [`127.0.0.1:${await freePort()}`, await freePort()];
+    while (this.urls.length < 3) this.urls.push(`http://127.0.0.1:${await freePort()}`);
+    for (const [index, data] of ['a', 'b', 'c'].entries()) {
+      const [http, port] = [new URL(this.urls[index]).host, await freePort()];
       const proxy = await this.#proxy(port);
       const network = ['--transport', 'tcp', '--listen', `127.0.0.1:${port}`, '--advertise', proxy, ...peers];
-      this.nodes.push(await new Process(['run', component, '--data', data, '--http', http, ...network]).start());
-      this.urls.push(`http://${http}`);
+      this.nodes.push(await new Process(['run', component, '--data', data, '--http', http, '--env', `NODES=${this.urls}`, ...network]).start());
       peers.push('--peer', proxy);
     }
     return this;
