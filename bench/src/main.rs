@@ -53,6 +53,7 @@ enum Group {
     Guest,
     Http,
     Live,
+    Saved,
     Management,
     Neighbours,
     Nodes,
@@ -74,6 +75,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Http) {
         figures.extend(http::run(&product, cli.rounds, cli.seconds).context("group http")?);
+    }
+    if wanted(Group::Saved) {
+        figures.extend(live::saved::run(&product, cli.rounds, cli.seconds).context("group saved")?);
     }
     if wanted(Group::Live) {
         figures.extend(

@@ -18,6 +18,7 @@ mod lan;
 #[cfg(test)]
 mod layers;
 mod lint;
+mod live;
 mod others;
 mod product;
 mod profile;
@@ -56,6 +57,8 @@ enum Command {
     Gate(gate::Options),
     /// Real nodes in network namespaces, under loss, delay and cuts: figures beside their bars. Needs root.
     Lan(lan::Options),
+    /// Editors type in Chromium on three nodes that are killed in turn; no confirmed character may be lost.
+    Live(live::Options),
     /// Two builds in one cluster: each node is replaced under load, and put back.
     Upgrade(upgrade::Options),
     /// Whole-product tests alone: real processes, real guests (part of `test`).
@@ -107,6 +110,7 @@ fn main() -> ExitCode {
         Command::Soak(options) => chaos::soak::run(&options),
         Command::Gate(options) => gate::run(&options),
         Command::Lan(options) => lan::run(&options),
+        Command::Live(options) => live::run(&options),
         Command::Upgrade(options) => upgrade::run(&options),
         Command::Docs(options) => docs::run(&options),
         Command::Product(options) => product::run(&options),

@@ -15,10 +15,17 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
-type Socket = WebSocketStream<BufReader<TcpStream>>;
+pub type Socket = WebSocketStream<BufReader<TcpStream>>;
 
 /// Opens a WebSocket and waits for its first message. Returns None if the server is full.
 async fn connect(address: SocketAddr, path: &str) -> Result<Option<Socket>> {
+    let Some(mut socket) = upgrade(address, path).await? else { return Ok(None) };
+    socket.next().await.context("the server closed a new connection")??;
+    Ok(Some(socket))
+}
+
+/// Opens a WebSocket. Returns None if the server is full.
+pub async fn upgrade(address: SocketAddr, path: &str) -> Result<Option<Socket>> {
     let mut stream = BufReader::with_capacity(1024, TcpStream::connect(address).await?);
     stream.get_ref().set_nodelay(true)?;
     let request = format!(
@@ -33,9 +40,7 @@ async fn connect(address: SocketAddr, path: &str) -> Result<Option<Socket>> {
     }
     ensure!(head.starts_with("HTTP/1.1 101"), "{path} responded with {head}");
     let config = WebSocketConfig::default().read_buffer_size(1024);
-    let mut socket = WebSocketStream::from_raw_socket(stream, Role::Client, Some(config)).await;
-    socket.next().await.context("the server closed a new connection")??;
-    Ok(Some(socket))
+    Ok(Some(WebSocketStream::from_raw_socket(stream, Role::Client, Some(config)).await))
 }
 
 /// Open connections. They close when this is dropped.

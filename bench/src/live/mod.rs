@@ -1,6 +1,7 @@
 //! Group `live`: held connections, beside the y-websocket server from npm, which stores nothing.
 
 mod clients;
+pub mod saved;
 
 use crate::load::Client;
 use crate::mesh::Mesh;

@@ -176,27 +176,37 @@ fn refuse(nodes: &[Node]) -> Result<()> {
 /// Two Yjs editors, each with a node of its own, and guests that edit the same document.
 pub fn yjs_editors(bench: &Bench) -> Result<()> {
     let wasm = setup::component(&bench.numax, Language::Rust.families())?;
-    yjs_script("editors.mjs", &mesh(bench, &[("a".into(), wasm.clone()), ("b".into(), wasm)])?)
+    yjs_script(bench, "editors.mjs", &mesh(bench, &[("a".into(), wasm.clone()), ("b".into(), wasm)])?)
 }
 
 /// Feeds and unchanged y-websocket clients, on one node for each language.
 pub fn live_connections(bench: &Bench) -> Result<()> {
-    yjs_script("live.test.mjs", &mesh(bench, &guests(bench)?)?)
+    yjs_script(bench, "live.test.mjs", &mesh(bench, &guests(bench)?)?)
+}
+
+/// `numax run --yjs` with the providers from npm. The script starts its own nodes.
+pub fn hocuspocus(bench: &Bench) -> Result<()> {
+    yjs_script(bench, "tests/hocuspocus.test.js", &[])
 }
 
 /// Runs a script of `xtask/yjs` with the URLs of the nodes.
-fn yjs_script(script: &str, nodes: &[Node]) -> Result<()> {
+fn yjs_script(bench: &Bench, script: &str, nodes: &[Node]) -> Result<()> {
     if !Language::JavaScript.present() {
         eprintln!("   skipped: Yjs editors need node and npm, which are not on this machine");
         return Ok(());
     }
     let folder = shell::root().join("xtask/yjs");
-    if !folder.join("node_modules/y-websocket/package.json").is_file() {
+    if !folder.join("node_modules/@hocuspocus/provider/package.json").is_file() {
         let install = ["--prefix", "xtask/yjs", "ci", "--no-audit", "--no-fund", "--loglevel", "error"];
         shell::run(shell::program("npm").args(install)).context("installing Yjs from npm into xtask/yjs")?;
     }
     let urls = nodes.iter().map(|node| format!("http://{}/", node.http));
-    let output = Command::new("node").arg(folder.join(script)).args(urls).output()?;
+    let output = Command::new("node")
+        .env("NUMAX", &bench.numax)
+        .arg("--test-reporter=spec")
+        .arg(folder.join(script))
+        .args(urls)
+        .output()?;
     let said = String::from_utf8_lossy(&output.stdout);
     if !output.status.success() {
         bail!("the editors: {said}{}", String::from_utf8_lossy(&output.stderr));

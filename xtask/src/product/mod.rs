@@ -70,6 +70,7 @@ const CASES: &[Case] = &[
     ("collecting_garbage_ends_no_turn_of_a_go_guest", families::go_collects),
     ("yjs_editors_and_guests_hold_one_text", families::yjs_editors),
     ("live_connections_work_in_four_languages_and_across_nodes", families::live_connections),
+    ("hocuspocus_providers_work_without_a_guest", families::hocuspocus),
     ("late_node_that_knows_one_address_gets_everything", convergence::late_node),
     ("partition_heals", convergence::long_absence),
     ("nodes_are_replaced_in_turn_under_load", |bench| {
