@@ -160,7 +160,11 @@ impl DocumentAccess for Yjs {
                 match tokio::time::timeout(ASK_TIMEOUT, ask(backend, &document, request, client)).await {
                     Ok(Ok(decision)) => decision?,
                     Ok(Err(error)) => {
-                        return Err(self.backend_failed(backend, StatusCode::BAD_GATEWAY, &error.to_string()));
+                        return Err(self.backend_failed(
+                            backend,
+                            StatusCode::BAD_GATEWAY,
+                            &error.to_string(),
+                        ));
                     }
                     Err(_) => {
                         let error = format!("no response within {ASK_TIMEOUT:?}");

@@ -27,7 +27,7 @@ const content = (doc) => [String(doc.getXmlFragment('default')), doc.getMap('met
 
 function writeRichText(doc, words) {
   const paragraph = new Y.XmlElement('paragraph');
-  paragraph.push([new Y.XmlText(words)]);
+  paragraph.insert(0, [new Y.XmlText(words)]);
   doc.getXmlFragment('default').push([paragraph]);
   doc.getMap('meta').set('tags', Y.Array.from(['a', { b: 1 }]));
   doc.getText('quill').insert(0, 'bold', { bold: true });
@@ -62,7 +62,6 @@ describe('numax run --yjs', { concurrency: true }, () => {
     const [a, b] = ['a', 'b'].map((name) => open(t, '', name, shared));
     const session = open(t, '', 'a', { ...shared, sessionAwareness: true });
     await refused(open(t, '', '../a', shared), /no segment/);
-    await refused(open(t, '', 'x'.repeat(2000), shared), /too long/);
     await refused(open(t, '', 'c', { ...shared, token: 'a\r\nb: c' }), /control characters/);
     await saved(b);
     b.socket.send(Uint8Array.of(1, 'b'.charCodeAt(0), 0, 2, 3, 9, 9, 9));

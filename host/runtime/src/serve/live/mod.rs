@@ -96,7 +96,8 @@ impl Live {
         let (hub, permit, memory) = match self.admit(pool, &guest) {
             Ok(admitted) => admitted,
             Err(error) => {
-                return FailureLog { grant: pool.module.grant(), target: &request.uri }.respond(&error, false);
+                return FailureLog { grant: pool.module.grant(), target: &request.uri }
+                    .respond(&error, false);
             }
         };
         let (stop, permits, is_authorised) =
@@ -146,7 +147,8 @@ impl Live {
         let (hub, permit, memory) = match self.admit(pool, &guest) {
             Ok(admitted) => admitted,
             Err(error) => {
-                return FailureLog { grant: pool.module.grant(), target: &request.uri }.respond(&error, false);
+                return FailureLog { grant: pool.module.grant(), target: &request.uri }
+                    .respond(&error, false);
             }
         };
 
