@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: every hot path beside its limit, in the same run.
 
 mod cluster;
+mod copies;
 mod guest;
 mod http;
 mod live;
@@ -50,6 +51,7 @@ struct Cli {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Group {
     Cluster,
+    Copies,
     Guest,
     Http,
     Live,
@@ -98,6 +100,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Nodes) {
         figures.extend(nodes::run(&product, cli.rounds, cli.seconds).context("group nodes")?);
+    }
+    if wanted(Group::Copies) {
+        figures.extend(copies::run(&product, cli.rounds, cli.seconds).context("group copies")?);
     }
     if wanted(Group::Views) {
         figures.extend(views::run(&product, cli.rounds, cli.seconds).context("group views")?);

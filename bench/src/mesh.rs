@@ -19,12 +19,17 @@ impl Mesh {
 
     /// The same with another guest.
     pub fn with_guest(product: &Product, guest: &str, count: usize) -> Result<Self> {
+        Self::with_flags(product, guest, count, &[])
+    }
+
+    /// The same with more flags for each node.
+    pub fn with_flags(product: &Product, guest: &str, count: usize, flags: &[&str]) -> Result<Self> {
         let (wasm, home) = (product.guest(guest)?, tempfile::tempdir()?);
         let (first, mut nodes) = (free_address()?.to_string(), Vec::new());
         for number in 0..count {
             let (mut command, address) = (product.command(), free_address()?);
             command.current_dir(&home).env("XDG_DATA_HOME", home.path()).arg("run").arg(&wasm);
-            command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]);
+            command.args(["--data", &format!("n{number}"), "--http", &address.to_string()]).args(flags);
             match number {
                 0 => command.args(["--listen", &first]),
                 _ => command.args(["--listen", "127.0.0.1:0", "--discovery", "bootstrap", "--peer", &first]),
