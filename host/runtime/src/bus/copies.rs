@@ -3,6 +3,7 @@
 use crate::error::TooFewCopies;
 use numax_crdt::VersionVector;
 use numax_policy::Policy;
+use numax_replica::Seldom;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -49,6 +50,7 @@ pub struct Copies {
     confirmed: AtomicU64,
     unconfirmed: AtomicU64,
     refused: AtomicU64,
+    warnings: Seldom,
 }
 
 impl Copies {
@@ -148,7 +150,19 @@ impl Copies {
         }
         self.unconfirmed.fetch_add(1, Relaxed);
         self.is_degraded.store(true, Relaxed);
+        self.warn(wanted);
         if self.refuses() { Err(TooFewCopies::Unconfirmed { wanted, stored }) } else { Ok(stored) }
+    }
+
+    /// Logs that writes stay unconfirmed, at most every ten seconds.
+    pub(crate) fn warn(&self, wanted: usize) {
+        if self.warnings.due(Instant::now()).is_some() {
+            tracing::warn!(
+                wanted,
+                available = self.available(),
+                "writes are not confirmed by enough nodes; check the peers, or lower `copies` in the settings or the policy"
+            );
+        }
     }
 
     /// Waits until `copies` nodes store the batches, or until the timeout. Returns how many do.

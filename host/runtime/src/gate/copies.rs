@@ -69,6 +69,7 @@ pub async fn wait_for_copies(backend: &dyn Backend, policy: &Policy) -> bool {
         if replica.is_closed() {
             return false;
         }
+        copies.warn(wanted);
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
     true

@@ -178,6 +178,10 @@ impl Guest {
         let Some(_permit) = self.worker.admission.try_permit(pool.module.grant()) else {
             return event(StatusCode::SERVICE_UNAVAILABLE, b"the module has too many requests; try again");
         };
+        let copies = pool.runtime.backend().bus().copies();
+        if let Err(error) = copies.admit(copies.wanted(pool.module.grant().policy())).await {
+            return event(StatusCode::SERVICE_UNAVAILABLE, error.to_string().as_bytes());
+        }
         *request.method_mut() = Method::POST;
         request.headers_mut().insert(CONTENT_LENGTH, message.len().into());
         let (holding, footprint) = Holding::of(message.len());
