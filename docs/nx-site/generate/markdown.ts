@@ -35,6 +35,8 @@ export function table(header: string[], rows: string[][]): string {
 interface SyntaxNode {
   type: string;
   url?: string;
+  lang?: string;
+  value?: string;
 }
 
 const processor = remark().use(remarkGfm, { tablePipeAlign: false });
@@ -46,6 +48,8 @@ export function convert(page: Page, resolve: (url: string) => string): { title: 
   if (heading?.depth !== 1) throw new Error(`${page.source} has no title: start it with a line "# Title"`);
   visit(tree, (node: SyntaxNode) => {
     if (node.url) node.url = resolve(node.url);
+    // Starlight aligns a diff only if every line has the column for + and -, including the comment that names the file.
+    if (node.lang === 'diff') node.value = node.value?.replace(/^#/, ' #');
   });
   const introduction = tree.children.find((node: SyntaxNode) => node.type === 'paragraph');
   return {
