@@ -188,6 +188,9 @@ func Publish(topic string, payload any) error {
 
 // Follow streams these values to who asked, when the answer is a success: all first, then what changes.
 func Follow(values Named) error {
+	if err := call.Followable(values); err != nil {
+		return err
+	}
 	family, keys := values.Pattern()
 	return numax_runtime_live.Follow(family, keys, false)
 }

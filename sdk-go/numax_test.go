@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"numax.dev/sdk"
+	"numax.dev/sdk/live"
 	"numax.dev/sdk/numaxtest"
 )
 
@@ -100,5 +102,14 @@ func TestIDsSortByTime(t *testing.T) {
 	ids := []string{numax.IDAt(time.Unix(1, 0)), numax.ID(), numax.IDAt(time.Now().Add(time.Second))}
 	if !slices.IsSorted(ids) || numax.ID() == numax.ID() {
 		t.Error(ids)
+	}
+}
+
+func TestAKeyThatEndsInAStarIsNotFollowedAsAPrefix(t *testing.T) {
+	numaxtest.New(t, nothing)
+	for _, err := range []error{numax.Follow(numax.Map("inbox:*")), live.News(numax.Map("inbox:*"))} {
+		if !errors.Is(err, numax.ErrInvalid) || !strings.Contains(err.Error(), "ends in *") {
+			t.Errorf("got %v", err)
+		}
 	}
 }

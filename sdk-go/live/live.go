@@ -5,11 +5,15 @@ package live
 import (
 	"numax.dev/sdk"
 	"numax.dev/sdk/internal/bind/numax_runtime_live"
+	"numax.dev/sdk/internal/call"
 	"numax.dev/sdk/internal/wit/types"
 )
 
 // News streams what changes in these values from now on.
 func News(values numax.Named) error {
+	if err := call.Followable(values); err != nil {
+		return err
+	}
 	family, keys := values.Pattern()
 	return numax_runtime_live.Follow(family, keys, true)
 }

@@ -21,7 +21,14 @@ export function* inTurns(items) {
   }
 }
 
-export const follow = (values, { news = false } = {}) => call(host.live.follow, named(values).family, values.pattern, Boolean(news));
+export function follow(values, { news = false } = {}) {
+  const { family, pattern } = named(values);
+  // The host takes a pattern, and a key may contain a user's input.
+  if (values.key?.endsWith('*')) {
+    throw new NumaxError('invalid', 'the key ends in *, so it would select other keys too; to follow a prefix, use maps(prefix) or the like');
+  }
+  call(host.live.follow, family, pattern, Boolean(news));
+}
 
 export const live = {
   edit: ({ key }, { write = false, name = '' } = {}) => call(host.live.edit, key, Boolean(write), string(name, 'a name')),

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { counter, doc, every, list, local, map, publish, register, set, subscribe, watch } from '@numax/sdk';
+import { counter, doc, every, follow, list, local, map, publish, register, set, subscribe, watch } from '@numax/sdk';
 import { node } from '@numax/sdk/test';
 
 const heard = [];
@@ -61,4 +61,9 @@ test('bytes are copied on their way in and out', () => {
   bytes.fill(0);
   register('r').get().fill(0);
   assert.equal(register('r').get().text(), 'a');
+});
+
+test('a key that ends in a star is not followed as a prefix', async () => {
+  await pair();
+  assert.throws(() => follow(map('inbox:*')), { code: 'invalid', message: /ends in \*/ });
 });

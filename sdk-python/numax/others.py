@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 from numax import _host
 from numax._values import Data, data, text
-from numax.errors import Denied, call
+from numax.errors import Denied, Invalid, call
 from numax.families import Doc, Named
 
 T = TypeVar("T")
@@ -50,6 +50,9 @@ def in_turns(items: Iterable[T]) -> Iterator[T]:
 
 def follow(values: Named, news: bool = False) -> None:
     """Streams these values to who asked, when the answer is a success: all first, then what changes."""
+    # The host takes a pattern, and a key may contain a user's input.
+    if values.key.endswith("*"):
+        raise Invalid("the key ends in *, so it would select other keys too; to follow a prefix, use Maps(prefix) or the like")
     call(_host.live.follow, values.family, values.pattern, bool(news))
 
 

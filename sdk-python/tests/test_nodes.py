@@ -3,7 +3,7 @@
 import unittest
 from types import SimpleNamespace
 
-from numax import Counter, Doc, Invalid, List, Map, Register, Set, every, local, publish, subscribe, watch
+from numax import Counter, Doc, Invalid, List, Map, Register, Set, every, follow, local, publish, subscribe, watch
 from numax.test import Node
 
 heard = []
@@ -17,6 +17,12 @@ def changed(changes):
 watch(Set("relay"), changed)
 subscribe("relay", lambda _: Counter("relayed").increment())
 every(1, lambda: Set("relay").add("tick"))
+
+
+class Following(unittest.TestCase):
+    def test_a_key_that_ends_in_a_star_is_not_followed_as_a_prefix(self):
+        with self.assertRaisesRegex(Invalid, r"ends in \*"):
+            follow(Map("inbox:*"))
 
 
 class Nodes(unittest.TestCase):

@@ -120,6 +120,9 @@ pub trait Named {
     /// The family's name.
     const FAMILY: &'static str;
 
+    /// Whether this names exactly one key.
+    const IS_SINGLE: bool = false;
+
     /// The keys that are meant, as a policy writes them.
     fn keys(&self) -> String;
 }
@@ -133,6 +136,7 @@ macro_rules! named {
 
         impl $crate::Named for $one<'_> {
             const FAMILY: &'static str = $family;
+            const IS_SINGLE: bool = true;
 
             fn keys(&self) -> String {
                 self.0.to_owned()

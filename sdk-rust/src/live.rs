@@ -1,12 +1,12 @@
 //! What shall become of the connection of the GET request that is being served, once it has been answered with success: the
 //! host keeps it, and the instance is free.
 
-use crate::{Doc, Named, Result, host};
+use crate::{Doc, Error, Named, Result, host};
 
 /// Streams these values, to an `EventSource` or over a WebSocket: all of them first, then what changes.
 ///
 /// # Errors
-/// `Invalid` where no request is being served.
+/// `Invalid` where no request is being served, and for a key that ends in `*`.
 pub fn follow(values: impl Named) -> Result {
     follow_in(&values, false)
 }
@@ -20,7 +20,13 @@ pub fn news(values: impl Named) -> Result {
 }
 
 fn follow_in<V: Named>(values: &V, news: bool) -> Result {
-    Ok(host::live::follow(V::FAMILY, &values.keys(), news)?)
+    let keys = values.keys();
+    // The host takes a pattern, and a key may contain a user's input.
+    if V::IS_SINGLE && keys.ends_with('*') {
+        let reason = "the key ends in *, so it would select other keys too; to follow a prefix, use Maps(prefix) or the like";
+        return Err(Error::Invalid(reason.to_owned()));
+    }
+    Ok(host::live::follow(V::FAMILY, &keys, news)?)
 }
 
 /// Makes the WebSocket an editor of this document, under this name. Without `write` it may read.

@@ -87,3 +87,10 @@ fn more_than_a_turn_holds() -> Result {
     assert_eq!(set.size()?, 0);
     Ok(())
 }
+
+#[test]
+fn a_key_that_ends_in_a_star_is_not_followed_as_a_prefix() {
+    for result in [numax::follow(Map("inbox:*")), numax::live::news(Map("inbox:*"))] {
+        assert!(matches!(result, Err(Error::Invalid(reason)) if reason.contains("ends in *")));
+    }
+}

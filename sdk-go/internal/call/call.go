@@ -4,6 +4,8 @@ package call
 import (
 	"errors"
 	"fmt"
+	"reflect"
+	"strings"
 	"unicode/utf8"
 
 	"numax.dev/sdk/internal/bind/numax_runtime_common"
@@ -86,6 +88,14 @@ func text(strings ...string) error {
 		if !utf8.ValidString(x) {
 			return Invalid("%q must be Unicode text; it is not UTF-8", x)
 		}
+	}
+	return nil
+}
+
+// Followable refuses a key that the host would take for a pattern. A key may contain a user's input.
+func Followable(values any) error {
+	if name := reflect.Indirect(reflect.ValueOf(values)); name.Kind() == reflect.String && strings.HasSuffix(name.String(), "*") {
+		return Invalid("the key ends in *, so it would select other keys too; to follow a prefix, use Maps(prefix) or the like")
 	}
 	return nil
 }
