@@ -121,7 +121,13 @@ fn install(
     }
     let staged = scratch(work)?;
     if !dependencies.is_empty() {
-        pip_install(dependencies, staged.path(), tools, ctx)?;
+        let logs = scratch(work)?;
+        let log = logs.path().join("pip.log");
+        pip_install(dependencies, staged.path(), &log, tools, ctx)?;
+        let mut check = tools.script(&[]);
+        check.arg(tools.driver.with_file_name("downgrades.py")).arg(staged.path()).arg(&log);
+        let hint = format!("A package needs a pure or manylinux wheel for Python {GUEST_PYTHON}.");
+        ctx.run(check.args(dependencies), &hint)?;
         ctx.step("compile them to bytecode");
         engine.pack_packages(staged.path())?;
     }
@@ -132,6 +138,7 @@ fn install(
 fn pip_install(
     dependencies: &[String],
     into: &Path,
+    log: &Path,
     tools: &Tools,
     ctx: &mut BuildCtx<'_>,
 ) -> Result<(), BuildError> {
@@ -141,12 +148,13 @@ fn pip_install(
     pip.args(platforms().map(|platform| format!("--platform={platform}")));
     pip.args([
         "--no-compile",
+        "--progress-bar=off",
         "--no-warn-conflicts",
         "--no-input",
         "--disable-pip-version-check",
         "--target",
     ]);
-    pip.arg(into).args(dependencies);
+    pip.arg(into).arg("--log").arg(log).args(dependencies);
     let hint = format!("Check the names and the network. A package needs a wheel for Python {GUEST_PYTHON}.");
     ctx.run(&mut pip, &hint)?;
     Ok(())
