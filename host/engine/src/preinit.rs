@@ -55,8 +55,8 @@ impl WasmEngine {
     ///
     /// # Errors
     /// Why it cannot be compiled.
-    pub fn precompile(&self, component: &[u8]) -> Result<(), String> {
-        self.compile(&mut component.to_vec().into()).map(drop).map_err(|error| format!("{error:#}"))
+    pub fn precompile(&self, component: Vec<u8>) -> Result<(), String> {
+        self.compile(&mut component.into()).map(drop).map_err(|error| format!("{error:#}"))
     }
 
     /// Has an interpreter load a module. Blocking.

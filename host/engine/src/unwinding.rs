@@ -36,6 +36,7 @@ fn sections(mut reader: BinaryReader<'_>, depth: usize) -> Result<Vec<u8>> {
     const CODE: u8 = 10;
     ensure!(depth < MAX_DEPTH, "it nests too many components");
     let (mut out, mut imported) = (reader.read_bytes(8)?.to_vec(), 0);
+    out.reserve(reader.bytes_remaining());
     let is_core = wasmparser::Parser::is_core_wasm(&out);
     while !reader.eof() {
         let (id, mut body) = (reader.read_u8()?, reader.read_reader()?);

@@ -71,7 +71,7 @@ pub fn build(dir: &Path, mut options: BuildOptions) -> Result<BuildOutput, Build
         ctx.step("compile it for this machine");
         let bytes = fs::read(&wasm).map_err(BuildError::io("read", &wasm))?;
         let unfit = |detail| BuildError::Component { file: wasm.clone(), detail };
-        crate::cache::compiler()?.precompile(&bytes).map_err(unfit)?;
+        crate::cache::compiler()?.precompile(bytes).map_err(unfit)?;
     }
     let sources = [inputs.into_trees(), toolchain.imported(&mut ctx)].concat();
     Ok(BuildOutput { wasm, policy, cached, language: project.language, sources })

@@ -23,6 +23,7 @@ mod build;
 pub mod cache;
 pub mod component;
 mod context;
+mod digest;
 mod error;
 mod exec;
 pub mod files;

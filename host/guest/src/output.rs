@@ -4,11 +4,10 @@
 //! not match the record is somebody else's. It stays where it is, or moves to `.numax-backup` beside the output if the
 //! build needs its name. The build does not fail there, because the outputs of earlier releases have no record.
 
-use crate::BuildError;
-use sha2::{Digest as _, Sha256};
+use crate::{BuildError, digest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use tempfile::TempDir;
@@ -224,13 +223,7 @@ pub(crate) fn fingerprint(path: &Path) -> Option<String> {
     if !kind.is_file() {
         return kind.is_dir().then(|| FOLDER.to_owned());
     }
-    let (mut file, mut hash, mut buffer) = (File::open(path).ok()?, Sha256::new(), vec![0; 1 << 16]);
-    loop {
-        match file.read(&mut buffer).ok()? {
-            0 => return Some(hex::encode(hash.finalize())),
-            length => hash.update(&buffer[..length]),
-        }
-    }
+    digest::sha256(path).ok()
 }
 
 /// Calls `write` with an unused path from which a file can be renamed to `beside`.

@@ -4,8 +4,8 @@ use crate::BuildError;
 use crate::wit::internal;
 use wasm_encoder::reencode::{Error, Reencode as _, RoundtripReencoder};
 use wasm_encoder::{
-    CodeSection, Component, ConstExpr, DataCountSection, DataSection, ExportKind, ExportSection, Function,
-    FunctionSection, MemorySection, MemoryType, Module, RawSection, TypeSection,
+    CodeSection, Component, ConstExpr, DataCountSection, DataSection, Encode as _, ExportKind, ExportSection,
+    Function, FunctionSection, MemorySection, MemoryType, Module, RawSection, TypeSection,
 };
 use wasmparser::types::Types;
 use wasmparser::{
@@ -70,15 +70,18 @@ pub(crate) fn types(component: &[u8]) -> std::result::Result<Types, BuildError> 
 
 /// A component of one memory, with this in it.
 pub(crate) fn component_with_memory(wasm: &[u8], memory: &[u8]) -> Result<Vec<u8>> {
-    let mut out = Component::new();
+    // Growing a buffer of this size would copy it several times.
+    let mut out = Vec::with_capacity(wasm.len() + memory.len());
+    out.extend_from_slice(&Component::HEADER);
     for (id, data) in sections(wasm)? {
+        out.push(id);
         if id == component::MODULE && sections(data)?.iter().any(|(id, _)| *id == core::MEMORIES) {
-            out.section(&RawSection { id, data: &module_with_memory(data, memory)? });
+            module_with_memory(data, memory)?.encode(&mut out);
         } else {
-            out.section(&RawSection { id, data });
+            data.encode(&mut out);
         }
     }
-    Ok(out.finish())
+    Ok(out)
 }
 
 /// A core module with this in its memory, and nothing of what it had there.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use numax_runtime::{
     Allocation, Artifact, AuditLog, Engine, EngineConfig, Module, ModuleGrant, ModuleOptions, Runtime,
 };
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 use tokio::sync::{Mutex, OnceCell};
 
 use super::ModuleError;
@@ -277,7 +277,8 @@ async fn load_and_hash(
 
 /// The SHA-256 of a component, in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(bytes))
+    // On processors without SHA instructions, ring is much faster than sha2.
+    digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, NodeError> {

@@ -83,7 +83,7 @@ impl Engine {
     ///
     /// # Errors
     /// Why it cannot be compiled.
-    pub fn precompile(&self, component: &[u8]) -> Result<(), String> {
+    pub fn precompile(&self, component: Vec<u8>) -> Result<(), String> {
         self.wasm().precompile(component)
     }
 

@@ -85,7 +85,7 @@ impl Engine {
         let loader = with_seal(&loads, &types(&loads)?)
             .ok_or_else(|| internal("the Python engine has an unknown shape"))?;
         ctx.step("compile the Python engine (once)");
-        crate::cache::compiler()?.precompile(&loader).map_err(internal)?;
+        crate::cache::compiler()?.precompile(loader.clone()).map_err(internal)?;
         ctx.step("compile the standard library to bytecode (once)");
         let stdlib = source.join("stdlib");
         let tzdata = stdlib.join("tzdata");
