@@ -1,67 +1,85 @@
 //! A load generator that takes little CPU from the server beside it. Each connection has one request in flight.
+//!
+//! One thread drives all connections. With a thread for each, every response would cost a context switch.
 
-use anyhow::{Context, Result, anyhow, ensure};
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use anyhow::{Context, Result, bail, ensure};
+use mio::net::TcpStream;
+use mio::{Events, Interest, Poll, Token};
+use std::io::{ErrorKind, Read, Write};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 pub const CONNECTIONS: usize = 32;
 
+const TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Repeats a request such as `GET /` for some time, and returns the number of responses. Any status but 200 is an error.
 pub fn run(address: SocketAddr, request: &str, time: Duration) -> Result<u64> {
     let (head, end) = (format!("{request} HTTP/1.1\r\nhost: bench\r\n\r\n"), Instant::now() + time);
-    let client = || {
-        let stream = TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(Duration::from_secs(60)))?;
-        let (mut connection, mut count) =
-            (Connection { stream: BufReader::new(stream), line: String::new() }, 0);
-        while count == 0 || Instant::now() < end {
-            connection.stream.get_mut().write_all(head.as_bytes())?;
-            connection.skip_response().with_context(|| request.to_owned())?;
-            count += 1;
+    let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(CONNECTIONS));
+    let mut connections = Vec::new();
+    for index in 0..CONNECTIONS {
+        let stream = std::net::TcpStream::connect(address)?;
+        stream.set_nonblocking(true)?;
+        let mut stream = TcpStream::from_std(stream);
+        poll.registry().register(&mut stream, Token(index), Interest::READABLE)?;
+        stream.write_all(head.as_bytes())?;
+        connections.push(Connection { stream, received: Vec::new() });
+    }
+    let (mut count, mut in_flight) = (0, CONNECTIONS);
+    while in_flight > 0 {
+        match poll.poll(&mut events, Some(TIMEOUT)) {
+            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+            polled => polled?,
         }
-        anyhow::Ok::<u64>(count)
-    };
-    std::thread::scope(|scope| {
-        let clients: Vec<_> = (0..CONNECTIONS).map(|_| scope.spawn(client)).collect();
-        clients.into_iter().map(|client| client.join().map_err(|_| anyhow!("a client panicked"))?).sum()
-    })
+        ensure!(!events.is_empty(), "{request}: no response within {TIMEOUT:?}");
+        for event in &events {
+            let connection = &mut connections[event.token().0];
+            if !connection.receive().with_context(|| request.to_owned())? {
+                continue;
+            }
+            count += 1;
+            if Instant::now() < end {
+                connection.stream.write_all(head.as_bytes())?;
+            } else {
+                poll.registry().deregister(&mut connection.stream)?;
+                in_flight -= 1;
+            }
+        }
+    }
+    Ok(count)
 }
 
 struct Connection {
-    stream: BufReader<TcpStream>,
-    line: String,
+    stream: TcpStream,
+    received: Vec<u8>,
 }
 
 impl Connection {
-    fn skip_response(&mut self) -> Result<()> {
-        let status = self.line()?;
-        ensure!(status.starts_with("HTTP/1.1 200"), "the server responded with {status:?}");
-        let mut length = None;
-        while let Some((name, value)) = self.line()?.split_once(':') {
-            if name.eq_ignore_ascii_case("content-length") {
-                length = Some(value.trim().parse()?);
-            }
-        }
-        if let Some(length) = length {
-            return self.skip(length);
-        }
+    /// Reads what has arrived. Returns whether that completes a response.
+    fn receive(&mut self) -> Result<bool> {
+        let mut buffer = [0; 1024];
         loop {
-            let chunk = usize::from_str_radix(self.line()?, 16)?;
-            self.skip(chunk + "\r\n".len())?;
-            if chunk == 0 {
-                return Ok(());
+            match self.stream.read(&mut buffer) {
+                Ok(0) => bail!("the server closed the connection"),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
+                length => self.received.extend_from_slice(&buffer[..length?]),
+            }
+            if is_complete(str::from_utf8(&self.received)?)? {
+                self.received.clear();
+                return Ok(true);
             }
         }
     }
+}
 
-    fn line(&mut self) -> Result<&str> {
-        self.line.clear();
-        ensure!(self.stream.read_line(&mut self.line)? > 0, "the server closed the connection");
-        Ok(self.line.trim_end())
-    }
-
-    fn skip(&mut self, bytes: usize) -> Result<()> {
-        Ok(self.stream.read_exact(&mut vec![0; bytes])?)
-    }
+/// Whether this is a whole response. The apps send one line of ASCII, so no body contains what looks like the last chunk.
+fn is_complete(response: &str) -> Result<bool> {
+    let Some((head, body)) = response.split_once("\r\n\r\n") else { return Ok(false) };
+    ensure!(head.starts_with("HTTP/1.1 200"), "the server responded with {head:?}");
+    let mut headers = head.lines().filter_map(|line| line.split_once(':'));
+    Ok(match headers.find(|(name, _)| name.eq_ignore_ascii_case("content-length")) {
+        Some((_, length)) => body.len() >= length.trim().parse()?,
+        None => response.ends_with("\r\n0\r\n\r\n"),
+    })
 }
