@@ -10,6 +10,7 @@ import { readDataUrl } from './web/data-url.js';
 import { Headers } from './web/headers.js';
 import { REDIRECTS, Response, allowsBody } from './web/response.js';
 import { STATUS_TEXT } from './web/status-text.js';
+import { streamFrom } from './web/streams.js';
 
 /** @import { Hop, Options } from './exchange.js' */
 /** @import { Request } from './web/request.js' */
@@ -36,6 +37,29 @@ function withDefaults(given) {
 }
 
 /**
+ * Decodes `deflate`. Some servers omit its zlib header, whose first byte names the method 8.
+ * @param {ReadableStream} body
+ */
+function inflated(body) {
+  const source = body.getReader();
+  /** @type {ReadableStreamDefaultReader | undefined} */
+  let output;
+  const read = async () => {
+    if (output) return output.read();
+    const first = await source.read();
+    if (first.done) return first;
+    const peeked = [first];
+    const input = streamOf(async () => peeked.pop() ?? source.read(), (reason) => source.cancel(reason));
+    output = input.pipeThrough(new DecompressionStream((first.value[0] & 0x0f) === 8 ? 'deflate' : 'deflate-raw')).getReader();
+    return output.read();
+  };
+  return streamOf(read, (reason) => source.cancel(reason));
+}
+
+/** @type {(next: () => Promise<any>, cancel: (reason: unknown) => Promise<any>) => ReadableStream} */
+const streamOf = (next, cancel) => streamFrom({ [Symbol.asyncIterator]: () => ({ next, return: cancel }) });
+
+/**
  * Decompresses a body, and removes the headers that describe its compressed form. So the response can be relayed as it is.
  * @param {ReadableStream} body
  * @param {Headers} headers
@@ -45,7 +69,7 @@ function decoded(body, headers) {
   if (codings.length === 0 || !codings.every((coding) => coding === 'gzip' || coding === 'deflate')) return body;
   headers.delete('content-encoding');
   headers.delete('content-length');
-  return codings.reduceRight((stream, coding) => stream.pipeThrough(new DecompressionStream(coding)), body);
+  return codings.reduceRight((stream, coding) => (coding === 'gzip' ? stream.pipeThrough(new DecompressionStream(coding)) : inflated(stream)), body);
 }
 
 /**

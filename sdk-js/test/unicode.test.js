@@ -42,7 +42,7 @@ const ALPHABETS = [
   '한글가각', '𠮷吉𓆏𐐀𐐨𝐚a', 'اأآبةت', 'เกแขา่', '😀👍🏽\u200d\ufe0f\ue000a',
 ].map((letters) => [...letters]);
 
-for (const locale of chosen ?? ['en', 'sv']) {
+for (const locale of chosen ?? ['en', 'da']) {
   test(`collation in ${locale}`, () => {
     const Collator = polyfill(Intl, 'Collator', () => installCollator([[[locale], collationTable(locale)]]));
     const differences = [];

@@ -1,6 +1,6 @@
 // `Intl.Collator`: the comparison by levels of Unicode Technical Standard 10, with weights that the build derives from Node.js.
 
-import { checkCollatorOptions, choice, define, withLocales } from './locales.js';
+import { checkCollatorOptions, choice, define, unsupported, withLocales } from './locales.js';
 
 /** @import { CollationTable, Options, Weights } from './types.js' */
 /** @typedef {CollationTable & { weights: Map<string, Weights[]> }} Table */
@@ -13,6 +13,9 @@ const UNLISTED = 1 << 20;
 
 /** A plain letter has the secondary and tertiary weight 1. This makes the weights before it positive too. */
 const BIAS = 128;
+
+/** In Japanese, the derived weights of these sequences are wrong. */
+const REPEATED_VOICED_KANA = /[\u3099\u309a][ゝヽ]/;
 
 /** @type {Map<string, Table>} */
 const tables = new Map();
@@ -123,8 +126,10 @@ class Collator {
    * @param {string} text
    */
   #makeKey(text) {
-    const { sensitivity, numeric, ignorePunctuation } = this.#options;
-    const units = split(text.normalize('NFD'), this.#table.contractions);
+    const { locale, sensitivity, numeric, ignorePunctuation } = this.#options;
+    const decomposed = text.normalize('NFD');
+    if (locale.startsWith('ja') && REPEATED_VOICED_KANA.test(decomposed)) throw unsupported('sorting an iteration mark after a voiced kana');
+    const units = split(decomposed, this.#table.contractions);
     const levels = numeric || ignorePunctuation ? this.#encode(this.#weigh(units)) : this.#concatenate(units);
     const { 0: letters, 2: cases, 3: variants } = levels;
     const accents = this.#table.backwards ? levels[1].split('').reverse().join('') : levels[1];

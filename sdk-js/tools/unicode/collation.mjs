@@ -46,7 +46,9 @@ function findContractions(all, compare) {
     if (last > 0x7f) continue;
     // Hungarian has "dzs", and doubles "cs" as "ccs".
     const longer = [...pairs, ...pairs.flatMap(extended)];
-    found.push(...longer, ...longer.flatMap((rest) => letters.filter((start) => contracts(start, rest)).map((start) => start + rest)));
+    const doubled = longer.flatMap((rest) => letters.filter((start) => contracts(start, rest)).map((start) => start + rest));
+    // Danish "aaa" is no unit, but "aa" and a letter that may take an accent.
+    found.push(...longer, ...doubled.filter((unit) => !pairs.includes(unit.slice(0, 2))));
   }
   return [...new Set(found)].sort((a, b) => b.length - a.length);
 }

@@ -4,11 +4,32 @@ import { createRequire } from 'node:module';
 
 /** @import { ZoneTable } from '../../src/intl/types.js' */
 
-/** The SDK repeats earlier years from here on. */
-const END = Date.UTC(2100, 0, 2);
+/** In seconds: before the first transition of any zone, and from when the SDK repeats earlier years. */
+const START = Date.UTC(1800, 0) / 1000;
+const END = Date.UTC(2100, 0, 2) / 1000;
 
-/** A period is named as it was at its last occurrence before this time. */
-const PRESENT = Date.UTC(2030, 0);
+/**
+ * Divides a zone's history into spans with one offset and one name. A name can change without a transition, as all do in 1970.
+ * @param {string} timeZone
+ * @param {{ offsets: number[], untils: number[] }} zone
+ * @returns {Generator<{ label: string, end: number }>} The label starts with the offset. Times are in seconds.
+ */
+function* spans(timeZone, { offsets, untils }) {
+  const { format } = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'long', year: 'numeric' });
+  const nameAt = (/** @type {number} */ seconds) => format(seconds * 1000).replace(/^\d+/, '');
+  for (let i = 0, start = START; start < END; ) {
+    const [name, transition] = [nameAt(start), Math.min(Math.round(untils[i] / 1000), END)];
+    let end = transition;
+    for (let same = nameAt(end - 1) === name ? end - 1 : start; end - same > 1; ) {
+      const middle = Math.floor((same + end) / 2);
+      if (nameAt(middle) === name) same = middle;
+      else end = middle;
+    }
+    yield { label: `${Math.round(-offsets[i] * 60)} ${name}`, end };
+    if (end === transition) i++;
+    start = end;
+  }
+}
 
 /**
  * @param {boolean} all Otherwise only UTC.
@@ -22,11 +43,13 @@ export function zoneTable(all) {
   for (const name of tz.names()) {
     const canonical = canonicalName(name);
     if (!canonical) continue;
-    /** @type {{ abbrs: string[], offsets: number[], untils: number[] }} */
-    const { abbrs, offsets, untils } = tz.zone(canonical) ?? tz.zone(name);
-    const transitions = untils.filter((time) => time < END).map((time) => Math.round(time / 1000));
-    // ICU has no names for the time before 1970, so that is a period of its own.
-    const labels = offsets.slice(0, transitions.length + 1).map((minutes, i) => `${Math.round(-minutes * 60)} ${untils[i] > 0 && abbrs[i]}`);
+    const known = Object.values(table.zones).find(([other]) => other === canonical);
+    if (known) {
+      table.zones[name.toLowerCase()] = known;
+      continue;
+    }
+    const history = [...spans(canonical, tz.zone(canonical) ?? tz.zone(name))];
+    const [labels, transitions] = [history.map(({ label }) => label), history.slice(0, -1).map(({ end }) => end)];
     const periods = [...new Set(labels)];
     const rules = JSON.stringify([periods.map((label) => parseInt(label)), transitions, labels.map((label) => periods.indexOf(label))]);
     if (!table.rules.includes(rules)) table.rules.push(rules);
@@ -55,10 +78,7 @@ export function zoneNames({ zones, rules }, locale, timeZoneName) {
     const [, transitions, periods] = JSON.parse(rules[index]);
     /** @type {number[]} */
     const times = [];
-    for (const [i, period] of periods.entries()) {
-      const time = i < transitions.length ? (transitions[i] - 86400) * 1000 : Math.max(PRESENT, (transitions[i - 1] ?? 0) * 1000);
-      if (time <= PRESENT || times[period] === undefined) times[period] = time;
-    }
+    for (const [i, period] of periods.entries()) times[period] = ((transitions[i] ?? END) - 1) * 1000;
     return [timeZone, times.map((time) => format.formatToParts(time).find(({ type }) => type === 'timeZoneName')?.value).join('|')];
   });
   return Object.fromEntries(entries);

@@ -6,6 +6,7 @@ import ssl
 import sys
 import threading
 import time
+import zlib
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
@@ -53,6 +54,9 @@ class Upstream(BaseHTTPRequestHandler):
                 self.respond(self.command.encode())
             case ["gzip"] if "gzip" in self.headers.get("Accept-Encoding", ""):
                 self.respond(gzip.compress(b"plain", mtime=0), ("Content-Encoding", "gzip"))
+            case ["deflate", form]:
+                packed = zlib.compress(b"plain")
+                self.respond({"zlib": packed, "raw": packed[2:-4], "empty": b""}[form], ("Content-Encoding", "deflate"))
             case ["moved"]:
                 self.respond(b"moved", ("Location", "/plain"), status=302)
             case ["redirect", status]:

@@ -35,6 +35,7 @@ export const cases = {
   zones: () => ['Asia/Tokyo', 'asia/kathmandu', 'America/St_Johns', 'Etc/GMT+5'].map((zone) => clock(NOON, zone)),
   'zone-transitions': () => ['2024-03-10T06:59:59Z', '2024-03-10T07:00Z', '1974-02-01', '9999-07-01'].map((time) => clock(time, 'America/New_York')),
   'zone-names': () => [NOON, new Date(0)].map((date) => date.toLocaleTimeString('en', { timeStyle: 'long', timeZone: 'America/Los_Angeles' })),
+  'former-zone-names': () => ['1975', '1971'].map((year) => new Date(year).toLocaleTimeString('en', { timeStyle: 'full', timeZone: 'Asia/Dhaka' })),
   defaults: () => [Intl.DateTimeFormat().resolvedOptions().timeZone, Intl.NumberFormat().resolvedOptions().locale],
   sort: () => ['Zoo', 'äpfel', 'bar'].sort((a, b) => a.localeCompare(b, 'de')),
   'sort-configured': () => ['Zoo', 'äpfel', 'bar'].sort(new Intl.Collator(late('sv')).compare),

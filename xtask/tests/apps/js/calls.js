@@ -16,6 +16,7 @@ export const calls = {
   moved: async (f) => (await f(up('/moved'))).status,
   follow: async (f) => (await f(up('/moved'), follow)).status,
   url: async (f) => new URL((await f(up('/plain'))).url).pathname,
+  deflate: (f) => Promise.all(['zlib', 'raw', 'empty'].map((form) => text(f(up(`/deflate/${form}`))))),
   gzip: (f) => text(f(up('/gzip'), { headers: { 'accept-encoding': 'gzip' } })),
   big: async (f) => (await text(f(up('/big')))).length,
   'send-big': (f) => text(f(up('/count'), post(new Uint8Array(3_000_000)))),
