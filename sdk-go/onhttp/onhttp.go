@@ -100,10 +100,11 @@ func fail(w http.ResponseWriter, err error) {
 
 // Query is a parameter of the query as a number or a text, or what stands for it when there is none. The error is a 400.
 func Query[T any](r *http.Request, name string, otherwise T) (T, error) {
-	if !r.URL.Query().Has(name) {
+	query := r.URL.Query()
+	if !query.Has(name) {
 		return otherwise, nil
 	}
-	text := r.URL.Query().Get(name)
+	text := query.Get(name)
 	value := otherwise
 	if v := reflect.ValueOf(&value).Elem(); v.Kind() == reflect.String {
 		v.SetString(text)

@@ -28,7 +28,7 @@ func (o *outgoing) Head(status int, header http.Header) {
 		}
 	}
 	response := wasi_http_types.MakeOutgoingResponse(fields) // takes the fields
-	if r := response.SetStatusCode(uint16(status)); r.IsErr() {
+	if status != http.StatusOK && response.SetStatusCode(uint16(status)).IsErr() {
 		fmt.Fprintf(os.Stderr, "http: %d is no status; answering 500\n", status)
 		response.SetStatusCode(http.StatusInternalServerError)
 	}

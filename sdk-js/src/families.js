@@ -15,20 +15,22 @@ const range = ({ prefix = '', after, before, backwards = false, limit = 0 } = {}
   limit: u32(limit, 'the limit'),
 });
 
+const EVERYTHING = /* @__PURE__ */ range();
+
 /** Everything within a range, page by page. */
 function* pages(get, within) {
-  for (const rest = range(within); ; ) {
+  for (let rest = within === undefined ? EVERYTHING : range(within); ; ) {
     const page = call(get, rest);
     const found = page.entries ?? page.keys;
-    yield* found;
+    for (let i = 0; i < found.length; i++) yield found[i];
     if (page.next === undefined || (rest.limit && (rest.limit -= found.length) === 0)) return;
-    rest[rest.backwards ? 'before' : 'after'] = page.next;
+    rest = { ...rest, [rest.backwards ? 'before' : 'after']: page.next };
   }
 }
 
 /** The same for names with what is stored under them. */
 function* pairs(get, within, show = value) {
-  for (const [name, given] of pages(get, within)) yield [name, show(given)];
+  for (const { 0: name, 1: given } of pages(get, within)) yield [name, show(given)];
 }
 
 /** `getMany` of the host answers for the first keys whose values fit a page. */

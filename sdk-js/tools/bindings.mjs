@@ -7,11 +7,12 @@
 const SUPPORT = `
 const SCRATCH_BYTES = 1024;
 const largeArguments = [];
-let heapBuffer, heap, scratchStart = 0, scratchNext = 0, scratchEnd = 0, loweredLength = 0;
+let heapBuffer, heap, words, scratchStart = 0, scratchNext = 0, scratchEnd = 0, loweredLength = 0;
 
 function viewMemory() {
   heapBuffer = $memory.buffer;
   heap = new Uint8Array(heapBuffer);
+  words = new Uint32Array(heapBuffer);
   dv = new DataView(heapBuffer);
 }
 
@@ -49,7 +50,11 @@ function lowerBytes(bytes) {
 
 function lowerString(text) {
   if (typeof text !== 'string') throw new TypeError('expected a string, received [' + typeof text + ']');
-  return text === '' ? allocateArgument(loweredLength = 0) : lowerBytes(TEXT_ENCODER_UTF8.encode(text));
+  if (text === '') return allocateArgument(loweredLength = 0);
+  const bytes = TEXT_ENCODER_UTF8.encode(text);
+  const pointer = allocateArgument(loweredLength = bytes.length);
+  heap.set(bytes, pointer);
+  return pointer;
 }
 
 // The end of every body is such an error, so it captures no stack.
@@ -95,11 +100,25 @@ const IMPORTS = [
   [/dataView\(\$memory\)/g, 'dv'],
   [/new Uint8Array\(\$memory\.buffer\.slice\((.*)\)\)/g, 'heap.slice($1)'],
   [/\$memory\.buffer/g, 'heapBuffer'],
+  // Indexing costs less than a call of DataView. The canonical ABI aligns every word.
+  [/dv\.getUint8\((\w+ \+ \d+), true\)/g, 'heap[$1]'],
+  [/dv\.getUint32\((\w+ \+ \d+), true\)/g, 'words[($1) >>> 2]'],
+  [/dv\.setUint32\((\w+ \+ \d+), (\w+), true\)/g, 'words[($1) >>> 2] = $2'],
+  [/BigInt\.asUintN\(64, BigInt\(dv\.getBigInt64(\([^()]*\))\)\)/g, 'dv.getBigUint64$1'],
+  // An array pattern runs an iterator.
+  [/var \[(\w+), (\w+)\] = /g, 'var { 0: $1, 1: $2 } = '],
+  // A successful call wraps its value, only to unwrap it again.
+  [
+    /(variant\d+) ?= \{\s*tag: 'ok',\s*val: ([^;]*)\};(\s*\}\s*const retCopy = \1;\s*\$dealloc\(ret\);\s*if \(typeof retCopy)/g,
+    'const value = $2; $$dealloc(ret); return value;$3',
+  ],
 ];
 
 /** @type {Rules} */
 const EXPORTS = [
   [/async function export_.*\{$/gm, '$& enterExport();'],
+  // A synchronous HTTP handler needs no promise job.
+  [/ret = await (incomingHandler\w+\(.*\));/g, 'ret = $1; if (ret) await ret;'],
   [/new Uint8Array\(\$memory\.buffer\.slice\((.*)\)\)/g, 'heap.slice($1)'],
 ];
 

@@ -21,6 +21,8 @@ READ = 65536
 SMALL = 1 << 20
 """A body of up to this size is read before the handler runs: reading it there would end the handler's turn."""
 
+METHODS = {getattr(_types, f"Method_{name}"): name.upper() for name in "Get Head Post Put Delete Connect Options Trace Patch".split()}
+
 
 class IncomingHandler:
     """Calls `http` for each request."""
@@ -56,7 +58,7 @@ def _send(response: Response, outgoing: Any, out: Any) -> None:
     _types.ResponseOutparam.set(out, Ok(outgoing))  # the head goes out before the body: answers can stream
     try:
         with body.write() as stream:
-            for part in response.parts():
+            for part in (response.body,) if type(response.body) is bytes else response.parts():
                 _write(stream, part)
         whole, body = body, None  # `finish` takes it, also when it fails
         _types.OutgoingBody.finish(whole, None)
@@ -80,7 +82,7 @@ class _Incoming(Request):
     def __init__(self, incoming: Any, chunks: Iterator[bytes]) -> None:
         self._incoming = incoming
         method = incoming.method()
-        name = type(method).__name__.removeprefix("Method_").upper()
+        name = METHODS.get(type(method)) or method.value
         first, size = [], 0
         # A GET hardly ever has a body, and finding none later does not end the turn.
         for chunk in () if name in ("GET", "HEAD") else chunks:
@@ -88,7 +90,7 @@ class _Incoming(Request):
             size += len(chunk)
             if size > SMALL:
                 break
-        super().__init__(method.value if name == "OTHER" else name, incoming.path_with_query() or "/", (), chain(first, chunks))
+        super().__init__(name, incoming.path_with_query() or "/", (), chain(first, chunks))
 
     @cached_property
     def headers(self) -> list[tuple[str, str]]:

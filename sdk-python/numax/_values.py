@@ -61,18 +61,19 @@ def unsigned(value: int, bits: int, what: str) -> int:
 
 def text(value: str, what: str) -> str:
     """A text that has a UTF-8 form: no lone surrogates."""
+    if type(value) is str and value.isascii():
+        return value
     if not isinstance(value, str):
         raise TypeError(f"{what} must be a str, not {type(value).__name__}")
-    if not value.isascii():
-        data(value, what)
+    data(value, what)
     return str(value)
 
 
 def data(value: Data, what: str = "the value") -> bytes:
     """Bytes as they are, or a text in UTF-8."""
-    if isinstance(value, (bytes, bytearray, memoryview)):
-        return bytes(value)
     if not isinstance(value, str):
+        if isinstance(value, (bytes, bytearray, memoryview)):
+            return bytes(value)
         raise TypeError(f"{what} must be a str, bytes or Json(…), not {type(value).__name__}")
     try:
         return value.encode()

@@ -16,6 +16,7 @@ if it is not 0. They are fetched as one goes: what changes behind the place reac
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from copy import copy
 from typing import Any, ClassVar, Generic, TypeAlias, TypeVar
 
 from numax import _host
@@ -28,20 +29,25 @@ Place: TypeAlias = str | dict[str, str]
 
 
 def _range(prefix: str = "", after: str | None = None, before: str | None = None, backwards: bool = False, limit: int = 0) -> Any:
-    after, before = (None if bound is None else text(bound, "a bound") for bound in (after, before))
+    after = None if after is None else text(after, "a bound")
+    before = None if before is None else text(before, "a bound")
     prefix, limit = text(prefix, "a prefix"), unsigned(limit, 32, "the limit")
     return _host.common.Range(prefix=prefix, after=after, before=before, backwards=bool(backwards), limit=limit)
 
 
+_EVERYTHING = _range()
+
+
 def _pages(get: Callable[[Any], Any], within: dict[str, Any]) -> Iterator[Any]:
     """Everything within a range, page by page."""
-    rest = _range(**within)
+    rest = _range(**within) if within else _EVERYTHING
     while True:
         page = call(get, rest)
         found = page.entries if hasattr(page, "entries") else page.keys
         yield from found
         if page.next is None or (rest.limit and rest.limit == len(found)):
             return
+        rest = copy(rest)
         rest.limit -= len(found) if rest.limit else 0
         setattr(rest, "before" if rest.backwards else "after", page.next)
 
@@ -63,6 +69,12 @@ class Named:
     """A value by its key."""
 
     family: ClassVar[str]
+    _host: Any
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        if "family" in vars(cls):
+            cls._host = getattr(_host, cls.family.replace("-", "_"))
 
     def __init__(self, key: str) -> None:
         self.key = text(key, "a key")
@@ -74,10 +86,6 @@ class Named:
     def pattern(self) -> str:
         """What `watch` and `follow` take."""
         return self.key
-
-    @property
-    def _host(self) -> Any:
-        return getattr(_host, self.family.replace("-", "_"))
 
 
 class Counter(Named):

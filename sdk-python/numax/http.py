@@ -84,10 +84,15 @@ class Request:
         self.method = method
         """"GET", "POST", …"""
         self.path, _, self.query_string = target.partition("?")
-        self.route = ["GET" if method == "HEAD" else method, *[unquote(part) for part in self.path.split("/") if part]]
+        segments = filter(None, self.path.split("/"))
+        self.route = ["GET" if method == "HEAD" else method, *(map(unquote, segments) if "%" in self.path else segments)]
         """The method and the decoded segments of the path, to match: `case ["PUT", "todos", key]`. A HEAD is a GET."""
-        self._headers, self._chunks = list(headers), _Chunks(chunks)
+        self._headers, self._source = list(headers), chunks
         self._body: Value | None = None
+
+    @cached_property
+    def _chunks(self) -> _Chunks:
+        return _Chunks(self._source)
 
     @cached_property
     def headers(self) -> list[tuple[str, str]]:
@@ -105,8 +110,8 @@ class Request:
         return self.header("host") or "localhost"
 
     @cached_property
-    def _query(self) -> list[tuple[str, str]]:
-        return parse_qsl(self.query_string, keep_blank_values=True) if self.query_string else []
+    def _query(self) -> dict[str, str]:
+        return dict(reversed(parse_qsl(self.query_string, keep_blank_values=True)))
 
     def _server(self) -> tuple[str, int]:
         name, _, port = self.host.rpartition(":")
@@ -114,7 +119,7 @@ class Request:
 
     def query(self, name: str, kind: Callable[[str], T] = str, default: Any = None) -> Any:  # type: ignore[assignment]
         """The first parameter of this name in the query as `kind`; a value that is none is answered with 400."""
-        found = next((value for key, value in self._query if key == name), None)
+        found = self._query.get(name) if self.query_string else None
         try:
             return default if found is None else (_truth if kind is bool else kind)(found)
         except ValueError:
@@ -177,10 +182,12 @@ class Response:
         if not isinstance(status, int) or not 100 <= status <= 999:
             raise ValueError(f"the status is {status!r}; it must be between 100 and 999")
         self.status = status
-        self.headers = dict(headers or {})
-        kind = "text/plain; charset=utf-8" if isinstance(body, (str, Value)) else None
+        self.headers = dict(headers) if headers else {}
+        kind = None
         if type(body) in (dict, list) or not isinstance(body, (bytes, str, Iterator)):
             body, kind = dumps(body), "application/json"
+        elif isinstance(body, (str, Value)):
+            kind = "text/plain; charset=utf-8"
         self.body: Body = data(body) if isinstance(body, str) else body
         if kind and not (headers and "content-type" in map(str.lower, headers)):
             self.headers["content-type"] = kind

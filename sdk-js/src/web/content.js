@@ -102,6 +102,10 @@ export class Content {
 
   /** Uses the content up. The result is a stream only if the content is not in memory. */
   take() {
+    if (typeof this.data === 'string' && !this.taken) {
+      this.taken = true;
+      return this.data;
+    }
     const { data } = this.usable();
     this.taken = true;
     if (!(data instanceof ReadableStream)) return data;

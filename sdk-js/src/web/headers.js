@@ -10,8 +10,17 @@ export const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
 /** A value that needs neither trimming nor further checks. */
 const PLAIN = /^[!-~][ -~]*$/;
 
+/** Names that most requests or responses use, by their usual spellings. A look-up is faster than a check. */
+const COMMON = new Map(
+  ['Accept', 'Authorization', 'Cache-Control', 'Content-Length', 'Content-Type', 'Cookie', 'Location', 'Origin', 'Set-Cookie', 'Vary']
+    .flatMap((name) => [name, name.toLowerCase()])
+    .map((name) => [name, name.toLowerCase()]),
+);
+
 /** @param {string} name */
 function checkedName(name) {
+  const common = COMMON.get(name);
+  if (common) return common;
   const text = `${name}`;
   if (!TOKEN.test(text)) throw new TypeError(`${JSON.stringify(text)} is an invalid header name`);
   return text.toLowerCase();

@@ -31,6 +31,7 @@ const STANDARD_METHODS = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'OPTIO
 
 /** @param {string} method */
 export function checkedMethod(method) {
+  if (STANDARD_METHODS.has(method)) return method;
   const upper = method.toUpperCase();
   if (STANDARD_METHODS.has(upper)) return upper;
   if (TOKEN.test(method) && !['CONNECT', 'TRACE', 'TRACK'].includes(upper)) return method;
