@@ -42,9 +42,12 @@ pub fn flame(options: &Options) -> Result<()> {
         .arg(&samples)
         .args(["--", "sleep", &options.seconds.to_string()])
         .spawn()?;
-    let throughput = workload.throughput(Duration::from_secs(options.seconds));
-    ensure!(perf.wait()?.success(), "perf cannot record; it needs kernel.perf_event_paranoid of 2 or less");
-    let title = format!("numax: one of three nodes at {:.0} operations per second", throughput?);
+    // perf can take seconds to start, so the load lasts until it exits.
+    while perf.try_wait()?.is_none() {
+        workload.throughput(Duration::from_secs(2))?;
+    }
+    let status = perf.wait()?;
+    ensure!(status.success(), "perf failed ({status}); check that kernel.perf_event_paranoid is 2 or less");
     drop(workload);
 
     let mut unwind = shell::program("perf");
@@ -54,8 +57,9 @@ pub fn flame(options: &Options) -> Result<()> {
     let mut collapse = shell::program(tools.join("bin/inferno-collapse-perf"));
     shell::run(collapse.arg(&stacks).stdout(File::create(&folded)?))?;
     let mut draw = shell::program(tools.join("bin/inferno-flamegraph"));
-    let svg =
-        shell::output(draw.args(["--deterministic", "--countname=ns", "--title", &title]).arg(&folded))?;
+    let svg = shell::output(
+        draw.args(["--deterministic", "--countname=ns", "--title=numax: CPU time of one node"]).arg(&folded),
+    )?;
     save("flame.svg", svg.as_bytes())
 }
 
