@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use numax_crdt::text::{Document, State, read_state_vector};
 use numax_crdt::{Ask, Batch, BatchHeader, Key, NodeId, PageRequest, Range, Read, Told, VersionVector};
-use numax_replica::{Core, CoreConfig, Draft, Place, Random, Request, Response};
+use numax_replica::{Core, CoreConfig, Draft, OpenError, Place, Random, Request, Response};
 use numax_store::{MemDisk, MemGenerations};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -12,10 +12,15 @@ const NOW_MS: u64 = 1_780_000_000_000;
 
 /// An empty datastore that does the same in every run.
 pub(crate) fn datastore(node: u8) -> Core {
+    open(node, Arc::default()).unwrap()
+}
+
+/// Opens a datastore that has no rows, so that it replays the whole log on `disk`.
+pub(crate) fn open(node: u8, disk: Arc<MemDisk>) -> Result<Core, OpenError> {
     let drawn = AtomicU64::new(1);
     let random = Random::new(move || drawn.fetch_add(1, Ordering::Relaxed));
     let config = CoreConfig { random, ..CoreConfig::new(NodeId([node; 32])) };
-    Core::open(config, Arc::new(MemDisk::default()), Arc::new(MemGenerations::default()), NOW_MS).unwrap()
+    Core::open(config, disk, Arc::new(MemGenerations::default()), NOW_MS)
 }
 
 /// Asks the datastore what the protocol would.
@@ -33,7 +38,7 @@ fn draft(core: &Core) -> (Draft, Key) {
 }
 
 /// Reads and writes a value of each family, and gives the batch. Errors are fine: peers may have left anything.
-fn turn(core: &mut Core) -> Option<Bytes> {
+pub(crate) fn turn(core: &mut Core) -> Option<Bytes> {
     let (mut draft, key) = draft(core);
     let _ =
         (draft.counter_value(&key), draft.counter_increment(&key, 3), draft.pn_counter_increment(&key, 4));

@@ -1,14 +1,17 @@
-//! Fuzz targets: one for each decoder of bytes that come from other nodes or from editors. See the README beside this crate.
+//! Fuzz targets: one for each decoder of bytes that come from other nodes, editors or files. See the README beside this crate.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a target fails by panicking")]
 
 mod data;
 mod editor;
 mod protocol;
+mod settings;
+mod storage;
 mod transport;
 
 use bytes::Bytes;
 use numax_net::fuzz as net;
+use numax_snapshots::fuzz as snapshots;
 
 /// Something to be fuzzed.
 pub struct Target {
@@ -20,7 +23,7 @@ pub struct Target {
     pub seeds: fn() -> Vec<Bytes>,
 }
 
-/// All targets, from the socket inwards.
+/// All targets, from the socket inwards, and then the files.
 pub const TARGETS: &[Target] = &[
     Target { name: "records", run: net::records, seeds: transport::record_seeds },
     Target { name: "frames", run: transport::frames, seeds: transport::frame_seeds },
@@ -35,6 +38,13 @@ pub const TARGETS: &[Target] = &[
     Target { name: "page", run: data::page, seeds: data::pages },
     Target { name: "text", run: data::text, seeds: data::text_seeds },
     Target { name: "editor", run: editor::frame, seeds: editor::seeds },
+    Target { name: "policy", run: settings::policy, seeds: settings::policy_seeds },
+    Target { name: "config", run: settings::config, seeds: settings::config_seeds },
+    Target { name: "log-segment", run: storage::segment, seeds: storage::segment_seeds },
+    Target { name: "log-record", run: storage::record, seeds: storage::record_seeds },
+    Target { name: "snapshot-manifest", run: snapshots::manifest, seeds: snapshots::manifest_seeds },
+    Target { name: "snapshot-export", run: snapshots::export, seeds: storage::export_seeds },
+    Target { name: "snapshot-chunk", run: snapshots::chunk, seeds: storage::chunk_seeds },
 ];
 
 #[cfg(test)]

@@ -7,7 +7,9 @@ use numax_fuzz::{TARGETS, Target};
 use std::sync::LazyLock;
 
 static TARGET: LazyLock<&Target> = LazyLock::new(|| {
-    let name = std::env::var("NUMAX_FUZZ").unwrap_or_default();
+    // OSS-Fuzz needs one executable for each target.
+    let built_in = option_env!("NUMAX_FUZZ_BUILT_IN").unwrap_or_default();
+    let name = std::env::var("NUMAX_FUZZ").unwrap_or_else(|_| built_in.to_owned());
     TARGETS.iter().find(|target| target.name == name).unwrap_or_else(|| {
         let written = write_seeds().inspect_err(|error| eprintln!("seeds cannot be written: {error}"));
         std::process::exit(written.is_err().into())

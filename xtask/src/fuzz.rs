@@ -19,6 +19,9 @@ const COVERAGE: [&str; 5] = [
     "-Cllvm-args=-sanitizer-coverage-trace-compares",
 ];
 
+/// Crates that are linked only because `numax-node` parses the configuration. Their counters would slow down every run.
+const NOT_FUZZED: [&str; 5] = ["numax_admin", "numax_crypto", "numax_engine", "numax_http", "numax_runtime"];
+
 /// Options of `cargo xtask fuzz`.
 #[derive(clap::Args)]
 pub struct Options {
@@ -36,7 +39,9 @@ pub fn as_wrapper() -> Option<ExitCode> {
     let mut rustc = Command::new(arguments.next()?);
     rustc.args(arguments);
     // Not build scripts, which are linked without libFuzzer.
-    if std::env::var("CARGO_CRATE_NAME").is_ok_and(|name| name.starts_with("numax")) {
+    if std::env::var("CARGO_CRATE_NAME")
+        .is_ok_and(|name| name.starts_with("numax") && !NOT_FUZZED.contains(&name.as_str()))
+    {
         rustc.args(COVERAGE);
     }
     Some(if rustc.status().is_ok_and(|status| status.success()) {

@@ -1,12 +1,19 @@
 //! The program's allocator.
 
-use mimalloc::MiMalloc;
+// The C functions below need the crate to be linked.
+#[cfg(feature = "heap-profile")]
+use mimalloc as _;
 use numax_runtime::CountingAllocator;
 use std::ffi::{c_int, c_long};
 
 /// The commit path allocates and frees small buffers on different threads, which this allocator is made for.
+#[cfg(not(feature = "heap-profile"))]
 #[global_allocator]
-static ALLOCATOR: CountingAllocator<MiMalloc> = CountingAllocator(MiMalloc);
+static ALLOCATOR: CountingAllocator<mimalloc::MiMalloc> = CountingAllocator(mimalloc::MiMalloc);
+
+#[cfg(feature = "heap-profile")]
+#[global_allocator]
+static ALLOCATOR: CountingAllocator<dhat::Alloc> = CountingAllocator(dhat::Alloc);
 
 /// Its option for the milliseconds for which it keeps free pages, for which the bindings have no name.
 const PURGE_DELAY: c_int = 15;

@@ -8,6 +8,7 @@ mod args;
 mod commands;
 mod exit;
 mod logging;
+mod profiling;
 mod progress;
 mod settings;
 mod target;
@@ -33,6 +34,9 @@ pub fn main() -> ExitCode {
     };
     numax_os::process::survive_large_files();
     allocator::fit(numax_os::memory::available());
+    // A node's compiler process inherits the environment, and must not write the same file.
+    #[cfg(feature = "heap-profile")]
+    let _profiler = if matches!(cli.command, Command::Compile { .. }) { None } else { profiling::heap() };
     let result = match cli.command {
         Command::Run(args) => commands::run::run(*args),
         Command::Serve(args) => commands::run::serve(&args),

@@ -16,6 +16,8 @@ mod create;
 mod error;
 mod files;
 mod folder;
+#[doc(hidden)]
+pub mod fuzz;
 mod id;
 mod location;
 mod manifest;

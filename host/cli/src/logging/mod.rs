@@ -12,7 +12,7 @@ use tracing::Level;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{Registry, reload};
+use tracing_subscriber::{Layer, Registry, reload};
 
 use crate::exit::coloured;
 use backlog::Stderr;
@@ -25,13 +25,19 @@ static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
 pub(crate) fn start(level: LogLevel, format: LogFormat) {
     let (filter, handle) = reload::Layer::new(filter(level));
     FILTER.get_or_init(|| handle);
-    let registry = tracing_subscriber::registry().with(filter).with(RecentLayer);
     let layer = tracing_subscriber::fmt::layer().with_writer(Stderr::IMPORTANT);
+    let output = RecentLayer.and_then(match format {
+        LogFormat::Text => layer.with_ansi(coloured()).with_target(false).boxed(),
+        LogFormat::Json => layer.json().flatten_event(true).boxed(),
+    });
+    #[cfg(not(feature = "console"))]
+    let registry = tracing_subscriber::registry().with(filter).with(output);
+    // The console needs tokio's trace events, so the level applies only to the output.
+    #[cfg(feature = "console")]
+    let registry =
+        tracing_subscriber::registry().with(output.with_filter(filter)).with(crate::profiling::console());
     // A second call, in tests, leaves the first in place.
-    let _ = match format {
-        LogFormat::Text => registry.with(layer.with_ansi(coloured()).with_target(false)).try_init(),
-        LogFormat::Json => registry.with(layer.json().flatten_event(true)).try_init(),
-    };
+    let _ = registry.try_init();
 }
 
 /// Lets the log's reader catch up, before the process ends.

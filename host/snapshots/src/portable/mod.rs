@@ -231,7 +231,7 @@ impl<R: Read> Unpacker<R> {
     }
 }
 
-fn unpack(raw: Bytes) -> Result<Vec<Row>, numax_crdt::codec::CodecError> {
+pub(crate) fn unpack(raw: Bytes) -> Result<Vec<Row>, numax_crdt::codec::CodecError> {
     let mut reader = Reader::new(raw);
     let mut rows = Vec::new();
     while reader.remaining() > 0 {
