@@ -62,7 +62,11 @@ async function instrument(letter) {
 async function pressKey(window) {
   const { keyboard } = window.page;
   await keyboard.press(window.letter);
-  if (++window.typed % 7 === 0) await keyboard.press('Space');
+  if (++window.typed % 7 === 0) {
+    await keyboard.press('Space');
+    // On a slow machine, a window that never pauses would never show "Saved".
+    for (let tries = 0; tries < 5 && (await status(window.page)) !== 'Saved'; tries++) await sleep(KEY_INTERVAL);
+  }
   if (window.typed % 20 === 0 && window.name !== 'CodeMirror') await keyboard.press('Control+b');
 }
 
@@ -94,6 +98,7 @@ test('no confirmed character is lost, and all editors end equal', withLogs(async
     await allAgree(pagesOf(windows[index].name), shown);
   }
 
+  console.log(`${windows.length} windows type on ${nodes.length} nodes`);
   let isTyping = true;
   const typing = Promise.all(windows.map(async (window) => {
     while (isTyping) await Promise.all([pressKey(window), sleep(KEY_INTERVAL * (0.5 + Math.random()))]);
@@ -103,7 +108,9 @@ test('no confirmed character is lost, and all editors end equal', withLogs(async
     for (let kill = 1; kill <= KILLS; kill++) {
       await due;
       // Without new confirmations, a kill would prove nothing.
-      for (const { page, confirmed = 1 } of windows) await page.waitForFunction(`confirmed > ${confirmed}`);
+      for (const { page, confirmed = 1 } of windows) {
+        await eventually(async () => assert.ok((await page.evaluate('confirmed')) > confirmed, `${page.url()} shows ${await status(page)}`));
+      }
       due = kill < KILLS && sleep(KILL_INTERVAL);
       // The order shifts, so that each node loses its folder in turn.
       const victim = nodes[(kill + Math.floor((kill - 1) / 3)) % 3];
