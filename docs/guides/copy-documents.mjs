@@ -23,17 +23,22 @@ async function sync(url, name, update) {
   if (update) Y.applyUpdate(document, update);
   const provider = new HocuspocusProvider({ url, name, document, token: process.env.TOKEN, awareness: null, WebSocketPolyfill: WebSocket });
   try {
-    return await new Promise((resolve, reject) => {
+    await new Promise((resolve, reject) => {
       const fail = (/** @type {string} */ reason) => reject(new Error(`${url}: ${reason}`));
       const check = () => {
         if (update && provider.authorizedScope === 'readonly') fail('the token is read-only');
-        else if (provider.synced && !(update && provider.hasUnsyncedChanges)) resolve(Y.encodeStateAsUpdate(document));
+        else if (provider.synced && !(update && provider.hasUnsyncedChanges)) resolve(undefined);
       };
       provider.on('synced', check).on('unsyncedChanges', check);
       provider.on('authenticationFailed', (/** @type {{ reason: string }} */ { reason }) => fail(reason));
       provider.on('close', (/** @type {{ event: CloseEvent }} */ { event }) => fail(event.reason || 'the connection failed'));
       setTimeout(fail, TIMEOUT_SECONDS * 1000, `no confirmation within ${TIMEOUT_SECONDS} s`).unref();
     });
+    if (document.store.pendingStructs || document.store.pendingDs) {
+      console.log(`note: ${name} has edits whose predecessors are missing; no editor shows them, and they are not copied`);
+      document.store.pendingStructs = document.store.pendingDs = null;
+    }
+    return Y.encodeStateAsUpdate(document);
   } finally {
     provider.destroy();
   }

@@ -66,6 +66,10 @@ describe('numax run --yjs', { concurrency: true }, () => {
     await saved(b);
     b.socket.send(Uint8Array.of(1, 'b'.charCodeAt(0), 0, 2, 3, 9, 9, 9));
     await refused(b, /Yjs update/);
+    const large = await saved(open(t, '', 'large', shared));
+    large.document.getMap('meta').set('photo', new Uint8Array(4 << 20));
+    await refused(large, /limit|too large/);
+    assert.ok(large.hasUnsyncedChanges);
     for (let key = 0; key < 100; key++) a.text.insert(0, 'a');
     await saved(a);
     await shows(session.text, 'a'.repeat(100));
@@ -150,6 +154,29 @@ describe('numax run --yjs', { concurrency: true }, () => {
     assert.deepEqual([reader.authorizedScope, reader.hasUnsyncedChanges, String(ada.text)], ['readonly', true, 'text']);
     responses.error = writer;
     await eventually(() => assert.match(String(ada.text), /^(!text|text!)$/));
+
+    // An editor keeps saving while its recheck hangs.
+    responses.writer = responses.silent;
+    requests.length = 0;
+    await numax('reload', 'yjs', '--data', asking.data);
+    await eventually(() => assert.ok(requests.some((request) => request.headers.cookie)));
+    writeRichText(ada.document, 'still open');
+    assert.deepEqual((await saved(ada)).closes, []);
+
+    // Yjs deletes by itself in rich documents, so a deletion does not close a reader.
+    const Reader = function (address) {
+      return new WebSocket(address, { headers: { authorization: 'Bearer reader' } });
+    };
+    const viewer = new WebsocketProvider(`${asking.url}/doc`, 'a&b', new Y.Doc(), { WebSocketPolyfill: Reader, disableBc: true });
+    t.after(() => [viewer, viewer.doc].forEach((it) => it.destroy()));
+    const { ws } = viewer;
+    await shows(viewer.doc.getText('quill'), 'bold');
+    viewer.doc.getText('quill').delete(0, 1);
+    viewer.awareness.setLocalStateField('user', { name: 'Cy' });
+    await eventually(() => assert.ok(users(ada).includes('Cy')));
+    assert.ok(viewer.ws === ws, 'the reader was closed');
+    assert.equal(String(ada.document.getText('quill')), 'bold');
+
     delete responses.writer;
     ada.sendToken();
     await refused(ada, /401/);
@@ -189,8 +216,11 @@ describe('numax run --yjs', { concurrency: true }, () => {
     await saved(source);
     assert.match((await copy('old/50% ?\nmissing\n')).stdout, /^copied old.*\nempty missing\n$/);
     source.document.getXmlFragment('default').delete(3, 2);
+    const stray = new Y.Doc();
+    stray.getText('text').insert(0, 'missing, pending');
+    source.documentUpdateHandler(Y.encodeStateAsUpdate(stray, Y.encodeStateVector(new Map([[stray.clientID, 9]]))));
     await saved(source);
-    await assert.rejects(copy('..\nold/50% ?\n'), { code: 1, stderr: /FAILED \.\.: .*segment/, stdout: /copied/ });
+    await assert.rejects(copy('..\nold/50% ?\n'), { code: 1, stderr: /FAILED \.\.: .*segment/, stdout: /^note: .*\ncopied/ });
     assert.deepEqual(content(await load(t, node.url, 'old/50% ?')), content(source.document));
   }));
 });

@@ -153,6 +153,11 @@ impl Editor {
             // A read-only client may have edits of others that have not reached this node yet.
             Frame::SyncResponse(_) if !self.access.write && !client.is_hocuspocus() => {}
             Frame::SyncResponse(update) | Frame::Update(update) if !self.access.write => {
+                // After concurrent formatting, Yjs deletes redundant marks without any action of the user.
+                let only_deletes = update.first() == Some(&0);
+                if only_deletes && !client.is_hocuspocus() && self.read(hub, 0, Draft::text_is_rich).await? {
+                    return Ok(());
+                }
                 let update = update.clone();
                 if self.read(hub, update.len(), move |draft, key| has_new_edits(draft, key, &update)).await? {
                     if client.is_hocuspocus() {

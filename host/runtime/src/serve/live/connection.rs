@@ -5,6 +5,7 @@ use crate::live::{Close, Editor, Follower, Hub, Subscription, Transport};
 use crate::serve::instances::InstancePool;
 use crate::session::live::Plan;
 use bytes::Bytes;
+use futures_util::future::OptionFuture;
 use numax_live::hocuspocus::Request;
 use std::convert::Infallible;
 use std::pin::pin;
@@ -12,6 +13,7 @@ use std::sync::{Arc, LazyLock, Weak};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
 
 /// The longest silence. y-websocket gives up after 30 s, and common proxies after 60 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(25);
@@ -34,6 +36,8 @@ pub(super) struct Connection {
     version: Weak<InstancePool>,
     recheck_at: Instant,
     failed_rechecks: u8,
+    /// Runs beside the connection, so that a slow guest or backend does not hold up its data.
+    routine_recheck: Option<AbortOnDropHandle<Result<Option<Plan>, Close>>>,
     recheck_now: Arc<Notify>,
     watched: Vec<Subscription>,
 }
@@ -53,6 +57,7 @@ impl Connection {
             version,
             recheck_at,
             failed_rechecks: 0,
+            routine_recheck: None,
             recheck_now: Arc::default(),
             watched: Vec::new(),
         }
@@ -74,9 +79,13 @@ impl Connection {
                 biased;
                 () = self.recheck_now.notified() => Box::pin(self.recheck(&mut role, client, 0)).await?,
                 Ok(()) = reloads.changed() => self.notice_reload()?,
+                Some(ended) = OptionFuture::from(self.routine_recheck.as_mut()) => {
+                    self.routine_recheck = None;
+                    Box::pin(self.apply(ended.unwrap_or(Ok(None))?, &mut role, client, MAX_RETRIES)).await?;
+                }
                 () = &mut timer => {
                     if self.recheck_at <= Instant::now() {
-                        Box::pin(self.recheck(&mut role, client, MAX_RETRIES)).await?;
+                        self.routine_recheck = Some(AbortOnDropHandle::new(tokio::spawn(self.ask_guest())));
                     }
                     if client.last_sent.elapsed() >= KEEP_ALIVE {
                         Box::pin(client.keep_alive(self.plan.edit.is_some())).await?;
@@ -164,12 +173,31 @@ impl Connection {
         Ok(())
     }
 
+    /// Repeats the request. A routine recheck that is still running is outdated by that.
+    fn ask_guest(&mut self) -> impl Future<Output = Result<Option<Plan>, Close>> + use<> {
+        (self.routine_recheck, self.recheck_at) = (None, Instant::now() + RECHECK_INTERVAL);
+        let (guest, hub) = (self.guest.clone(), self.hub.clone());
+        async move {
+            let _permit = hub.recheck_permits.acquire().await;
+            guest.recheck().await
+        }
+    }
+
+    /// Sends and accepts no data until the guest has responded.
     async fn recheck(&mut self, role: &mut Role, client: &mut Transport, retries: u8) -> Result<(), Close> {
-        let permit = self.hub.recheck_permits.acquire().await;
-        let plan = self.guest.recheck().await?;
-        drop(permit);
-        self.recheck_at = Instant::now() + if plan.is_some() { RECHECK_INTERVAL } else { RECHECK_RETRY };
+        let plan = self.ask_guest().await?;
+        self.apply(plan, role, client, retries).await
+    }
+
+    async fn apply(
+        &mut self,
+        plan: Option<Plan>,
+        role: &mut Role,
+        client: &mut Transport,
+        retries: u8,
+    ) -> Result<(), Close> {
         let Some(plan) = plan else {
+            self.recheck_at = self.recheck_at.min(Instant::now() + RECHECK_RETRY);
             let is_allowed = self.plan.is_allowed(self.guest.version()?.module.grant().policy());
             self.failed_rechecks += 1;
             if is_allowed && self.failed_rechecks > retries {

@@ -205,6 +205,9 @@ impl Shared {
         mut client: Transport,
     ) -> Result<Infallible, Close> {
         let mut guest = self.guest.for_document(name)?;
+        if guest.version().is_err() && self.guest.version().is_ok() {
+            return Err(Close::new(Close::FORBIDDEN, "another module has the route of this document's name"));
+        }
         guest.set_token(&token)?;
         let _memory = self.hub.reserve(guest.size() + token.len())?;
         let (plan, version) = Box::pin(guest.open_document()).await?;
