@@ -1,7 +1,18 @@
 // The user's name field, and the list of people in the document.
 
-/** TipTap accepts only hexadecimal colours. */
-const COLORS = ['#4f46e5', '#c2410c', '#0f766e', '#be185d', '#0369a1', '#7e22ce', '#4d7c0f'];
+/**
+ * A dark colour for a name. TipTap accepts only hexadecimal colours. A short palette would not do, because CodeMirror
+ * redraws a cursor's name only when its colour changes.
+ * @param {string} name
+ */
+function colorOf(name) {
+  const hue = [...name].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 137) % 360, 0);
+  const channel = (/** @type {number} */ angle, /** @type {number} */ range) => {
+    const level = (1 + Math.cos(((hue - angle) * Math.PI) / 180)) / 2;
+    return Math.round(16 + range * level).toString(16);
+  };
+  return `#${channel(0, 180)}${channel(120, 110)}${channel(240, 200)}`;
+}
 
 /** @typedef {{ name: string, color: string, colorLight: string }} User */
 
@@ -22,7 +33,7 @@ export function showPeople(awareness) {
 
   function announceName() {
     const name = field.value.trim() || 'Guest';
-    const color = COLORS[[...name].reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % COLORS.length];
+    const color = colorOf(name);
     const user = { name, color, colorLight: `${color}40` };
     sessionStorage.setItem('name', name);
     awareness.setLocalStateField('user', user);

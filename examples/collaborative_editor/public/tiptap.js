@@ -46,8 +46,14 @@ export const editor = new Editor({
 for (const button of $('#formats').querySelectorAll('button')) {
   const { format = '', level } = button.dataset;
   const attributes = level ? { level: Number(level) } : undefined;
-  const command = `toggle${format[0].toUpperCase()}${format.slice(1)}`;
   button.onmousedown = (event) => event.preventDefault(); // keeps the focus in the editor
-  button.onclick = () => editor.chain().focus()[command](attributes).run();
+  button.onclick = () => {
+    const chain = editor.chain().focus();
+    if (format === 'heading') chain.toggleNode(format, 'paragraph', attributes);
+    else if (format === 'blockquote') chain.toggleWrap(format);
+    else if (format.endsWith('List')) chain.toggleList(format, 'listItem');
+    else chain.toggleMark(format);
+    chain.run();
+  };
   editor.on('transaction', () => (button.ariaPressed = String(editor.isActive(format, attributes))));
 }

@@ -33,6 +33,8 @@ async function checkTipTap(cluster, a, b) {
   await cluster.nodes[cluster.urls.findIndex((url) => footer.endsWith(new URL(url).host))].kill();
   await a.keyboard.insertText(', moved');
   await allShow([a, b], html, '<p><strong>apart, moved</strong></p>');
+  for (const format of ['Quote', 'Bullets']) await a.click(`text=${format}`);
+  await allShow([b], html, /^<blockquote><ul><li>/);
   await allShow([a, b], status, 'Saved');
   assert.ok(!(await warnsOnClose(a)));
 }
