@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use http_body_util::BodyExt;
-use hyper::header::HOST;
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
@@ -63,9 +62,8 @@ impl Endpoint {
         &self.target
     }
 
-    /// Returns the status and the start of the body. The caller sets the timeout.
-    pub(super) async fn send(&self, mut request: Request<String>) -> Result<(StatusCode, Vec<u8>), Error> {
-        request.headers_mut().insert(HOST, self.authority.parse()?);
+    /// Returns the status and the start of the body. The caller sets the `Host` header and the timeout.
+    pub(super) async fn send(&self, request: Request<String>) -> Result<(StatusCode, Vec<u8>), Error> {
         let stream = TcpStream::connect((&*self.host.to_str(), self.port)).await?;
         let Some(tls) = &self.tls else { return exchange(stream, request).await };
         let load = || async { Ok::<_, Error>(tokio::task::spawn_blocking(tls_config).await??) };

@@ -190,6 +190,7 @@ async fn ask(
     let separator = if backend.target().contains('?') { '&' } else { '?' };
     let document = utf8_percent_encode(document, NON_ALPHANUMERIC);
     let mut question = Request::get(format!("{}{separator}document={document}", backend.target()))
+        .header(HOST, backend.authority())
         .header(ACCEPT, "application/json")
         .header(CONNECTION, "close")
         .header("x-forwarded-for", client.to_string())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::Request;
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, HOST};
 use numax_introspect::{RuntimeIntrospection, TelemetryReport};
 use tokio::time::{Instant, sleep};
 
@@ -61,6 +61,7 @@ impl Telemetry {
 
     async fn post(&self, report: &TelemetryReport) -> Result<(), Error> {
         let request = Request::post(self.endpoint.target())
+            .header(HOST, self.endpoint.authority())
             .header(CONTENT_TYPE, "application/json")
             .body(serde_json::to_string(report)?)?;
         let sent = tokio::time::timeout(TIMEOUT, self.endpoint.send(request)).await;
