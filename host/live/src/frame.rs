@@ -89,6 +89,19 @@ impl Frame {
         put_bytes(&mut out, payload);
         out.into()
     }
+
+    /// The same, but reuses the memory of an update, which can be a whole document.
+    pub fn into_bytes(self) -> Bytes {
+        let (mut header, mut out) = match self {
+            Frame::SyncResponse(update) => (vec![0, 1], Vec::from(update)),
+            Frame::Update(update) => (vec![0, 2], Vec::from(update)),
+            other => return other.encode(),
+        };
+        put_varint(&mut header, out.len() as u64);
+        out.reserve_exact(header.len());
+        out.splice(..0, header);
+        out.into()
+    }
 }
 
 impl Cursor {

@@ -1,5 +1,6 @@
 //! What a value reads as: `numax get` and `numax keys`.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use numax_crdt::{
     Key, Kind, Position, Range, Rows,
@@ -23,8 +24,15 @@ pub enum Value {
     Set(Vec<Bytes>),
     /// A list's elements, in order.
     List(Vec<(Position, Bytes)>),
-    /// A document: its text, or JSON if it has more than the unformatted part `text`.
+    /// A document with only the unformatted part `text`.
     Text(String),
+    /// Any other document.
+    Rich {
+        /// Its parts as JSON, or why they cannot be read. A string, because it can be nested deeper than JSON parsers allow.
+        content: String,
+        /// The whole document as a Yjs update.
+        update: Vec<u8>,
+    },
 }
 
 impl Value {
@@ -57,7 +65,7 @@ impl Value {
                 let found = lists::list(&rows, &all, usize::MAX, &|_| false)?;
                 Self::List(found.into_iter().map(|element| (element.id, element.value)).collect())
             }
-            Kind::Doc => Self::Text(document(view, key)?),
+            Kind::Doc => document(view, key)?,
             Kind::Register | Kind::Heads | Kind::Other(_) => Self::Register(entries::get(&rows, kind, b"")?),
         })
     }
@@ -80,7 +88,7 @@ impl Value {
             Self::List(elements) => {
                 format!("[{}]", list(elements.iter().map(|(_, bytes)| escape(bytes)).collect()))
             }
-            Self::Text(text) => escape(text.as_bytes()),
+            Self::Text(text) | Self::Rich { content: text, .. } => escape(text.as_bytes()),
         }
     }
 
@@ -107,27 +115,34 @@ impl Value {
                 json!(elements.iter().map(element).collect::<Vec<_>>())
             }
             Self::Text(text) => json!(text),
+            Self::Rich { content, update } => {
+                json!({ "content": content, "update": BASE64_STANDARD.encode(update) })
+            }
         }
     }
 }
 
-fn document(view: &StateView, key: &Key) -> Result<String, RestError> {
+fn document(view: &StateView, key: &Key) -> Result<Value, RestError> {
     const MEMORY: usize = 256 << 20;
     let (plain, segments) = (view.value(Kind::Doc, key), view.value(Kind::DOC_SEGMENTS, key));
     if !numax_yjs::is_rich(&segments)? {
-        return text(&plain);
+        return text(&plain).map(Value::Text);
     }
     let mut rich = numax_yjs::RichDocument::default();
     rich.refresh(&plain, &segments, Default::default())?;
-    Ok(match numax_replica::read_content(&rich, 0, MEMORY).and_then(|content| content.json()) {
+    let content = match numax_replica::read_content(&rich, 0, MEMORY).and_then(|content| content.json()) {
         Ok(parts) => match parts["text"][0]["insert"].as_str() {
-            Some(text) if parts == json!({ "text": [{ "insert": text }] }) => text.to_owned(),
-            _ if parts == json!({}) => String::new(),
+            Some(text) if parts == json!({ "text": [{ "insert": text }] }) => {
+                return Ok(Value::Text(text.to_owned()));
+            }
+            _ if parts == json!({}) => return Ok(Value::Text(String::new())),
             _ => parts.to_string(),
         },
         // One such document must not fail a listing.
         Err(error) => format!("({error})"),
-    })
+    };
+    let update = rich.diff(&Default::default()).map_err(|error| RestError::Rows(error.to_string()))?;
+    Ok(Value::Rich { content, update })
 }
 
 fn text(rows: &dyn Rows) -> Result<String, RestError> {

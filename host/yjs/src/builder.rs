@@ -157,12 +157,12 @@ fn savings(item: &Struct<'_>, deleted: &Ranges) -> usize {
     bytes.saturating_sub(cuts * STRUCT_OVERHEAD)
 }
 
-/// Packs structs into encoded updates of a limited size, in the order in which they are pushed.
+/// Packs structs into updates of a limited size, in the order in which they are pushed.
 pub(crate) struct Pieces<'a> {
     limit: usize,
     builder: Builder<'a>,
     size: usize,
-    done: Vec<Bytes>,
+    done: Vec<Update>,
 }
 
 impl<'a> Pieces<'a> {
@@ -180,12 +180,12 @@ impl<'a> Pieces<'a> {
 
     fn end_piece(&mut self) {
         if std::mem::take(&mut self.size) > 0 {
-            self.done.push(std::mem::take(&mut self.builder).finish(Deletes::new()).encode().into());
+            self.done.push(std::mem::take(&mut self.builder).finish(Deletes::new()));
         }
     }
 
     /// The deletions come last, after the structs that they name.
-    pub fn finish(mut self, deletes: &Deletes) -> Vec<Bytes> {
+    pub fn finish(mut self, deletes: &Deletes) -> Vec<Update> {
         /// Bytes of a range and its client, at most.
         const RANGE: usize = 22;
         self.end_piece();
@@ -195,7 +195,7 @@ impl<'a> Pieces<'a> {
             let deletes = piece.chunk_by(|a, b| a.0 == b.0).filter_map(|own| {
                 Some((own.first()?.0, Ranges::collect(own.iter().map(|(_, range)| *range).collect())))
             });
-            self.done.push(Update { deletes: deletes.collect(), ..Update::default() }.encode().into());
+            self.done.push(Update { deletes: deletes.collect(), ..Update::default() });
         }
         self.done
     }

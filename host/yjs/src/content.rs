@@ -63,7 +63,7 @@ impl Content {
                 return Err(unreadable("it takes too long"));
             }
             guarded(|| {
-                let update = yrs::Update::decode_v1(&piece).map_err(unreadable)?;
+                let update = yrs::Update::decode_v1(&piece.encode()).map_err(unreadable)?;
                 doc.transact_mut().apply_update(update).map_err(unreadable)
             })?;
         }

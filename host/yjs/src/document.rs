@@ -10,8 +10,8 @@ use numax_crdt::{
 };
 
 use crate::{
-    Error, MAX_DOCUMENT, MAX_EDIT, PIECE,
-    builder::{Pieces, Strip},
+    Error, MAX_DOCUMENT, MAX_EDIT, Piece,
+    builder::Strip,
     outline::Outline,
     segment::{self, Segment, Source, damaged},
     update::{Update, common},
@@ -38,6 +38,8 @@ pub struct RichDocument {
     plain: Update,
     pub(crate) segments: BTreeMap<Bytes, Segment>,
     written: Update,
+    /// Uploaded pieces that the open turn makes visible.
+    pub(crate) published: Vec<Piece>,
     /// Brought up to date only to check an update.
     outline: Outline,
 }
@@ -93,7 +95,8 @@ impl RichDocument {
 
     pub(crate) fn updates(&self) -> Vec<&Update> {
         let stored = self.segments.values().map(|segment| &segment.update);
-        stored.chain([&self.plain, &self.written]).collect()
+        let published = self.published.iter().map(|piece| &piece.segment.update);
+        stored.chain(published).chain([&self.plain, &self.written]).collect()
     }
 
     fn size(&self) -> usize {
@@ -172,13 +175,13 @@ impl RichDocument {
         self.news(&Update { deletes, ..Update::default() })
     }
 
-    fn outline(&mut self) -> Result<&mut Outline, Error> {
+    pub(crate) fn outline(&mut self) -> Result<&mut Outline, Error> {
         let unseen = Update::structs_since(&self.updates(), &self.outline.clocks())?;
         self.outline.extend(&unseen, |_, _| Ok(()))?;
         Ok(&mut self.outline)
     }
 
-    fn check_size(&self, news: &Update) -> Result<(), Error> {
+    pub(crate) fn check_size(&self, news: &Update) -> Result<(), Error> {
         if news.inserts() && self.size() + news.size() > MAX_DOCUMENT {
             let size = self.compacted()?.size() + news.size();
             if size > MAX_DOCUMENT {
@@ -199,17 +202,6 @@ impl RichDocument {
         if size > MAX_EDIT { Err(Error::LargeEdit(size)) } else { Ok(size) }
     }
 
-    /// Checks news of any size, and splits them into updates that each fit in a turn and depend only on earlier ones.
-    ///
-    /// # Errors
-    /// See [`check`](Self::check).
-    pub fn split(&mut self, news: &Update) -> Result<Vec<Bytes>, Error> {
-        self.check_size(news)?;
-        let mut pieces = Pieces::new(PIECE);
-        self.outline()?.check(news, |item| pieces.push(item))?;
-        Ok(pieces.finish(&news.deletes))
-    }
-
     /// Whether these news only delete, and free more than they take.
     pub fn shrinks(&self, news: &Update) -> bool {
         !news.inserts()
@@ -226,7 +218,7 @@ impl RichDocument {
 
     /// Whether the open turn has edits.
     pub fn has_written(&self) -> bool {
-        !self.written.is_empty()
+        !self.written.is_empty() || !self.published.is_empty()
     }
 
     /// The open turn's deletions of plain text. Only the plain rows can free that text.
@@ -240,6 +232,7 @@ impl RichDocument {
             segment.waste = segment.waste.map(|waste| waste + segment.update.savings(&self.written.deletes));
         }
         let mut changes = self.compact(budget);
+        self.commit_published(&mut changes);
         if self.has_written() {
             let written = std::mem::take(&mut self.written);
             self.insert(Segment::new(written, Source::Edit), &mut changes);

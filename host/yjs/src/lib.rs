@@ -10,6 +10,7 @@
 //! | `outline` | Causal order and nesting depth |
 //! | `segment` | The stored format |
 //! | `document`, `compaction` | A document's segments, and which of them to merge |
+//! | `upload` | Updates that take several batches |
 //! | `content`, `json` | Reading and editing with Yrs |
 //!
 //! Nothing here performs I/O or reads a clock.
@@ -28,6 +29,7 @@ mod outline;
 mod segment;
 mod structs;
 mod update;
+mod upload;
 
 pub use compaction::Budget;
 pub use content::{Content, ReadLimits};
@@ -35,6 +37,7 @@ pub use document::{RichDocument, RowChange};
 pub use error::Error;
 pub use segment::{is_rich, stored_bytes, update_in};
 pub use update::Update;
+pub use upload::{Piece, Upload};
 
 /// Bytes of a document, encoded as one update. A larger one refuses local insertions, but still merges those of peers.
 pub const MAX_DOCUMENT: usize = 32 << 20;

@@ -5,8 +5,8 @@
 //! row 1 | id | number = one MiB of a larger segment
 //! segment             = version | source | runs | runs x (client | clock | units | structs | size | bytes) | deletions
 //! ```
-//! The id is the first 16 bytes of the segment's SHA-256. Structs and deletions are encoded as in a Yjs update. Numbers are
-//! varints. All rows of a segment are written in one batch and removed in one batch.
+//! The id is a hash of 16 bytes. Structs and deletions are encoded as in a Yjs update. Numbers are
+//! varints. A segment exists once it has its index row, row 0. All its rows are removed in one batch.
 
 use bytes::Bytes;
 use numax_crdt::{
@@ -36,9 +36,10 @@ const PART: usize = 1 << 20;
 pub(crate) enum Source {
     Edit = 0,
     Compaction = 1,
+    Upload = 2,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Segment {
     pub update: Update,
     bytes: Bytes,
@@ -66,7 +67,7 @@ impl Segment {
         for (run, end) in update.runs.values_mut().zip(ends) {
             run.bytes = bytes.slice(end - run.bytes.len()..end);
         }
-        let id = Sha256::digest(&bytes).into_iter().take(16).collect();
+        let id = hash(&bytes);
         (id, Self { update, row_bytes: bytes.len().min(PART), bytes, waste: None })
     }
 
@@ -74,7 +75,7 @@ impl Segment {
         self.bytes.len()
     }
 
-    /// The names and values of its rows.
+    /// The names and values of its rows. The index row is the last.
     pub fn rows(&self, id: &[u8]) -> Vec<(Bytes, Bytes)> {
         let (mut index, mut rows) = (Vec::new(), Vec::new());
         put_varint(&mut index, self.size() as u64);
@@ -105,6 +106,10 @@ impl Segment {
         }
         Ok(Some(Self { update: decode(&bytes).map_err(|_| damaged())?, bytes, row_bytes, waste: None }))
     }
+}
+
+pub(crate) fn hash(bytes: &[u8]) -> Bytes {
+    Sha256::digest(bytes).into_iter().take(16).collect()
 }
 
 pub(crate) fn damaged() -> ApplyError {
@@ -182,7 +187,7 @@ pub fn stored_bytes(rows: &dyn RowsInOrder) -> Result<u64, ApplyError> {
     index(rows)?.iter().map(|(_, entry)| Ok(read_entry(entry)?.0 as u64)).sum()
 }
 
-/// The Yjs update that a batch applies to a plain or rich document.
+/// The Yjs update that a batch applies to a plain or rich document. `None` if the batch does not hold all of it.
 pub fn update_in(ops: &[Op], key: &Key) -> Option<Bytes> {
     let puts = |kind: Kind| {
         ops.iter().filter(move |op| op.kind == kind && op.key == *key).filter_map(|op| match &op.row {
@@ -190,16 +195,21 @@ pub fn update_in(ops: &[Op], key: &Key) -> Option<Bytes> {
             RowName::Own => None,
         })
     };
-    let (_, plain) = puts(Kind::Doc).next()?;
+    // Staging an upload changes nothing yet.
+    let Some((_, plain)) = puts(Kind::Doc).next() else { return Some(Update::default().encode().into()) };
+    let mut update = plain.clone();
     let get =
         |wanted: &[u8]| Ok(puts(KIND).find(|(name, _)| **name == *wanted).map(|(_, part)| part.clone()));
     for (name, entry) in puts(KIND) {
         let Some(id) = name.strip_prefix(&[INDEX_ROW]) else { continue };
         let bytes = assemble(id, entry, get).ok()??;
+        if bytes.get(1) == Some(&(Source::Upload as u8)) {
+            return None;
+        }
         if bytes.get(1) == Some(&(Source::Edit as u8)) {
             let both = [&decode(&bytes).ok()?, &Update::decode(plain).ok()?];
-            return Some(Update::union(&both, &Clocks::new()).ok()?.encode().into());
+            update = Update::union(&both, &Clocks::new()).ok()?.encode().into();
         }
     }
-    Some(plain.clone())
+    Some(update)
 }

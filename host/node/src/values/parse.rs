@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use numax_crdt::limits::{MAX_FIELD, MAX_VALUE, RESERVED_PREFIX};
 use numax_crdt::{Key, Kind};
@@ -28,6 +29,8 @@ pub(super) enum NewValue {
     Set(BTreeSet<Bytes>),
     List(Vec<Bytes>),
     Text(String),
+    /// A Yjs update to merge into a document.
+    Update(Vec<u8>),
 }
 
 pub(super) fn write(KeyWrite { family, key, value, .. }: &KeyWrite) -> Result<Target, String> {
@@ -56,6 +59,13 @@ pub(super) fn write(KeyWrite { family, key, value, .. }: &KeyWrite) -> Result<Ta
             // Reads return each element as an object with an id and a value.
             let values = elements()?.map(|it| string(it.get("value").unwrap_or(it), array, MAX_VALUE));
             NewValue::List(values.collect::<Result<_, _>>()?)
+        }
+        Some(Kind::Doc) if value.is_object() => {
+            let update = value["update"].as_str().and_then(|update| BASE64_STANDARD.decode(update).ok());
+            let update =
+                update.ok_or_else(|| expected("a string, or an object with a Yjs `update` in base64"))?;
+            numax_yjs::Update::decode(&update).map_err(|error| error.to_string())?;
+            NewValue::Update(update)
         }
         Some(Kind::Doc) => {
             let text = value.as_str().ok_or_else(|| expected("a string"))?;

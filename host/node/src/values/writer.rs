@@ -6,6 +6,8 @@ use bytes::Bytes;
 use numax_crdt::{Key, Range};
 use numax_introspect::Problem;
 use numax_replica::{CommitError, Draft, DraftError, Page, Place, Replica, WriterId};
+use numax_yjs::Upload;
+use serde_json::json;
 use tokio::runtime::Handle;
 
 use super::parse::{NewValue, Target};
@@ -64,6 +66,7 @@ impl<'a> Writer<'a> {
             NewValue::Set(elements) => self.write_set(key, &elements),
             NewValue::List(elements) => self.write_list(key, &elements),
             NewValue::Text(text) => self.write_text(key, &text),
+            NewValue::Update(update) => self.merge_update(key, &update),
         }
     }
 
@@ -112,13 +115,29 @@ impl<'a> Writer<'a> {
 
     /// The commit releases the text, so the writer never holds one text while it waits for another.
     fn write_text(&mut self, key: &Key, text: &str) -> Result<(), Problem> {
+        let wanted = json!({ "text": [{ "insert": text }] }).to_string();
         self.step(|draft| {
-            if !draft.text_is_rich(key)? && draft.text_read(key)? == text {
+            if draft.text_json(key).is_ok_and(|content| content == wanted) {
                 return Ok(());
             }
             draft.text_clear(key)?;
             if text.is_empty() { Ok(()) } else { draft.text_insert(key, 0, text) }
         })?;
+        self.commit()
+    }
+
+    fn merge_update(&mut self, key: &Key, update: &[u8]) -> Result<(), Problem> {
+        self.commit()?;
+        match self.step(|draft| draft.text_split_update(key, update))? {
+            Upload::Whole(news) => self.step(|draft| draft.text_apply_update(key, &news))?,
+            Upload::Pieces(pieces) => {
+                for piece in &pieces {
+                    self.step(|draft| draft.text_stage(key, piece))?;
+                    self.commit()?;
+                }
+                self.step(|draft| draft.text_publish(key, &pieces))?;
+            }
+        }
         self.commit()
     }
 

@@ -10,13 +10,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bytes::Bytes;
 use numax_crdt::{
     Key, Kind,
     family::text::Version,
     text::{Document, EditError, ROOT},
 };
-use numax_yjs::{Content, Error, ReadLimits, RichDocument, RowChange, Update};
+use numax_yjs::{Content, Error, Piece, ReadLimits, RichDocument, RowChange, Update, Upload};
 use serde_json::json;
 
 use super::{Cost, Draft, DraftError, RowWrite, Takes};
@@ -90,13 +89,60 @@ impl Draft {
         self.look_as_rich(key, |rich| Ok(!rich.news(&Update::decode(update)?)?.is_empty()))
     }
 
-    /// Checks a Yjs update of any size, and splits what is new in it. Apply the pieces in order, each in its own turn.
+    /// Checks a Yjs update of any size, and says how to commit what is new in it.
     ///
     /// # Errors
     /// See [`text_apply_update`](Self::text_apply_update).
-    pub fn text_split_update(&mut self, key: &Key, update: &[u8]) -> Result<Vec<Bytes>, DraftError> {
+    pub fn text_split_update(&mut self, key: &Key, update: &[u8]) -> Result<Upload, DraftError> {
         let client = self.reader.shared.text_client(&self.reader.shared.draw_origin());
-        self.look_as_rich(key, |rich| rich.split(&rich.foreign_news(update, client)?))
+        let node = self.reader.node();
+        self.look_as_rich(key, |rich| rich.split(rich.foreign_news(update, client)?, node))
+    }
+
+    /// Stores a piece of an upload, without changing the document.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_stage(&mut self, key: &Key, piece: &Piece) -> Result<(), DraftError> {
+        for (name, value) in piece.content_rows() {
+            if self.row_get(Kind::DOC_SEGMENTS, key, &name)?.is_none() {
+                self.row_set(Kind::DOC_SEGMENTS, key, &name, value)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds all staged pieces of an upload to the document.
+    ///
+    /// # Errors
+    /// See [`DraftError`].
+    pub fn text_publish(&mut self, key: &Key, pieces: &[Piece]) -> Result<(), DraftError> {
+        self.text_hold(key)?;
+        let pieces = self.look_as_rich(key, |rich| rich.unpublished(pieces))?;
+        if pieces.is_empty() {
+            return Ok(());
+        }
+        for (name, _) in pieces.iter().flat_map(Piece::content_rows) {
+            if self.row_get(Kind::DOC_SEGMENTS, key, &name)?.is_none() {
+                return Err(DraftError::Unavailable(
+                    "a part of the update was rolled back; send it again".to_owned(),
+                ));
+            }
+        }
+        let Some(held) = self.texts.get_mut(key) else { return Ok(()) };
+        let Some(open) = &mut held.open else { return Ok(()) };
+        let converted =
+            open.rich.is_none().then(|| RichDocument::from_plain(&open.document.state())).transpose()?;
+        let before = held.segment_cost.unwrap_or_default();
+        let rows = pieces
+            .iter()
+            .filter_map(Piece::index_row)
+            .map(|(_, row)| Cost::segment(key.as_bytes(), row.len()));
+        let cost = rows.fold(before, Cost::plus);
+        self.usage.replace(before, cost)?;
+        held.segment_cost = Some(cost);
+        open.rich.get_or_insert_with(|| Box::new(converted.unwrap_or_default())).publish(pieces);
+        Ok(())
     }
 
     fn look_as_rich<T>(
@@ -177,7 +223,7 @@ impl Draft {
         }
         let rows = writes.iter().map(|(name, write)| Cost::row(key.as_bytes(), name, write));
         self.usage.recount(reserved, rows.fold(Cost::text(key.as_bytes(), plain.len()), Cost::plus));
-        self.values.insert((Kind::DOC_SEGMENTS, key.clone()), writes);
+        self.values.entry((Kind::DOC_SEGMENTS, key.clone())).or_default().extend(writes);
         Some(plain)
     }
 

@@ -169,8 +169,10 @@ impl Draft {
         let frees = items == 0 && shrinks(key, &ranges, document.size());
         let clears = ranges.iter().copied().map(u64::from).sum::<u64>() >= document.size().into();
         // Three bytes of an update can cut an item in three. One range passes, as it does in any removal.
-        if items > 0 || ranges.len() > 1 && !clears {
-            self.text_fits(key, PIECE * (items + 2 * ranges.len()))?;
+        if (items > 0 || ranges.len() > 1 && !clears)
+            && !self.text_fits(key, PIECE * (items + 2 * ranges.len()))?
+        {
+            return Ok(false);
         }
         let grows = if frees { 0 } else { bytes };
         self.text_edit(key, bytes, grows, |document| document.apply_update(state).map(drop))
@@ -328,18 +330,11 @@ impl Draft {
         }
     }
 
-    /// Whether a text may take so many bytes more of memory.
-    fn text_fits(&mut self, key: &Key, more: usize) -> Result<(), DraftError> {
+    /// Whether a plain text may take so many bytes more of memory.
+    fn text_fits(&mut self, key: &Key, more: usize) -> Result<bool, DraftError> {
         let limit = self.reader.shared.texts.max_memory();
         let memory = self.text_held(key)?.0.document.lasting_memory().saturating_add(more);
-        if memory > limit {
-            return Err(DraftError::Invalid(format!(
-                "text too large: {} would take {memory} bytes of memory with its history, the limit on this machine is {limit}; \
-                 go on under a new key",
-                named(key)
-            )));
-        }
-        Ok(())
+        Ok(memory <= limit)
     }
 
     /// Edits a text that the turn holds. `bytes` is what that takes of the batch at most, and `grows` what it may add to the
@@ -353,8 +348,8 @@ impl Draft {
         edit: impl FnOnce(&mut Document) -> Result<(), EditError>,
     ) -> Result<bool, DraftError> {
         self.may_add(grows > 0)?;
-        if grows > 0 {
-            self.text_fits(key, 0)?;
+        if grows > 0 && !self.text_fits(key, 0)? {
+            return Ok(false);
         }
         let (open, cost) = self.text_held(key)?;
         let replaces = usize::try_from(open.stored).unwrap_or(usize::MAX);

@@ -96,7 +96,7 @@ pub struct Busy {
 pub struct Permit(pub(crate) Hold);
 
 impl Texts {
-    /// Bytes of memory beyond which a document takes no more from this node. Loading, merging and folding it take several times as much.
+    /// Bytes of memory beyond which an edit makes a plain document rich. Loading, merging and folding it take several times as much.
     pub(crate) fn max_memory(&self) -> usize {
         self.max_kept_bytes / 2
     }

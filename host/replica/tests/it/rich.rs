@@ -4,7 +4,7 @@ use numax_crdt::codec::{put_bytes, put_varint};
 use numax_crdt::{Batch, Key, Kind, OpKind, Range, mix};
 use numax_replica::{CoreConfig, DraftError, Durability, Keys};
 use numax_store::Survives;
-use numax_yjs::{MAX_DOCUMENT, MAX_EDIT};
+use numax_yjs::{MAX_DOCUMENT, MAX_EDIT, Upload};
 use serde_json::{Value, json};
 use yrs::updates::decoder::Decode;
 use yrs::{Doc, GetString, Map, Text, Transact};
@@ -121,6 +121,35 @@ fn concurrent_compactions_crashes_and_state_transfers_lose_nothing() {
         let (size, live) = (stored(&nodes[0]), wanted.to_string().len() as u64);
         assert!((live / 2..3 * live).contains(&size), "seed {seed}: {size} bytes for {live}");
     }
+}
+
+#[test]
+fn an_update_of_many_batches_appears_at_once_and_resumes_after_a_crash() {
+    let (mut node, mut peer, editor) = (Node::new(1), Node::new(2), Doc::with_client_id(1));
+    node.commit(|draft| draft.text_insert(&doc(), 0, "plain").unwrap());
+    let updates = (0..10).map(|field| set(&editor, &field.to_string(), "x".repeat(400_000)));
+    let (update, before) = (yrs::merge_updates_v1(updates).unwrap(), content(&node));
+    let split = |node: &Node| match node.draft().text_split_update(&doc(), &update).unwrap() {
+        Upload::Pieces(pieces) => pieces,
+        Upload::Whole(_) => panic!("the update fits in a turn"),
+    };
+    for piece in &split(&node)[..6] {
+        node.commit(|draft| draft.text_stage(&doc(), piece).unwrap());
+    }
+    let mut node = node.crash(Survives::SyncedOnly).unwrap();
+    let pieces = split(&node);
+    assert!(matches!(node.draft().text_publish(&doc(), &pieces), Err(DraftError::Unavailable(_))));
+    for piece in &pieces {
+        node.try_commit(|draft| draft.text_stage(&doc(), piece).unwrap()).unwrap();
+        peer.pull(&mut node).unwrap();
+        assert_eq!([&content(&node), &content(&peer)], [&before; 2]);
+    }
+    let applied = node.commit(|draft| draft.text_publish(&doc(), &pieces).unwrap());
+    assert_eq!(numax_yjs::update_in(&Batch::decode(applied.bytes.clone()).unwrap().ops, &doc()), None);
+    assert!(node.batch(|draft| draft.text_publish(&doc(), &pieces).unwrap()).is_empty());
+    peer.pull(&mut node).unwrap();
+    assert!(content(&peer) == content(&node) && content(&peer)["map"].as_object().unwrap().len() == 10);
+    assert!(stored(&node) < 5_000_000, "{}", stored(&node));
 }
 
 #[test]

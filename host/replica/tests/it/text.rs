@@ -518,16 +518,16 @@ fn damaged_batches_are_refused_and_strange_ones_do_no_harm() {
 }
 
 #[test]
-fn a_small_machine_refuses_an_update_that_cuts_a_text_into_more_than_it_holds() {
+fn a_small_machine_makes_a_text_rich_that_takes_too_much_memory() {
     let mut node = Node::with(CoreConfig { text_cache_bytes: 2 << 20, ..config(1, Durability::Fsync) });
     node.commit(|draft| draft.text_insert(&key("t"), 0, &"x".repeat(100_000)).unwrap());
     // Each frees more than it takes in storage.
     let holes = |node: &Node, count| removals(node, (0..count).map(|at| (at, 15)));
     let (many, few) = (holes(&node, 5000), holes(&node, 500));
-    assert!(invalid(node.draft().text_apply_update(&key("t"), &many)).contains("bytes of memory"));
+    assert!(makes_rich(&node, |draft| draft.text_apply_update(&key("t"), &many)));
     node.commit(|draft| draft.text_apply_update(&key("t"), &few).unwrap());
     node.commit(|draft| draft.text_insert(&key("t"), 0, &"y".repeat(600_000)).unwrap());
-    assert!(invalid(node.draft().text_insert(&key("t"), 0, "y")).contains("bytes of memory"));
+    assert!(makes_rich(&node, |draft| draft.text_insert(&key("t"), 0, "y")));
     node.commit(|draft| draft.text_clear(&key("t")).unwrap());
 }
 

@@ -228,7 +228,7 @@ impl Editor {
     ) -> Result<(), Close> {
         let input = vector.as_ref().map_or(0, Bytes::len);
         let diff = self.read(hub, input, move |draft, key| draft.text_diff(key, vector.as_deref())).await?;
-        let message = hub.context.counted(frame(diff).encode())?;
+        let message = hub.context.counted(frame(diff).into_bytes())?;
         client.send_binary(message).await
     }
 
@@ -266,20 +266,29 @@ impl Drop for Editor {
     }
 }
 
-/// Commits an update. A large one is checked as a whole, and then takes several turns.
+/// Commits an update. One that exceeds a batch takes several turns, and becomes visible with the last.
 async fn commit(mut session: Session, key: &Key, update: Bytes) -> Result<WriterId, SessionError> {
-    let bytes = update.len();
-    let pieces = match bytes > numax_yjs::PIECE {
+    let (bytes, name) = (update.len(), key.as_str().unwrap_or_default());
+    let upload = match bytes > numax_yjs::PIECE {
         true => {
             session
                 .step_apart(key.clone(), bytes, move |draft, key| draft.text_split_update(key, &update))
                 .await?
         }
-        false => vec![update],
+        false => numax_yjs::Upload::Whole(update),
     };
-    let _held = (pieces.len() > 1).then(|| session.hold_bytes(bytes)).transpose()?;
-    for piece in pieces {
-        commit_turn(&mut session, key, piece).await?;
+    match upload {
+        numax_yjs::Upload::Whole(update) => commit_turn(&mut session, key, update).await?,
+        numax_yjs::Upload::Pieces(pieces) => {
+            let _held = session.hold_bytes(bytes)?;
+            for piece in &pieces {
+                let key = session.writable(Kind::Doc, name, piece.size())?;
+                session.step(|draft| draft.text_stage(&key, piece)).await?;
+                session.commit().await.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+            }
+            session.edit(key.clone(), 0, move |draft, key| draft.text_publish(key, &pieces)).await?;
+            session.commit().await.map_err(|error| SessionError::Unavailable(error.to_string()))?;
+        }
     }
     Ok(session.writer())
 }
