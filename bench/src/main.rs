@@ -54,6 +54,7 @@ enum Group {
     Copies,
     Guest,
     Http,
+    Join,
     Live,
     Saved,
     Management,
@@ -80,6 +81,9 @@ fn main() -> Result<()> {
     }
     if wanted(Group::Saved) {
         figures.extend(live::saved::run(&product, cli.rounds, cli.seconds).context("group saved")?);
+    }
+    if wanted(Group::Join) {
+        figures.extend(live::join::run(&product, cli.rounds).context("group join")?);
     }
     if wanted(Group::Live) {
         figures.extend(

@@ -1,6 +1,7 @@
 //! Group `live`: held connections, beside the y-websocket server from npm, which stores nothing.
 
 mod clients;
+pub mod join;
 pub mod saved;
 
 use crate::load::Client;
@@ -9,7 +10,7 @@ use crate::product::{Product, Server, free_address};
 use crate::report::{Figure, p99};
 use anyhow::{Context, Result, ensure};
 use clients::Clients;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 use tokio::time::{interval, sleep};
@@ -86,14 +87,19 @@ async fn start(product: &Product, count: usize) -> Result<Mesh> {
     Ok(mesh)
 }
 
-fn start_peer() -> Result<Server> {
+/// The folder of the Yjs scripts, with their packages installed.
+fn yjs_folder() -> Result<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../xtask/yjs");
-    let script = folder.join("node_modules/y-websocket/bin/server.cjs");
-    if !script.is_file() {
+    if !folder.join("node_modules/y-websocket").is_dir() {
         let status =
             Command::new("npm").current_dir(&folder).args(["ci", "--no-audit", "--no-fund"]).status();
         ensure!(status.context("this group needs node and npm")?.success(), "cannot install y-websocket");
     }
+    Ok(folder)
+}
+
+fn start_peer() -> Result<Server> {
+    let script = yjs_folder()?.join("node_modules/y-websocket/bin/server.cjs");
     let (mut node, address) = (Command::new("node"), free_address()?);
     Product::serve(node.arg(script).env("HOST", "127.0.0.1").env("PORT", address.port().to_string()), address)
 }

@@ -68,6 +68,7 @@ const CASES: &[Case] = &[
     ("four_languages_answer_alike_for_every_family", families::every_language),
     ("four_languages_fetch_alike", fetch::every_language),
     ("collecting_garbage_ends_no_turn_of_a_go_guest", families::go_collects),
+    ("rich_documents_agree_with_yjs", families::rich_documents),
     ("yjs_editors_and_guests_hold_one_text", families::yjs_editors),
     ("live_connections_work_in_four_languages_and_across_nodes", families::live_connections),
     ("hocuspocus_providers_work_without_a_guest", families::hocuspocus),

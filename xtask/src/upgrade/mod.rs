@@ -1,5 +1,6 @@
 //! `cargo xtask upgrade`: two builds in one cluster, replaced node by node while clients write.
 
+mod documents;
 mod history;
 mod prerelease;
 
@@ -54,6 +55,7 @@ pub fn run(options: &Options) -> Result<()> {
             (old, guest)
         }
     };
+    documents::run([&old, &new], home.path())?;
     in_turn([&old, &new], &guest, home.path())
 }
 

@@ -1,0 +1,17 @@
+//! The guest of `cargo xtask upgrade` for documents. It imports only what numax 0.2.0 has.
+
+use numax::Doc;
+use numax::http::{Request, Result};
+
+numax::on!(http => handle);
+
+/// `/update` applies a Yjs update, and `/PART` prepends to a text. Responds with the document, which the query can name.
+fn handle(request: Request) -> Result<String> {
+    let (doc, body) = (Doc(request.uri().query().unwrap_or("paper")), request.body().bytes());
+    match request.uri().path().trim_start_matches('/') {
+        "" => {}
+        "update" => doc.apply_update(body)?,
+        part => doc.part(part).insert(0, String::from_utf8_lossy(body))?,
+    }
+    Ok(doc.json()?)
+}
