@@ -3,7 +3,7 @@
 use super::bindings::host::common::{KeyPage, Range};
 use super::bindings::host::docs::Host;
 use super::{Answer, page};
-use crate::session::{Cost, Session, SessionError, fits};
+use crate::session::{Cost, Session, fits};
 use numax_crdt::Key;
 use numax_crdt::Kind::Doc;
 use numax_crdt::limits::{MAX_KEY, MAX_TEXT, MAX_TEXT_UPDATE};

@@ -60,3 +60,10 @@ fn snapshots_exports_and_log_exports_restore_whole() {
         assert_eq!(content(at, "replayed"), replicated(release));
     }
 }
+
+#[test]
+fn rich_documents_of_format_1_are_read() {
+    let folder = unpack("segments-1", &["log"]);
+    ok(folder.path(), "replay log.jsonl replayed");
+    assert_eq!(ok(folder.path(), "get paper --data replayed"), expected("segments-1"));
+}
