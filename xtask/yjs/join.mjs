@@ -50,7 +50,7 @@ async function sync(name, vector, update) {
   }
   for await (const [message] of on(socket, 'message')) {
     if (message[0] !== 0 || message[1] !== RESPONSE) continue;
-    socket.close();
+    socket.removeAllListeners('close').close();
     return decoding.readVarUint8Array(decoding.createDecoder(message.subarray(2)));
   }
   throw new Error('the node did not respond');
