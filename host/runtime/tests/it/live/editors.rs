@@ -151,10 +151,13 @@ async fn a_large_update_is_taken_and_a_full_document_refuses_more() {
     let node = Node::new();
     let server = start(&node).await;
     let mut editor = Editor::join(&server, "doc", Doc::new()).await;
-    for bytes in [5 << 20, 28 << 20] {
-        editor.write(&"x".repeat(bytes)).await;
-    }
-    assert_eq!(editor.socket.closed().await.0, 4413);
+    editor.write(&"x".repeat(5 << 20)).await;
+    editor.sync().await;
+    // The node may send the first client the whole document, and this test cannot read while it writes.
+    let update = Frame::Update(append(&editor.doc, &"x".repeat(28 << 20)));
+    let mut socket = open(&server, "doc", UPGRADE).await;
+    socket.send(update.encode()).await;
+    assert_eq!(socket.closed().await.0, 4413);
     assert_eq!(stored(&node).len(), 5 << 20);
 }
 
