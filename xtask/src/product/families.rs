@@ -182,7 +182,7 @@ pub fn yjs_editors(bench: &Bench) -> Result<()> {
 /// Random histories of all kinds of Yjs content on two nodes, compared with Yjs.
 pub fn rich_documents(bench: &Bench) -> Result<()> {
     let wasm = setup::component(&bench.numax, Language::Rust.families())?;
-    yjs_script("rich.test.mjs", &mesh(bench, &[("a".into(), wasm.clone()), ("b".into(), wasm)])?)
+    yjs_script(bench, "rich.test.mjs", &mesh(bench, &[("a".into(), wasm.clone()), ("b".into(), wasm)])?)
 }
 
 /// Feeds and unchanged y-websocket clients, on one node for each language.

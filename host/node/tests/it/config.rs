@@ -159,6 +159,7 @@ fn samples(key: &Key) -> [&'static str; 3] {
         "IDS" => ["1", "2", "3"].map(|digit| &*digit.repeat(64).leak()),
         "ENGINE" => ["sled", "redb", "fjall"],
         "HOW" => ["fsync", "none", "interval"],
+        "WHAT" => ["answer", "refuse", "answer"],
         "LEVEL" => ["error", "warn", "debug"],
         "FORMAT" => ["json", "text", "json"],
         _ => ["/a", "/b", "/c"],
@@ -260,7 +261,8 @@ fn no_name_is_used_twice() {
             assert_ne!((key.section, key.name), (other.section, other.name));
         }
         assert!(key.variable.starts_with("NX_") && key.flag.starts_with("--"));
-        let lists = ["peers", "allowed_peers", "mode", "trusted_keys", "trusted_proxies", "hosts"];
+        let lists =
+            ["peers", "allowed_peers", "mode", "trusted_keys", "trusted_proxies", "hosts", "yjs", "origins"];
         assert_eq!(key.many, lists.contains(&key.name));
     }
 }
